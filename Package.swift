@@ -51,7 +51,7 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-log", from: "1.6.0"),
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.5.0"),
         .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.6.0"),
-        // TLSBuffers relies on the buffer layout of this minor version.
+        // TLSBufferReclaimer relies on the buffer layout of this minor version.
         .package(url: "https://github.com/apple/swift-nio-ssl", .upToNextMinor(from: "2.37.0")),
     ],
     targets: [
@@ -205,8 +205,10 @@ let package = Package(
             dependencies: ["ApusConfiguration", "Balancing", "Base", "CNGHTTP2", "Gossip", "HTTPWire"],
             path: "Tests/Support"
         ),
+        // Separate from TestSupport, because the fuzzer links that module without the testing library.
+        .target(name: "TestTraits", dependencies: ["Base"], path: "Tests/TestTraits"),
         .testTarget(name: "SystemdTests", dependencies: ["Systemd"]),
-        .testTarget(name: "LogsTests", dependencies: modules(["Base", "Logs"], and: logging)),
+        .testTarget(name: "LogsTests", dependencies: modules(["Base", "Logs", "TestSupport"], and: logging)),
         .testTarget(name: "BaseTests", dependencies: ["Base", "TestSupport"]),
         .testTarget(name: "HTTPWireTests", dependencies: ["Base", "HTTPWire", "TestSupport"]),
         .target(name: "CQUICClient", dependencies: ["CQUIC"], path: "Tests/CQUICClient"),
@@ -246,12 +248,12 @@ let package = Package(
         .testTarget(name: "ImportTests", dependencies: ["ApusConfiguration", "Import", "TestSupport"]),
         .testTarget(
             name: "DiscoveryTests",
-            dependencies: modules(["ApusConfiguration", "Base", "Discovery"], and: logging)
+            dependencies: modules(["ApusConfiguration", "Base", "Discovery", "TestTraits"], and: logging)
         ),
         .testTarget(
             name: "ControlTests",
             dependencies: modules(
-                ["ApusConfiguration", "Base", "Control", "Statistics", "TestSupport"],
+                ["ApusConfiguration", "Base", "Control", "Statistics", "TestSupport", "TestTraits"],
                 and: nio + nioHTTP + nioEmbedded + logging + lifecycle
             )
         ),
@@ -264,6 +266,7 @@ let package = Package(
             dependencies: modules(
                 [
                     "ApusConfiguration", "Balancing", "Base", "CLinux", "EventLoops", "HTTPWire", "TestSupport",
+                    "TestTraits",
                 ],
                 and: nio + nioEmbedded + tls
             )
@@ -305,7 +308,7 @@ let package = Package(
                 [
                     "ApusConfiguration", "Backends", "Balancing", "Base", "Certificates", "ClientLimits",
                     "Cryptography", "CZlib", "EventLoops", "Gossip", "Health", "HTTPWire", "Logs", "Multiplexing",
-                    "Proxy", "Routing", "Statistics", "Systemd", "TestSupport", "TLS", "Tracing",
+                    "Proxy", "Routing", "Statistics", "Systemd", "TestSupport", "TestTraits", "TLS", "Tracing",
                 ],
                 and: nio + nioEmbedded + tls + logging
             )
@@ -327,8 +330,8 @@ let package = Package(
             name: "NodeTests",
             dependencies: modules(
                 [
-                    "ApusConfiguration", "Auth", "Base", "Cryptography", "EventLoops", "Harness", "Node", "Proxy",
-                    "Routing", "Systemd", "TestSupport",
+                    "ApusConfiguration", "Auth", "Base", "Control", "Cryptography", "EventLoops", "Harness", "Node",
+                    "Proxy", "Routing", "Statistics", "Systemd", "TestSupport",
                 ],
                 and: nio
             )
@@ -338,7 +341,7 @@ let package = Package(
             dependencies: modules(
                 [
                     "ApusConfiguration", "Backends", "Base", "Certificates", "Cryptography", "Harness", "HTTPClient",
-                    "Node", "TestSupport", "TLS",
+                    "Node", "TestSupport", "TestTraits", "TLS",
                 ],
                 and: nio + tls
             )
@@ -352,7 +355,7 @@ let package = Package(
             dependencies: modules(
                 [
                     "apus", "ApusConfiguration", "Base", "Control", "Demo", "Node", "Statistics", "Terminal",
-                    "TestSupport",
+                    "TestSupport", "TestTraits",
                 ],
                 and: nio + arguments
             )
@@ -445,7 +448,9 @@ if isOn("APUS_STATIC") {
     }
     for target in package.targets where target.name == "apus" {
         target.linkerSettings = [
-            .unsafeFlags(["-static-stdlib", "-l_FoundationCShims", "-l_FoundationCollections"])
+            .unsafeFlags(["-static-stdlib", "-l_FoundationCShims", "-l_FoundationCollections"]),
+            // Packed relocations, which gold lacks, take 2.5 MB less on disk and in memory. They need glibc 2.36.
+            .unsafeFlags(["-use-ld=lld", "-Xlinker", "-z", "-Xlinker", "pack-relative-relocs"]),
         ]
     }
 }

@@ -1,15 +1,15 @@
 /// Splits a pool into active backends and standby backups.
 ///
-/// The active ones are the available backends with the lowest ``PickTable/Backend/backup`` tier. A standby backend gets
+/// The active ones are the available backends with the lowest ``BackendSelectionTable/Backend/backupTier``. A standby backend gets
 /// a request only after all active ones were tried, but keeps serving its existing sessions.
 package struct BackupTiers {
     /// All backends in configured order, with the standby ones marked unusable.
-    package let activeBackends: [PickTable.Backend]
-    /// All backends with only the standby ones usable, or nil if there are none.
-    package let standbyBackends: [PickTable.Backend]?
+    package let activeBackends: [BackendSelectionTable.Backend]
+    /// A copy of the backend list in which only the standby backups are marked usable, or nil if none is on standby.
+    package let standbyBackends: [BackendSelectionTable.Backend]?
 
     /// Splits a pool's backends, given in configured order.
-    package init(_ backends: [PickTable.Backend]) {
+    package init(_ backends: [BackendSelectionTable.Backend]) {
         let tier = backends.lazy.filter(\.acceptsWork).map(\.backupTier).min()
         guard let tier, backends.contains(where: { $0.acceptsWork && $0.backupTier > tier }) else {
             activeBackends = backends

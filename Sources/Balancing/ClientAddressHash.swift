@@ -6,8 +6,8 @@ package enum ClientAddressHash {
     /// (RFC 4291, 2.5.5.2), through an IPv6 one.
     ///
     /// - Parameter address: 4 or 16 bytes in network order; another length (a Unix socket's path) is hashed as it is.
-    /// - Returns: The key for ``PickTable/acquire(key:random:tried:)``.
-    package static func key(address: UnsafeRawBufferPointer) -> UInt64 {
+    /// - Returns: The key for ``BackendSelectionTable/acquire(key:random:tried:)``.
+    package static func hashKey(address: UnsafeRawBufferPointer) -> UInt64 {
         if address.count == 16, isIPv4Mapped(address) {
             return XXH64.hash(UnsafeRawBufferPointer(rebasing: address[12...]))
         }

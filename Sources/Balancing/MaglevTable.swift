@@ -16,20 +16,20 @@ struct MaglevTable: Sendable {
     private static let offsetSeed: UInt64 = 1
     private static let skipSeed: UInt64 = 2
 
-    /// The backend that owns each slot, as a position in the ``HashBackendList``.
+    /// The backend that owns each slot, as a position in the ``ConsistentHashBackendList``.
     private let slotOwners: [UInt32]
 
-    var count: Int { slotOwners.count }
+    var slotCount: Int { slotOwners.count }
 
     /// Builds the table in O(slots * log(slots)) on average.
-    init(_ backendList: HashBackendList) {
+    init(_ backendList: ConsistentHashBackendList) {
         guard let heaviest = backendList.entries.map(\.weight).max() else {
             slotOwners = []
             return
         }
         let wanted = backendList.entries.count * Self.minSlotsPerBackend
         let size = Self.primeTableSizes.first { $0 >= wanted } ?? Self.primeTableSizes[Self.primeTableSizes.count - 1]
-        // Each backend's position in its permutation, and the step to the next one.
+        // Each backend's next slot in its Maglev permutation of the table, and the stride to the slot after that.
         var offsets = backendList.entries.map { Int(XXH64.hash($0.name, seed: Self.offsetSeed) % UInt64(size)) }
         let skips = backendList.entries.map { Int(XXH64.hash($0.name, seed: Self.skipSeed) % UInt64(size - 1)) + 1 }
         // A backend claims a slot each time its accumulated weight reaches the next multiple of the largest weight.
@@ -52,7 +52,7 @@ struct MaglevTable: Sendable {
         slotOwners = owners
     }
 
-    /// The ``HashBackendList`` position of the backend for `hash`.
+    /// The ``ConsistentHashBackendList`` position of the backend for `hash`.
     ///
     /// The table must not be empty.
     func backendPosition(of hash: UInt64) -> Int {

@@ -6,7 +6,7 @@ import Synchronization
 final class PaddedCounter: Sendable {
     /// Size and alignment of the allocation, in bytes: a cache line on x86-64 and most of ARM.
     private static let cacheLineSize = 64
-    private static let count = 8
+    private static let countersPerCacheLine = 8
 
     /// The address of the first counter, valid for this object's lifetime.
     ///
@@ -16,12 +16,12 @@ final class PaddedCounter: Sendable {
     /// Initializes all counters to `value`.
     init(repeating value: Int) {
         let line = UnsafeMutableRawPointer.allocate(byteCount: Self.cacheLineSize, alignment: Self.cacheLineSize)
-        address = line.bindMemory(to: Atomic<Int>.self, capacity: Self.count)
-        for number in 0..<Self.count { (address + number).initialize(to: Atomic(value)) }
+        address = line.bindMemory(to: Atomic<Int>.self, capacity: Self.countersPerCacheLine)
+        for number in 0..<Self.countersPerCacheLine { (address + number).initialize(to: Atomic(value)) }
     }
 
     deinit {
-        address.deinitialize(count: Self.count)
+        address.deinitialize(count: Self.countersPerCacheLine)
         UnsafeMutableRawPointer(address).deallocate()
     }
 }

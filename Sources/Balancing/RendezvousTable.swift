@@ -7,60 +7,62 @@ import Base
 /// the keys that it gains or loses. With a ring of points, the number of points has to be chosen, and keys of all backends move
 /// when that changes.
 struct RendezvousTable: Sendable {
-    /// Backends of equal weight.
+    /// A group of backends with equal weight.
     ///
-    /// The highest hash wins within a group, so logarithms are needed only between groups.
+    /// Within a group the highest hash wins, so the logarithmic rendezvous score is computed only for each group's
+    /// winner.
     private struct WeightGroup: Sendable {
-        /// The range of this weight group's backends in `names`.
+        /// The range of this weight group's backends in `backendNameHashes`.
         var positions: Range<Int>
         var reciprocalWeight: Float
     }
 
-    private let groups: [WeightGroup]
-    private let names: [UInt64]
-    /// The ``HashBackendList`` position of each entry in `names`.
+    private let weightGroups: [WeightGroup]
+    private let backendNameHashes: [UInt64]
+    /// The ``ConsistentHashBackendList`` position of each entry in `backendNameHashes`.
     private let backendPositions: [UInt32]
 
     /// Builds the table from the backends and their name hashes.
-    init(_ backendList: HashBackendList, names: [UInt64]) {
+    init(_ backendList: ConsistentHashBackendList, nameHashes: [UInt64]) {
         let weights = backendList.weights
         let order = weights.indices.sorted { (weights[$0], $0) < (weights[$1], $1) }
         self.backendPositions = order.map { UInt32($0) }
-        self.names = order.map { names[$0] }
-        var groups: [WeightGroup] = []
+        self.backendNameHashes = order.map { nameHashes[$0] }
+        var weightGroups: [WeightGroup] = []
         for (position, rank) in order.enumerated() {
             if position > 0, weights[order[position - 1]] == weights[rank] {
-                groups[groups.count - 1].positions = groups[groups.count - 1].positions.lowerBound..<position + 1
+                weightGroups[weightGroups.count - 1].positions =
+                    weightGroups[weightGroups.count - 1].positions.lowerBound..<position + 1
             } else {
-                groups.append(
+                weightGroups.append(
                     WeightGroup(positions: position..<position + 1, reciprocalWeight: 1 / Float(weights[rank]))
                 )
             }
         }
-        self.groups = groups
+        self.weightGroups = weightGroups
     }
 
-    /// The ``HashBackendList`` position of the backend that owns a key, or nil if the table is empty.
-    func owner(of key: Key) -> Int? {
+    /// The ``ConsistentHashBackendList`` position of the backend that owns a key, or nil if the table is empty.
+    func backendPosition(of key: HashedRequestKey) -> Int? {
         var best: Int?
         var bestScore = Float.infinity
-        self.names.withUnsafeBufferPointer { names in
-            for group in self.groups {
+        self.backendNameHashes.withUnsafeBufferPointer { names in
+            for group in self.weightGroups {
                 var greatest: UInt64 = 0
                 var winner = group.positions.lowerBound
                 for position in group.positions {
                     let number = key.combinedHash(names[position])
                     if number > greatest { (greatest, winner) = (number, position) }
                 }
-                let score = Self.score(greatest, reciprocalWeight: group.reciprocalWeight)
+                let score = Self.score(hashBits: greatest, reciprocalWeight: group.reciprocalWeight)
                 if score < bestScore { (best, bestScore) = (winner, score) }
             }
         }
         return best.map { Int(self.backendPositions[$0]) }
     }
 
-    /// A request key prepared for scoring.
-    struct Key {
+    /// A request's hash key, preprocessed for computing rendezvous hashing scores.
+    struct HashedRequestKey {
         private let firstHash: UInt64
         private let secondHash: UInt64
 
@@ -78,14 +80,13 @@ struct RendezvousTable: Sendable {
         }
     }
 
-    /// The score of a backend: -log2 of the uniform number that `bits` stand for, divided by the weight.
+    /// Returns a backend's rendezvous score, `-log2(u) / weight`, where `u` is `hashBits` mapped to (0, 1].
     ///
-    /// The least score wins, so each backend wins with a probability in proportion to its weight.
-    ///
-    /// The logarithm is within 0.006, and exact where it matters most: near 0, with its slope.
+    /// The lowest score wins, so each backend wins with a probability in proportion to its weight. The logarithm is
+    /// approximated to within 0.006, and is most accurate for scores near 0, which decide the winner.
     @inline(__always)
-    static func score(_ bits: UInt64, reciprocalWeight: Float) -> Float {
-        let uniform = unitInterval(bits)
+    static func score(hashBits: UInt64, reciprocalWeight: Float) -> Float {
+        let uniform = unitInterval(hashBits)
         let rest = uniform.significand - 1
         let logarithm = Float(uniform.exponent) + rest * (1.442_695 + rest * (0.164_043 * rest - 0.606_738))
         return -logarithm * reciprocalWeight

@@ -1,8 +1,8 @@
 import Synchronization
 
-/// The positions in round robin: counters that all event loops share, so that the proportions hold across them.
+/// The round-robin counters, shared by all event loops so that their combined traffic follows the backend weights.
 ///
-/// It outlives a ``PickTable``, so that a new snapshot does not start at the first backend again.
+/// It outlives a ``BackendSelectionTable``, so that a new snapshot does not start at the first backend again.
 package final class RoundRobinCursor: Sendable {
     private let counters: PaddedCounter
 
@@ -23,21 +23,25 @@ package final class RoundRobinCursor: Sendable {
         self.init(phase: XXH64.hash(node))
     }
 
-    func next(_ turn: Counter) -> UInt64 {
+    func fetchAndIncrement(_ counter: Counter) -> UInt64 {
         UInt64(
-            truncatingIfNeeded: (counters.address + turn.rawValue).pointee.wrappingAdd(1, ordering: .relaxed).oldValue
+            truncatingIfNeeded: (counters.address + counter.rawValue).pointee.wrappingAdd(1, ordering: .relaxed)
+                .oldValue
         )
     }
 
     /// Moves the cursor back one position after a canceled pick.
-    func rewind(_ turn: Counter) { (counters.address + turn.rawValue).pointee.wrappingSubtract(1, ordering: .relaxed) }
+    func rewind(_ counter: Counter) {
+        (counters.address + counter.rawValue).pointee.wrappingSubtract(1, ordering: .relaxed)
+    }
 
-    /// Whether the next request goes to the near tier: in any sequence of requests `share` of them do, to within one request.
+    /// Whether the next request goes to the local zone, which gets the fraction `share` of all requests.
     ///
-    /// Multiples of the share, modulo 1, wrap around exactly that often, and as evenly as possible.
+    /// The choice is deterministic and evenly spaced, as if `share` were added to an accumulator for each request and
+    /// the local zone chosen whenever it wraps past 1.
     func choosesLocalZone(share: Float) -> Bool {
         guard share < 1 else { return true }
         let step = UInt32(max(0, share) * 0x1p32)
-        return UInt32(truncatingIfNeeded: next(.zoneChoice)) &* step < step
+        return UInt32(truncatingIfNeeded: fetchAndIncrement(.zoneChoice)) &* step < step
     }
 }

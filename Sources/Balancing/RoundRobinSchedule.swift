@@ -1,9 +1,9 @@
-/// Smooth weighted round robin, computed for one period: which backend has each turn.
+/// The precomputed backend sequence for one period of smooth weighted round robin.
 ///
-/// In the first `t` turns of a period a backend of share `f` has had its `t * f` turns to within less than one, which
-/// is the best possible: Tijdeman, "The chairman assignment problem", 1980. So every whole period is exact, and the
-/// turns of a heavy backend are spread out as nginx spreads them. A turn costs one lookup; nothing is computed and
-/// nothing but a cursor is written while balancing, so all event loops can share it.
+/// After `t` requests, a backend with share `f` has received `t * f` of them to within less than one, which is optimal
+/// (Tijdeman, "The chairman assignment problem", 1980). Every whole period is thus exact, and a high-weight backend's
+/// requests are spread out as in nginx. A selection costs one lookup and writes only a cursor, so all event loops can
+/// share the schedule.
 struct RoundRobinSchedule: Sendable {
     /// The backend at each step of one round-robin period, as an index into the weights.
     ///
@@ -19,7 +19,7 @@ struct RoundRobinSchedule: Sendable {
             backendSequence = weights.isEmpty ? [] : [0]
             return
         }
-        var builder = Builder(weights: weights.map { $0 / divisor })
+        var builder = RoundRobinScheduleBuilder(weights: weights.map { $0 / divisor })
         backendSequence = builder.build()
     }
 
@@ -28,95 +28,95 @@ struct RoundRobinSchedule: Sendable {
     }
 }
 
-/// The schedule under construction.
+/// Builds a weighted round-robin schedule by giving each step to the eligible backend with the earliest deadline.
 ///
-/// Each turn goes to the backend with the earliest deadline among those whose next turn is "released". With `slack = 2 * count -
-/// 2` and `total` the sum of weights, the turn `k` (from 0) of weight `w` is released once `turns so far + 1 >= (k + 1/slack) *
-/// total / w`, and due by `(k + 1 - 1/slack) * total / w`.
-private struct Builder {
+/// Let `slack = 2 * count - 2` and `total` be the sum of weights. A backend of weight `w` that was scheduled `k` times
+/// is eligible once `steps so far + 1 >= (k + 1/slack) * total / w`, and its deadline is `(k + 1 - 1/slack) * total /
+/// w`.
+private struct RoundRobinScheduleBuilder {
     let weights: [Int]
-    let total: Int
-    let slack: Int
+    let totalWeight: Int
+    let deadlineSlackDenominator: Int
     /// How many times each backend has been scheduled so far.
     var pickCounts: [Int]
     /// For each step, the head of a linked list of the backends that become eligible then.
     ///
     /// A backend is in at most one list.
-    var releaseListHeads: [Int]
-    var nextReleased: [Int]
-    /// A binary heap of released backends, ordered by deadline.
-    var heap: [Int] = []
+    var firstEligibleBackendByStep: [Int]
+    var nextInEligibleListByBackend: [Int]
+    /// A binary heap of the backends eligible for the next round-robin turn, ordered by deadline.
+    var deadlineHeap: [Int] = []
 
     init(weights: [Int]) {
         self.weights = weights
-        total = weights.reduce(0, +)
-        slack = 2 * weights.count - 2
+        totalWeight = weights.reduce(0, +)
+        deadlineSlackDenominator = 2 * weights.count - 2
         pickCounts = Array(repeating: 0, count: weights.count)
-        releaseListHeads = Array(repeating: -1, count: total)
-        nextReleased = Array(repeating: -1, count: weights.count)
-        heap.reserveCapacity(weights.count)
+        firstEligibleBackendByStep = Array(repeating: -1, count: totalWeight)
+        nextInEligibleListByBackend = Array(repeating: -1, count: weights.count)
+        deadlineHeap.reserveCapacity(weights.count)
         // Insert in reverse, so that each linked list ends up in backend order.
-        for position in weights.indices.reversed() { release(position, from: 0) }
+        for position in weights.indices.reversed() { scheduleEligibility(ofBackend: position, notBefore: 0) }
     }
 
     mutating func build() -> [UInt32] {
         var backendSequence: [UInt32] = []
-        backendSequence.reserveCapacity(total)
-        for turn in 0..<total {
-            var position = releaseListHeads[turn]
+        backendSequence.reserveCapacity(totalWeight)
+        for turn in 0..<totalWeight {
+            var position = firstEligibleBackendByStep[turn]
             while position >= 0 {
-                push(position)
-                position = nextReleased[position]
+                pushOntoDeadlineHeap(position)
+                position = nextInEligibleListByBackend[position]
             }
             // Tijdeman's theorem guarantees that at least one backend is eligible at every step.
-            let chosen = popEarliest()
+            let chosen = popEarliestDueBackend()
             backendSequence.append(UInt32(chosen))
             pickCounts[chosen] += 1
-            if pickCounts[chosen] < weights[chosen] { release(chosen, from: turn + 1) }
+            if pickCounts[chosen] < weights[chosen] { scheduleEligibility(ofBackend: chosen, notBefore: turn + 1) }
         }
         return backendSequence
     }
 
-    /// Queues the backend at `position` for the step at which it next becomes eligible, but no sooner than `earliest`.
-    private mutating func release(_ position: Int, from earliest: Int) {
-        let numerator = (pickCounts[position] * slack + 1) * total
-        let denominator = weights[position] * slack
-        let turn = max(earliest, (numerator + denominator - 1) / denominator - 1)
-        nextReleased[position] = releaseListHeads[turn]
-        releaseListHeads[turn] = position
+    /// Queues the backend at `position` for the step at which it next becomes eligible, but no sooner than `earliestStep`.
+    private mutating func scheduleEligibility(ofBackend position: Int, notBefore earliestStep: Int) {
+        let numerator = (pickCounts[position] * deadlineSlackDenominator + 1) * totalWeight
+        let denominator = weights[position] * deadlineSlackDenominator
+        let turn = max(earliestStep, (numerator + denominator - 1) / denominator - 1)
+        nextInEligibleListByBackend[position] = firstEligibleBackendByStep[turn]
+        firstEligibleBackendByStep[turn] = position
     }
 
-    /// Whether `first` is due before `second`.
+    /// Whether `backend` is due before `otherBackend`.
     ///
     /// Ties go to the lower index.
-    private func isEarlier(_ first: Int, _ second: Int) -> Bool {
-        let left = ((pickCounts[first] + 1) * slack - 1) * weights[second]
-        let right = ((pickCounts[second] + 1) * slack - 1) * weights[first]
-        return left == right ? first < second : left < right
+    private func isDue(_ backend: Int, before otherBackend: Int) -> Bool {
+        let left = ((pickCounts[backend] + 1) * deadlineSlackDenominator - 1) * weights[otherBackend]
+        let right = ((pickCounts[otherBackend] + 1) * deadlineSlackDenominator - 1) * weights[backend]
+        return left == right ? backend < otherBackend : left < right
     }
 
-    private mutating func push(_ position: Int) {
-        heap.append(position)
-        var child = heap.count - 1
+    private mutating func pushOntoDeadlineHeap(_ backendPosition: Int) {
+        deadlineHeap.append(backendPosition)
+        var child = deadlineHeap.count - 1
         while child > 0 {
             let parent = (child - 1) / 2
-            guard isEarlier(heap[child], heap[parent]) else { return }
-            heap.swapAt(child, parent)
+            guard isDue(deadlineHeap[child], before: deadlineHeap[parent]) else { return }
+            deadlineHeap.swapAt(child, parent)
             child = parent
         }
     }
 
-    private mutating func popEarliest() -> Int {
-        heap.swapAt(0, heap.count - 1)
-        let earliest = heap.removeLast()
+    private mutating func popEarliestDueBackend() -> Int {
+        deadlineHeap.swapAt(0, deadlineHeap.count - 1)
+        let earliest = deadlineHeap.removeLast()
         var parent = 0
         while true {
             var least = parent
-            for child in 2 * parent + 1...2 * parent + 2 where child < heap.count {
-                if isEarlier(heap[child], heap[least]) { least = child }
+            for child in 2 * parent + 1...2 * parent + 2 where child < deadlineHeap.count {
+                if isDue(deadlineHeap[child], before: deadlineHeap[least]) { least = child }
             }
             if least == parent { return earliest }
-            heap.swapAt(parent, least)
+            deadlineHeap.swapAt(parent, least)
             parent = least
         }
     }

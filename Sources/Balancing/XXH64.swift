@@ -24,18 +24,18 @@ package enum XXH64 {
         hash &+= UInt64(bytes.count)
         while offset + 8 <= bytes.count {
             hash ^= round(0, readWord(bytes, offset))
-            hash = rotate(hash, 27) &* prime1 &+ prime4
+            hash = rotateLeft(hash, by: 27) &* prime1 &+ prime4
             offset += 8
         }
         if offset + 4 <= bytes.count {
             let lane = UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt32.self))
             hash ^= UInt64(lane) &* prime1
-            hash = rotate(hash, 23) &* prime2 &+ prime3
+            hash = rotateLeft(hash, by: 23) &* prime2 &+ prime3
             offset += 4
         }
         while offset < bytes.count {
             hash ^= UInt64(bytes[offset]) &* prime5
-            hash = rotate(hash, 11) &* prime1
+            hash = rotateLeft(hash, by: 11) &* prime1
             offset += 1
         }
         return avalanche(hash)
@@ -62,7 +62,9 @@ package enum XXH64 {
             fourth = round(fourth, readWord(bytes, offset + 24))
             offset += 32
         }
-        var hash = rotate(first, 1) &+ rotate(second, 7) &+ rotate(third, 12) &+ rotate(fourth, 18)
+        var hash =
+            rotateLeft(first, by: 1) &+ rotateLeft(second, by: 7) &+ rotateLeft(third, by: 12)
+            &+ rotateLeft(fourth, by: 18)
         hash = merge(hash, first)
         hash = merge(hash, second)
         hash = merge(hash, third)
@@ -74,14 +76,14 @@ package enum XXH64 {
     }
 
     private static func round(_ accumulator: UInt64, _ lane: UInt64) -> UInt64 {
-        rotate(accumulator &+ lane &* prime2, 31) &* prime1
+        rotateLeft(accumulator &+ lane &* prime2, by: 31) &* prime1
     }
 
     private static func merge(_ hash: UInt64, _ lane: UInt64) -> UInt64 {
         (hash ^ round(0, lane)) &* prime1 &+ prime4
     }
 
-    private static func rotate(_ value: UInt64, _ bits: UInt64) -> UInt64 {
+    private static func rotateLeft(_ value: UInt64, by bits: UInt64) -> UInt64 {
         value &<< bits | value &>> (64 - bits)
     }
 

@@ -3,11 +3,11 @@ extension Array {
     ///
     /// All later elements must satisfy it too.
     @inlinable
-    package func partitionPoint(where holds: (Element) -> Bool) -> Int {
+    package func partitionPoint(where predicate: (Element) -> Bool) -> Int {
         var (low, high) = (0, count)
         while low < high {
             let middle = (low + high) / 2
-            if holds(self[middle]) { high = middle } else { low = middle + 1 }
+            if predicate(self[middle]) { high = middle } else { low = middle + 1 }
         }
         return low
     }

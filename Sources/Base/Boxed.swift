@@ -13,10 +13,10 @@ package struct Boxed<Value> {
         init(_ value: Value) { self.value = value }
     }
 
-    /// The heap storage.
+    /// The heap storage, or nil if there is no value.
     ///
-    /// Spelled `Optional` here and in `Box`, because with `?` Swift emits a default initializer that other modules must
-    /// call.
+    /// The type is spelled `Optional` here and in `Box`, because `?` implies a default value of nil, which would cost
+    /// other modules a function call.
     @usableFromInline
     var box: Optional<Box>
 
@@ -40,7 +40,7 @@ package struct Boxed<Value> {
     }
 }
 
-// A box is changed in place only while nothing else refers to it.
+// Thread-safe because the heap storage is mutated only while it is uniquely referenced.
 extension Boxed: @unchecked Sendable where Value: Sendable {}
 
 extension Boxed: Equatable where Value: Equatable {

@@ -3,10 +3,10 @@ import NIOCore
 
 extension ClusterService {
     /// Sends a message to members, unless this node has left the cluster; must be called on the cluster's event loop.
-    package func send(_ message: BalancingMessage, to addresses: [PeerAddress]) {
-        self.runner.eventLoop.assertInEventLoop()
-        guard self.runner.lifecycle == .running else { return }
+    package func send(_ message: DataPlanePeerMessage, to addresses: [PeerAddress]) {
+        self.gossipDriver.eventLoop.assertInEventLoop()
+        guard self.gossipDriver.lifecycle == .running else { return }
         let payload: [UInt8] = message.payload
-        for address in addresses { self.runner.send(payload, to: address) }
+        for address in addresses { self.gossipDriver.send(payload, to: address) }
     }
 }

@@ -12,9 +12,9 @@ package final class ClusterService: Service {
     /// How long startup waits for seed DNS lookups when the advertised address depends on them.
     private static let seedLookupTimeout = TimeAmount.seconds(3)
     /// The number of gossip intervals for which the leave announcement is repeated to members that missed it.
-    private static let leaveLingerIntervals = 3
+    private static let leaveAnnouncementIntervals = 3
 
-    let runner: ClusterRunner
+    let gossipDriver: GossipStateMachineDriver
     private let eventLoop: any EventLoop
     private let security: ClusterSettings.Security
     /// Resolved as soon as the sockets are bound.
@@ -32,14 +32,14 @@ package final class ClusterService: Service {
         wallClock: @escaping @Sendable () -> UInt64,
         logger: Logger
     ) throws(KeyFileError) {
-        let security: ClusterSecurity =
+        let security: GossipEncryptionMode =
             switch settings.security {
-            case .keyFile(let path): .sealed(try KeyFile.read(at: path))
+            case .keyFile(let path): .sealed(try ClusterKeyFile.read(at: path))
             case .insecure: .insecure
             }
         self.security = settings.security
         self.eventLoop = eventLoop
-        self.runner = ClusterRunner(
+        self.gossipDriver = GossipStateMachineDriver(
             settings: settings,
             security: security,
             hooks: hooks,
@@ -62,7 +62,7 @@ package final class ClusterService: Service {
             await self.close()
             throw error
         }
-        // Ends by graceful shutdown, or by cancellation when another service failed.
+        // Wait for graceful shutdown, or for cancellation if another service fails.
         try? await gracefulShutdown()
         await self.leave()
         await self.close()
@@ -77,43 +77,46 @@ package final class ClusterService: Service {
     package func waitUntilBound() async throws { _ = try await self.socketsBound.value() }
 
     private func start() async throws {
-        let runner = self.runner
+        let runner = self.gossipDriver
         let settings = runner.settings
         guard let wanted = settings.bindAddress else { return await self.startStandalone() }
         // Bind before the potentially slow disk read, so that startup fails immediately if the address is in use.
         let address = try await self.eventLoop.flatSubmit { runner.transport.openSockets(at: wanted) }.get()
         self.socketsBound.resolve(.success(address))
-        let found = try await runner.persister.load()
-        let lookup = runner.addressMonitor.seedLookup.look(up: settings.seeds)
-        // Waits longer for the lookup of seeds only if the node's own address depends on it.
-        let usesLongTimeout = settings.advertise == nil && (PeerAddress(address)?.isUnspecified ?? true)
-        let result = try? await lookup.failing(after: usesLongTimeout ? Self.seedLookupTimeout : .milliseconds(50))
+        let found = try await runner.overridePersister.load()
+        let lookup = runner.addressMonitor.seedResolver.lookUp(settings.seeds)
+        // Wait longer for the seeds' DNS lookup if the advertised address must be chosen from the network route to a seed.
+        let usesLongTimeout = settings.advertiseAddress == nil && (PeerAddress(address)?.isUnspecified ?? true)
+        let result = try? await lookup.withTimeout(usesLongTimeout ? Self.seedLookupTimeout : .milliseconds(50))
             .get()
         try await self.eventLoop.submit {
             if let result { runner.addressMonitor.apply(result) }
-            try runner.start(bound: address, saved: runner.persister.restore(found, log: runner.logger))
-            if result == nil { runner.addressMonitor.applyWhenComplete(lookup) }
+            try runner.start(
+                boundAddress: address,
+                savedOverrides: runner.overridePersister.restore(found, log: runner.logger)
+            )
+            if result == nil { runner.addressMonitor.applySeedLookupWhenComplete(lookup) }
         }.get()
         self.gossipStarted.resolve(.success(address))
     }
 
-    /// Loads the overrides of a node without a cluster.
+    /// Starts a node that has no cluster by loading its saved backend overrides.
     ///
-    /// Opens no socket and need not wait for ``run()``.
+    /// Opens no socket, and may be called before ``run()``.
     package func startStandalone() async {
-        let runner = self.runner
-        guard let found = try? await runner.persister.load() else { return }
+        let runner = self.gossipDriver
+        guard let found = try? await runner.overridePersister.load() else { return }
         try? await self.eventLoop.submit {
-            runner.startStandalone(saved: runner.persister.restore(found, log: runner.logger))
+            runner.startStandalone(savedOverrides: runner.overridePersister.restore(found, log: runner.logger))
         }.get()
     }
 
     /// Shuts the service down, returning once the backend overrides are saved or saving has failed.
     package func close() async {
-        let runner = self.runner
+        let runner = self.gossipDriver
         try? await self.eventLoop.flatSubmit {
             runner.close()
-            return runner.persister.close()
+            return runner.overridePersister.close()
         }.get()
     }
 
@@ -121,10 +124,10 @@ package final class ClusterService: Service {
     ///
     /// The service then stays idle until it is closed.
     package func leave() async {
-        let runner = self.runner
+        let runner = self.gossipDriver
         let hasPeers = (try? await self.eventLoop.submit { runner.leave() }.get()) ?? false
         guard hasPeers else { return }
-        let pause = TimeAmount(runner.settings.gossipInterval * Self.leaveLingerIntervals)
+        let pause = TimeAmount(runner.settings.gossipInterval * Self.leaveAnnouncementIntervals)
         try? await self.eventLoop.scheduleTask(in: pause) {}.futureResult.get()
     }
 
@@ -132,7 +135,7 @@ package final class ClusterService: Service {
 
     /// Announces a change in this node's metadata.
     package func setMetadata(_ metadata: MemberMetadata) {
-        let runner = self.runner
+        let runner = self.gossipDriver
         self.eventLoop.execute {
             runner.metadata = metadata
             runner.dispatch(.metadata(metadata))
@@ -141,7 +144,7 @@ package final class ClusterService: Service {
 
     /// Records that a health report has changed: all health reports are sampled again and sent with the next load report.
     package func healthReportsChanged() {
-        let runner = self.runner
+        let runner = self.gossipDriver
         self.eventLoop.execute { runner.areHealthReportsStale = true }
     }
 
@@ -154,7 +157,7 @@ package final class ClusterService: Service {
     /// - Returns: False if there are too many overrides or the service is not running.
     @discardableResult
     package func setOverride(_ subject: BackendOverride.Subject, value: UInt32?, expiry: UInt64? = nil) async -> Bool {
-        let runner = self.runner
+        let runner = self.gossipDriver
         let isApplied = try? await self.eventLoop.submit {
             guard runner.lifecycle == .running else { return false }
             runner.dispatch(.setOverride(subject, value: value, expiry: expiry))
@@ -163,18 +166,18 @@ package final class ClusterService: Service {
         return isApplied ?? false
     }
 
-    /// The active overrides, sorted by subject.
+    /// Returns the active backend overrides, sorted by ``BackendOverride/Subject``.
     package func overrides() async -> [BackendOverride] {
-        let runner = self.runner
+        let runner = self.gossipDriver
         return (try? await runner.eventLoop.submit { runner.view?.overrides ?? [] }.get()) ?? []
     }
 
     /// Waits until all overrides of a kind are on disk.
     ///
     /// Returns an error message if they could not be saved.
-    package func waitUntilSaved(_ kind: BackendOverride.Kind) async -> String? {
-        let runner = self.runner
-        return (try? await runner.eventLoop.flatSubmit { runner.persister.whenSaved(kind) }.get()) ?? nil
+    package func waitUntilOverridesSaved(_ kind: BackendOverride.Kind) async -> String? {
+        let runner = self.gossipDriver
+        return (try? await runner.eventLoop.flatSubmit { runner.overridePersister.whenSaved(kind) }.get()) ?? nil
     }
 
     /// Rereads the key file without applying its keys.
@@ -182,34 +185,34 @@ package final class ClusterService: Service {
     /// Returns nil in an insecure cluster.
     package func readKeyFile() throws(KeyFileError) -> KeyRing? {
         guard case .keyFile(let path) = self.security else { return nil }
-        return try KeyFile.read(at: path)
+        return try ClusterKeyFile.read(at: path)
     }
 
     /// Replaces the cluster keys.
     ///
     /// The first encrypts outgoing packets, and any of them can decrypt incoming ones.
     package func replaceKeys(_ ring: KeyRing) {
-        let runner = self.runner
+        let runner = self.gossipDriver
         self.eventLoop.execute { runner.transport.replaceKeys(ring) }
     }
 
     /// The cluster as this node sees it now.
     package func report() async -> ClusterReport {
-        let runner = self.runner
+        let runner = self.gossipDriver
         do {
             return try await self.eventLoop.submit { runner.report() }.get()
         } catch {
-            // The event loop has ended, so no other code uses the runner at the same time.
+            // The event loop has shut down, so it is safe to read the gossip state from this thread.
             return runner.report()
         }
     }
 }
 
-/// Operator commands other than overrides.
+/// Operator commands that remove members and check their connectivity.
 extension ClusterService {
     /// Removes a dead or departed member from the whole cluster.
     package func forgetMember(_ name: String) async -> ForgetMemberResult {
-        let runner = self.runner
+        let runner = self.gossipDriver
         return (try? await runner.eventLoop.submit { runner.forgetMember(name) }.get()) ?? .unavailable
     }
 
@@ -217,7 +220,7 @@ extension ClusterService {
     ///
     /// Returns nil if this node is not in a cluster.
     package func surveyConnectivity() async -> ConnectivitySurveyResult? {
-        let runner = self.runner
+        let runner = self.gossipDriver
         return (try? await runner.eventLoop.flatSubmit { runner.surveyConnectivity() }.get()) ?? nil
     }
 }
@@ -234,12 +237,12 @@ extension ClusterService {
     /// The long timeout is four seconds, and the normal one is under a second.
     ///
     /// - Returns: The replies sorted by member name, or none if this node is not in a cluster.
-    package func queryPeers(_ question: [UInt8], of names: Set<String>? = nil, usesLongTimeout: Bool = false) async
+    package func queryPeers(_ query: [UInt8], named names: Set<String>? = nil, usesLongTimeout: Bool = false) async
         -> [PeerQueryReply]
     {
-        let runner = self.runner
+        let runner = self.gossipDriver
         let replies = runner.eventLoop.flatSubmit {
-            runner.queryPeers(question, of: names, usesLongTimeout: usesLongTimeout)
+            runner.queryPeers(query, named: names, usesLongTimeout: usesLongTimeout)
         }
         return (try? await replies.get()) ?? []
     }
@@ -250,35 +253,38 @@ extension ClusterService {
     /// Resolves a name through other members and returns the freshest result, if any.
     ///
     /// Takes up to three seconds.
-    package func resolveThroughPeers(_ question: PeerLookupResult.Question) async -> PeerLookupResult? {
-        let runner = self.runner
-        return (try? await runner.eventLoop.flatSubmit { runner.resolveThroughPeers(question) }.get()) ?? nil
+    package func resolveNameThroughPeers(_ query: PeerServiceDiscoveryResult.Query) async
+        -> PeerServiceDiscoveryResult?
+    {
+        let runner = self.gossipDriver
+        return (try? await runner.eventLoop.flatSubmit { runner.resolveNameThroughPeers(query) }.get()) ?? nil
     }
 }
 
-/// Certificate sharing, in a format that the caller defines.
+/// Exchanges TLS certificates between members as opaque bytes, which the caller encodes and decodes.
 extension ClusterService {
-    /// This node's certificates have changed: announces their hash, so that members with another hash ask for them.
+    /// Announces the new hash of this node's certificates, so that members whose hash differs request them.
     package func announceCertificates(_ digest: UInt64) {
-        let runner = self.runner
+        let runner = self.gossipDriver
         runner.eventLoop.execute { runner.announceCertificates(digest) }
     }
 
     /// Requests a member's certificates.
     ///
     /// Returns nil if there is no response or the cluster is insecure.
-    package func requestCertificates(of name: String, _ question: [UInt8]) async -> [UInt8]? {
-        let runner = self.runner
-        let response = try? await runner.eventLoop.flatSubmit { runner.requestCertificates(of: name, question) }.get()
+    package func requestCertificates(fromMember name: String, _ request: [UInt8]) async -> [UInt8]? {
+        let runner = self.gossipDriver
+        let response = try? await runner.eventLoop.flatSubmit { runner.requestCertificates(fromMember: name, request) }
+            .get()
         return response ?? nil
     }
 }
 
 extension EventLoopFuture where Value: Sendable {
-    /// Returns a future with the same result, which fails if it does not complete within `time`.
-    fileprivate func failing(after time: TimeAmount) -> EventLoopFuture<Value> {
+    /// Returns a future with the same result, which fails if it does not complete within `timeout`.
+    fileprivate func withTimeout(_ timeout: TimeAmount) -> EventLoopFuture<Value> {
         let promise = self.eventLoop.makePromise(of: Value.self)
-        let task = self.eventLoop.scheduleTask(in: time) { promise.fail(ClusterError.stopped) }
+        let task = self.eventLoop.scheduleTask(in: timeout) { promise.fail(ClusterError.stopped) }
         self.whenComplete {
             task.cancel()
             promise.completeWith($0)

@@ -18,7 +18,8 @@ package struct ClusterSettings: Sendable {
 
     /// How gossip traffic is secured.
     package enum Security: Sendable, Equatable {
-        /// Packets are sealed with the first key of this file and opened with any of them.
+        /// The path of a key file, whose first key encrypts outgoing packets and any of whose keys can decrypt incoming
+        /// ones.
         case keyFile(String)
         /// Packets are neither encrypted nor authenticated.
         case insecure
@@ -33,11 +34,10 @@ package struct ClusterSettings: Sendable {
     ///
     /// Nil for a standalone node, which only stores overrides.
     package var bindAddress: SocketAddress?
-    /// The address at which others reach this node; port 0 stands for the port bound to.
+    /// The gossip address advertised to other members; port 0 means the bound port.
     ///
-    /// Nil for the address bound to, or, when that is a wildcard, the address that the kernel would send from to the first
-    /// seed.
-    package var advertise: SocketAddress?
+    /// Nil uses the bind address or, if that is a wildcard, the source address of the route to the first seed.
+    package var advertiseAddress: SocketAddress?
     /// The addresses at which to look for members; this node may be among them.
     package var seeds: [Seed]
     package var security: Security
@@ -45,17 +45,17 @@ package struct ClusterSettings: Sendable {
     package var clusterName: String
     /// The time between two load reports.
     package var gossipInterval: Duration
-    /// The directory in which overrides are saved across restarts; nil to save none.
+    /// The directory in which operators' backend overrides are saved across restarts; nil disables saving.
     package var stateDirectory: String?
     /// The gossip protocol's intervals, timeouts and size limits.
     package var gossip = GossipSettings()
     /// The DNS resolver options for seeds, which tests replace with a stub.
-    var seedLookupOptions = SeedLookup.Options()
+    var seedLookupOptions = SeedResolver.Options()
 
-    /// Whose override files this node may adopt.
+    /// Whether this node, if it has no file of backend overrides, may load those saved under other node names.
     ///
     /// Without a cluster, each instance on a host has separate overrides.
-    var adoptionPolicy: OverridePersister.AdoptionPolicy {
+    var overrideFileAdoptionPolicy: BackendOverridePersister.AdoptionPolicy {
         self.bindAddress != nil ? .cluster : self.metadata.instance == 0 ? .formerNodes : .never
     }
 
@@ -67,7 +67,7 @@ package struct ClusterSettings: Sendable {
         epoch: UInt64,
         metadata: MemberMetadata,
         bindAddress: SocketAddress?,
-        advertise: SocketAddress? = nil,
+        advertiseAddress: SocketAddress? = nil,
         seeds: [Seed] = [],
         security: Security,
         clusterName: String = "apus",
@@ -78,7 +78,7 @@ package struct ClusterSettings: Sendable {
         self.epoch = epoch
         self.metadata = metadata
         self.bindAddress = bindAddress
-        self.advertise = advertise
+        self.advertiseAddress = advertiseAddress
         self.seeds = seeds
         self.security = security
         self.clusterName = clusterName

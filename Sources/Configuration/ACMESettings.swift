@@ -1,15 +1,15 @@
 /// The `certificates` section: ACME settings for listeners with `tls: auto`.
 package struct ACMESettings: Sendable, Equatable {
     /// The contact address of the ACME account; none by default.
-    package var email: String?
+    package var contactEmail: String?
     /// The ACME server that issues certificates.
     ///
     /// Default Let's Encrypt.
     package var acmeServer = ACMEServer.letsEncrypt
-    /// An existing account with the CA; none by default.
-    package var account: ExternalAccount?
-    /// Settings for the DNS-01 challenge; nil, the default, uses ``challenges``.
-    package var dns: DNS?
+    /// The external account binding (EAB) credentials for the CA; none by default.
+    package var externalAccount: ExternalAccount?
+    /// Settings for the ACME DNS-01 challenge; nil, the default, uses HTTP-01 or TLS-ALPN-01 instead.
+    package var dnsChallenge: DNS?
     /// The non-DNS challenge types in order of preference.
     ///
     /// The default depends on the listeners' ports.
@@ -17,37 +17,37 @@ package struct ACMESettings: Sendable, Equatable {
 
     /// An ACME challenge type for which the CA connects to this node.
     package enum Challenge: String, Sendable, CaseIterable {
-        /// An HTTP response on port 80 (RFC 8555, 8.3).
+        /// The HTTP-01 challenge: serves a validation token on port 80 (RFC 8555 section 8.3).
         case http = "http-01"
-        /// A challenge certificate on port 443 (RFC 8737).
+        /// The TLS-ALPN-01 challenge: serves a validation certificate on port 443 (RFC 8737).
         case tls = "tls-alpn-01"
     }
 
     /// The ACME certificate profile; nil uses the CA's default.
-    package var profile: String?
+    package var certificateProfile: String?
     /// The common name of the preferred chain's root CA; nil uses the default chain.
-    package var chain: String?
+    package var preferredChainRootName: String?
 
     /// An ACME server (RFC 8555).
     package struct ACMEServer: Sendable, Equatable {
         /// The ACME directory URL.
-        package var url: String
+        package var directoryURL: String
         /// The PEM file of CAs that verify the server's certificate; nil, the default, uses the system trust store.
         package var caFile: String?
 
-        package init(url: String, caFile: String? = nil) {
-            self.url = url
+        package init(directoryURL: String, caFile: String? = nil) {
+            self.directoryURL = directoryURL
             self.caFile = caFile
         }
 
         /// The Let's Encrypt production server, configured as `letsencrypt`.
-        package static let letsEncrypt = Self(url: "https://acme-v02.api.letsencrypt.org/directory")
+        package static let letsEncrypt = Self(directoryURL: "https://acme-v02.api.letsencrypt.org/directory")
         /// The ZeroSSL server, configured as `zerossl`; it requires external account binding.
-        static let zeroSSL = Self(url: "https://acme.zerossl.com/v2/DV90")
+        static let zeroSSL = Self(directoryURL: "https://acme.zerossl.com/v2/DV90")
         /// ACME servers that can be configured by name.
-        static let namedServers = [
+        static let wellKnownServersByName = [
             "letsencrypt": letsEncrypt,
-            "letsencrypt-staging": Self(url: "https://acme-staging-v02.api.letsencrypt.org/directory"),
+            "letsencrypt-staging": Self(directoryURL: "https://acme-staging-v02.api.letsencrypt.org/directory"),
             "zerossl": zeroSSL,
         ]
     }
@@ -55,14 +55,14 @@ package struct ACMESettings: Sendable, Equatable {
     /// External account binding (EAB): links the cluster's ACME account to an existing account with the CA.
     package struct ExternalAccount: Sendable, Equatable {
         package var keyID: String
-        /// The file with the base64 key issued by the CA.
+        /// The path of the file with the base64 external account binding key issued by the CA.
         package var keyFile: String
     }
 
-    /// How TXT records are set and removed.
+    /// DNS-01 challenge settings: how the challenge's TXT records are created and removed.
     package struct DNS: Sendable, Equatable {
         package var provider: Provider
-        /// How long to wait until all name servers have a new record.
+        /// How long to wait for a challenge's TXT record to reach all name servers.
         ///
         /// Default 30 s.
         package var propagationDelay = Duration.seconds(30)
@@ -79,9 +79,9 @@ package struct ACMESettings: Sendable, Equatable {
         package struct Server: Sendable, Equatable {
             /// The name server's address; always an IP address, never a host name.
             package var address: Endpoint
-            package var keyName: String
-            /// The file with the key in base64, for HMAC-SHA256.
-            package var keyFile: String
+            package var tsigKeyName: String
+            /// The path of the file with the base64-encoded HMAC-SHA256 TSIG key.
+            package var tsigKeyFile: String
         }
     }
 }

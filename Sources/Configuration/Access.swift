@@ -9,18 +9,19 @@ extension Route {
         case forwardAuth(ForwardAuth)
         /// JWT validation (`jwt`).
         case token(JWTAuth)
-        /// `openid`, optionally combined with `jwt`.
+        /// OpenID Connect login (`openid`), optionally combined with JWT validation (`jwt`).
         indirect case oidc(OIDC)
-        /// `off` on a route whose listener authenticates.
+        /// The route turns off the authentication that it would inherit from its listener.
         ///
-        /// The listener's identity headers are stripped from requests.
+        /// `hiding` lists the listener's identity headers, which are stripped from requests so that clients cannot
+        /// forge them.
         case open(hiding: [String])
 
         /// The headers that pass an authenticated client's identity to backends.
         package var identityHeaders: [String] {
             switch self {
             case .basicAuth(let passwords): passwords.userHeader.map { [$0] } ?? []
-            case .forwardAuth(let service): service.copiedHeaders
+            case .forwardAuth(let service): service.copiedResponseHeaders
             case .token(let tokens): tokens.claimHeaders.map(\.name)
             case .oidc(let signIn): (signIn.claimHeaders + (signIn.jwt?.claimHeaders ?? [])).map(\.name)
             case .open: []
@@ -30,8 +31,8 @@ extension Route {
         /// The query parameter that may carry a token, if any.
         package var tokenParameter: String? {
             switch self {
-            case .token(let tokens): tokens.parameter
-            case .oidc(let signIn): signIn.jwt?.parameter
+            case .token(let tokens): tokens.tokenQueryParameter
+            case .oidc(let signIn): signIn.jwt?.tokenQueryParameter
             case .basicAuth, .forwardAuth, .open: nil
             }
         }
@@ -39,10 +40,10 @@ extension Route {
 
     /// The `basic_auth` settings of a route or listener (RFC 7617).
     package struct BasicAuth: Sendable, Equatable {
-        /// `users_file`: an `htpasswd` file; nil if the users are listed in ``users``.
-        package var file: String?
+        /// `users_file`: an `htpasswd` file; nil if the users are listed in ``passwordHashesByUser``.
+        package var usersFile: String?
         /// `users`: password hashes by user name.
-        package var users: [String: String] = [:]
+        package var passwordHashesByUser: [String: String] = [:]
         /// The realm shown in the browser's password prompt.
         ///
         /// Default `Restricted`.
@@ -54,31 +55,35 @@ extension Route {
     /// The `forward_auth` settings of a route or listener: an external service authorizes each request.
     package struct ForwardAuth: Sendable, Equatable {
         /// The index of the auth service's pool in ``Configuration/pools``.
-        package var pool: Int
-        /// The path that is requested from the service, with a query if there is one.
+        package var poolIndex: Int
+        /// The path, with an optional query, that is requested from the auth service.
         ///
         /// Default `/`.
         package var path: String
         /// The `Host` header sent to the auth service; nil, the default, forwards the client's.
         package var host: String?
         /// Headers copied from the auth response to the backend request; clients cannot set them.
-        package var copiedHeaders: [String]
+        package var copiedResponseHeaders: [String]
         /// The redirect target when the auth service returns 401; nil forwards the 401 to the client.
         package var loginURL: String?
         /// Which clients get login redirects, including the auth service's own; all others get 401.
         ///
         /// Default `browsers`.
-        package var loginFor = LoginAudience.browsers
+        package var loginRedirectAudience = LoginAudience.browsers
         /// Whether the login page gets the original request's path or full URL to return to.
         ///
         /// Nil passes the path if the login page is on the same host, otherwise the URL.
         package var returnTarget: ReturnTarget?
         /// The request headers sent to the auth service, besides those that Apus adds; nil sends all.
-        package var sentHeaders: [String]?
+        package var sentRequestHeaders: [String]?
+        /// The path and header changes applied to the request that the auth service sees.
+        ///
+        /// They come only from Traefik middlewares that precede `forwardauth`.
+        package var precedingChanges: RequestChangesBeforeForwardAuth?
 
         /// `login_for`: which clients are redirected to the login page.
         package enum LoginAudience: String, Sendable, CaseIterable {
-            /// Clients that request a web page.
+            /// Only clients that request an HTML page are redirected to the login page.
             case browsers
             case all
             case none
@@ -88,22 +93,22 @@ extension Route {
         package enum ReturnTarget: String, Sendable, CaseIterable { case path, url }
     }
 
-    /// The `jwt` of a route or a listener: JSON Web Tokens (RFC 7519).
+    /// The `jwt` settings of a route or listener: JSON Web Token validation (RFC 7519).
     package struct JWTAuth: Sendable, Equatable {
-        /// Public keys as a JWK Set (RFC 7517).
-        package var keys: JWKSLocation
-        /// Accepted issuers of tokens; empty for any issuer whose key is among ``keys``.
+        /// The file or URL of the JWK Set (RFC 7517) with the public keys that verify tokens.
+        package var jwksLocation: JWKSLocation
+        /// The accepted `iss` claims; empty accepts any issuer whose key is in the JWK Set.
         package var issuers: [String]
-        /// Accepted audiences, one of which a token must be for; empty for any.
+        /// The accepted `aud` claims, of which a token needs one; empty accepts any audience.
         package var audiences: [String]
         /// The allowed clock skew between the issuer and this node.
         ///
         /// Default 1 min, as in Envoy.
         package var leeway: Duration
         /// The cookie that carries the token; nil uses `Authorization: Bearer`.
-        package var cookie: String?
+        package var tokenCookie: String?
         /// The query parameter that carries the token if the request has no other token.
-        package var parameter: String?
+        package var tokenQueryParameter: String?
         /// Maps backend request headers to the claims that supply their values.
         package var claimHeaders: [HeaderLine]
     }
@@ -115,17 +120,17 @@ extension Route {
         case url(String)
     }
 
-    /// The `cors` of a route or a listener.
+    /// The `cors` settings of a route or listener.
     package struct CORS: Sendable, Equatable {
         /// Allowed origins, where one `*` may match part of the host or a port; nil allows all.
-        package var origins: [String]?
-        /// Allowed methods; empty allows all.
-        package var methods: [String] = []
-        /// Allowed request headers; empty allows all.
-        package var headers: [String] = []
+        package var allowedOrigins: [String]?
+        /// The HTTP methods that cross-origin requests may use; empty allows all.
+        package var allowedMethods: [String] = []
+        /// The request headers that cross-origin requests may use; empty allows all.
+        package var allowedHeaders: [String] = []
         /// Response headers exposed to scripts, besides the CORS-safelisted ones.
         package var exposedHeaders: [String] = []
-        /// Whether browsers send cookies and passwords along.
+        /// Whether cross-origin requests may include credentials (`Access-Control-Allow-Credentials`).
         package var allowsCredentials = false
         /// How long a browser may cache a preflight response; nil uses the browser's default.
         package var maxAge: Duration?
@@ -133,9 +138,10 @@ extension Route {
 }
 
 extension Listener {
-    /// Headers that are never stripped, although authentication may overwrite them: credentials, and headers that Apus
-    /// reads itself.
-    fileprivate static let unstrippedHeaders: Set<String> = [
+    /// Request headers that are not stripped from client requests even if a route uses them to pass the user's identity.
+    ///
+    /// They carry credentials or are read by Apus itself. Authentication may still overwrite them.
+    fileprivate static let neverStrippedHeaders: Set<String> = [
         "authorization", "cookie", "forwarded", "x-real-ip", "x-forwarded-for", "x-forwarded-proto", "x-forwarded-host",
         "x-forwarded-port", "x-forwarded-prefix", "x-forwarded-client-cert", "x-request-id", "traceparent",
         "tracestate", "via", "cdn-loop", "max-forwards",
@@ -148,16 +154,16 @@ extension Listener {
 }
 
 extension [Route] {
-    /// The identity headers of all these routes.
+    /// The headers in which any of these routes passes an authenticated client's identity to backends.
     package var identityHeaders: [String] { flatMap { $0.authentication?.identityHeaders ?? [] } }
 
-    /// Headers stripped on every route of the listener, because at least one route uses them as identity headers.
-    package var strippedHeaders: [String] {
+    /// The headers in which any route passes the user's identity; all routes strip them so that clients cannot forge them.
+    package var strippedIdentityHeaders: [String] {
         let others = flatMap { route in
             if case .open(let names)? = route.authentication { names } else { [String]() }
         }
         return Set((identityHeaders + others).map(Listener.normalizedHeaderName)).subtracting(
-            Listener.unstrippedHeaders
+            Listener.neverStrippedHeaders
         ).sorted()
     }
 }

@@ -1,44 +1,46 @@
 import Base
 
 extension Configuration {
-    /// Access control for the admin API: the `admin` section except for its first address.
+    /// The admin API's access control settings and additional listening addresses.
     package struct AdminAccess: Sendable, Equatable {
-        /// Addresses on which the API listens besides ``Configuration/admin``; at most seven, by default none.
-        package var otherAddresses: [Endpoint]
+        /// Addresses on which the API listens besides ``Configuration/adminAddress``; at most seven, by default none.
+        package var additionalListenAddresses: [Endpoint]
         /// Host names that browsers may use for the API besides addresses and `localhost`, in lower case.
-        package var hosts: [String]
+        package var allowedHostNames: [String]
         /// The absolute path of the file of tokens required from TCP clients; nil, the default, requires none.
         package var tokenFile: String?
-        /// Which addresses accept commands; all by default.
-        package var commands: CommandPolicy
+        /// Which admin addresses accept state-changing commands; all by default.
+        package var commandPolicy: CommandPolicy
 
-        /// Which admin addresses accept commands.
+        /// Which of the admin API's listening addresses accept state-changing commands.
         package enum CommandPolicy: String, Sendable, CaseIterable {
             case all
-            /// Unix sockets only.
+            /// Admin commands are accepted only over Unix sockets.
             case socket
         }
 
-        /// Access is unrestricted by default.
+        /// Creates admin API access settings, which are unrestricted by default.
         package init(
-            otherAddresses: [Endpoint] = [],
-            hosts: [String] = [],
+            additionalListenAddresses: [Endpoint] = [],
+            allowedHostNames: [String] = [],
             tokenFile: String? = nil,
-            commands: CommandPolicy = .all
+            commandPolicy: CommandPolicy = .all
         ) {
-            self.otherAddresses = otherAddresses
-            self.hosts = hosts
+            self.additionalListenAddresses = additionalListenAddresses
+            self.allowedHostNames = allowedHostNames
             self.tokenFile = tokenFile
-            self.commands = commands
+            self.commandPolicy = commandPolicy
         }
     }
 }
 
 extension Configuration {
-    /// The highest instance number for which the admin and metrics ports are valid; nil when neither port depends on the
-    /// instance.
-    package var maxAdminInstance: Int? {
-        ([admin, metrics].compactMap { $0 } + adminAccess.otherAddresses).compactMap { endpoint in
+    /// The highest instance number whose admin and metrics ports, which increase by one per instance, do not exceed 65535.
+    ///
+    /// Nil if neither uses a fixed TCP port.
+    package var maxInstanceNumberWithValidPorts: Int? {
+        ([adminAddress, metricsAddress].compactMap { $0 } + adminAccess.additionalListenAddresses).compactMap {
+            endpoint in
             if case .ip(_, let port) = endpoint, port > 0 { 65_536 - port } else { nil }
         }.min()
     }
@@ -50,7 +52,7 @@ extension Endpoint {
         switch self {
         case .unix: true
         case .host(let name, _): name.lowercased() == "localhost"
-        case .ip(let text, _): ScopedAddress(text)?.address.isLoopback == true
+        case .ip(let text, _): ScopedIPAddress(text)?.address.isLoopback == true
         }
     }
 }

@@ -1,13 +1,15 @@
-/// An entry of an external backend list; unset values come from the pool entry that references the list.
+/// A backend from an external list, such as a file or URL.
+///
+/// Unset values are inherited from the `backends` entry that references the list.
 package struct BackendListEntry: Sendable, Equatable {
-    /// The `name` key; defaults to the address as written.
+    /// The backend's name; defaults to its address as written.
     package var name: String
     package var address: Endpoint
     package var weight: Int?
     package var maxConnections: Int?
     package var zone: String?
-    package var backup: Int?
-    package var addresses: Pool.AddressSelection?
+    package var backupLevel: Int?
+    package var addressSelection: Pool.AddressSelection?
 
     package init(name: String, address: Endpoint) {
         self.name = name
@@ -22,16 +24,16 @@ package struct BackendListEntry: Sendable, Equatable {
             weight: weight ?? template.weight,
             maxConnections: maxConnections ?? template.maxConnections,
             zone: zone ?? template.zone,
-            backup: backup ?? template.backup,
-            addresses: addresses ?? template.addresses
+            backupLevel: backupLevel ?? template.backupLevel,
+            addressSelection: addressSelection ?? template.addressSelection
         )
     }
 }
 
 extension Pool.Backend {
-    /// The maximum value of `backup`.
+    /// The highest failover tier that a backend's `backup` setting may specify.
     package static let maxBackupLevel = 16
 
-    /// Defaults for a list's backends; the name and address are placeholders.
-    package static let template = Self(name: "", address: .unix(""), weight: 1, maxConnections: nil)
+    /// The default settings for backends from an external list; the name and address are placeholders.
+    package static let externalListDefaults = Self(name: "", address: .unix(""), weight: 1, maxConnections: nil)
 }

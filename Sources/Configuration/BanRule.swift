@@ -1,46 +1,48 @@
 /// An entry of `ban`: which offenses get a client banned, and for how long.
 package struct BanRule: Sendable, Equatable {
-    /// The offenses to count, besides ``statuses`` and ``paths``.
+    /// The kinds of event that count toward a ban, in addition to the configured statuses and paths.
     package var offenses: Set<Offense> = []
     /// Response statuses that count as offenses, whether local or from a backend.
-    package var statuses: [ClosedRange<Int>] = []
-    /// Path prefixes that no legitimate client requests.
-    package var paths: [String] = []
+    package var offendingStatuses: [ClosedRange<Int>] = []
+    /// Path prefixes that no legitimate client requests; a request for one counts toward a ban.
+    package var offendingPathPrefixes: [String] = []
     /// The cluster-wide number of offenses that triggers a ban, 1 to 10,000.
     ///
-    /// Default 10, or 1 if only ``paths`` are counted.
-    package var count = 10
+    /// Default 10, or 1 if only ``offendingPathPrefixes`` are counted.
+    package var offenseThreshold = 10
     /// `within`: the period over which offenses are counted, 1 s to 24 h.
     package var window = Duration.seconds(600)
     /// `for`: how long the first ban lasts; each further one lasts twice as long as the one before.
-    package var duration = Duration.seconds(600)
+    package var initialBanDuration = Duration.seconds(600)
     /// `max`: the maximum ban duration.
-    package var maxDuration = Duration.seconds(86_400)
+    package var maxBanDuration = Duration.seconds(86_400)
     /// The key that identifies a client; nil, the default, uses its IP address.
-    package var key: Pool.HashKey?
+    package var clientKey: Pool.HashKey?
     /// Clients exempt from bans on all listeners.
-    package var except: [AddressRange] = []
+    package var exemptAddresses: [AddressRange] = []
     /// Blocklists of addresses that the listener rejects.
-    package var lists: [BanList] = []
+    package var blocklists: [IPBlocklistSource] = []
 
     package enum Offense: String, Sendable, CaseIterable {
-        /// A request was rejected by a limit, by a route or as malformed.
+        /// Counts requests that were rejected by a limit, by a route or as malformed.
         case refusals
-        /// A password or a token was wrong.
+        /// Counts requests with a wrong password or token.
         case failedLogins = "failed_logins"
         case requests
     }
 
-    /// Whether the rule counts any offense; it may have only blocklists or exemptions.
-    package var countsOffenses: Bool { !offenses.isEmpty || !statuses.isEmpty || !paths.isEmpty }
+    /// Whether the rule bans clients for their behavior, rather than only listing blocklists or exemptions.
+    package var countsOffenses: Bool {
+        !offenses.isEmpty || !offendingStatuses.isEmpty || !offendingPathPrefixes.isEmpty
+    }
 }
 
 /// The source of an externally maintained IP blocklist.
-package enum BanList: Sendable, Equatable {
+package enum IPBlocklistSource: Sendable, Equatable {
     case file(String)
     case url(Pool.RemoteList)
 
-    /// The path or URL that identifies the list; may contain secrets.
+    /// The path or URL that identifies the blocklist; may contain secrets.
     package var location: String {
         switch self {
         case .file(let path): path
@@ -48,13 +50,13 @@ package enum BanList: Sendable, Equatable {
         }
     }
 
-    /// The name shown in logs and reports.
-    package var name: String { if case .url(let list) = self { list.name } else { location } }
+    /// The blocklist's name in logs and reports.
+    package var name: String { if case .url(let list) = self { list.displayName } else { location } }
 }
 
 extension Configuration {
-    /// The clients that any rule exempts from bans.
+    /// The client address ranges that any listener or route exempts from bans.
     package var banExemptions: [AddressRange] {
-        listeners.flatMap { $0.bans + $0.routes.flatMap(\.bans) }.flatMap(\.except)
+        listeners.flatMap { $0.banRules + $0.routes.flatMap(\.banRules) }.flatMap(\.exemptAddresses)
     }
 }

@@ -9,29 +9,29 @@ extension Configuration {
         ///
         /// Default `0.0.0.0:7946`: other hosts must reach it, and memberlist and Serf use the same port.
         package var address: Endpoint
-        /// The `.ip` address advertised to members if it differs from the one they see, as behind NAT; never a
-        /// wildcard.
-        package var advertise: Endpoint?
+        /// The IP address and port at which other members should contact this node, such as its NAT address; never a wildcard.
+        package var advertisedAddress: Endpoint?
         /// Seed members (`.ip` or `.host`); one live seed is enough, and the list may include this node.
         ///
         /// Default none: the others join this node.
-        package var join: [Endpoint]
+        package var seedAddresses: [Endpoint]
         /// The encryption mode of gossip traffic.
         package var security: Security
-        /// How often in-flight counts are sent to the other members, 20 ms to 1 s.
+        /// How often in-flight request counts are sent to the other members, 20 ms to 1 s.
         ///
-        /// Default 100 ms: for 50 nodes it costs each 0.6 MB/s, and balancing gains little from less.
+        /// Default 100 ms: with 50 nodes, each sends 0.6 MB/s, and a shorter interval barely improves balancing.
         package var gossipInterval: Duration
-        /// How long a starting node waits to receive the cluster's overrides, up to 10 minutes.
+        /// How long a starting node waits to receive the cluster's backend overrides, such as drains; up to 10 minutes.
         ///
-        /// Default 10 s: a slower transfer is stuck. The node does not wait if no member responds.
+        /// Default 10 s, since a transfer that takes longer has probably stalled. The node does not wait if no member
+        /// responds.
         package var joinTimeout: Duration
 
         /// Whether gossip traffic is encrypted with a shared key or sent in plaintext.
         package enum Security: Sendable, Equatable {
             /// Gossip is encrypted with the first key in this file; any of its keys can decrypt.
             case keyFile(String)
-            /// No protection; requires an explicit `insecure: true`.
+            /// Gossip is neither encrypted nor authenticated; requires an explicit `insecure: true`.
             case insecure
         }
 
@@ -42,13 +42,14 @@ extension Configuration {
             let offset = max(0, (instance ?? 1) - 1)
             var cluster = self
             cluster.address = Self.offsettingPort(address, by: offset)
-            cluster.advertise = advertise.map { Self.offsettingPort($0, by: offset) }
+            cluster.advertisedAddress = advertisedAddress.map { Self.offsettingPort($0, by: offset) }
             return cluster
         }
 
-        /// The highest instance number whose offset gossip ports are still valid.
+        /// The highest instance number whose gossip ports, which increase by one per instance, are still valid port
+        /// numbers.
         package var maxInstanceNumber: Int {
-            let ports = [address, advertise].compactMap { endpoint -> Int? in
+            let ports = [address, advertisedAddress].compactMap { endpoint -> Int? in
                 guard case .ip(_, let port)? = endpoint, port > 0 else { return nil }
                 return port
             }

@@ -1,12 +1,12 @@
 extension Configuration {
     /// The maximum configuration size in bytes, with includes; it fits about ten thousand backends and bounds parsing
     /// work.
-    package static let fileSizeLimit = 1 << 20
+    package static let maxFileBytes = 1 << 20
 
     /// Parses and validates a configuration string.
     ///
     /// - Parameters:
-    ///   - yaml: YAML 1.1 without tags or duplicate keys, at most ``fileSizeLimit`` bytes.
+    ///   - yaml: YAML 1.1 without tags or duplicate keys, at most ``maxFileBytes`` bytes.
     ///   - file: The file's path, for error messages and relative paths.
     ///   - environment: Provides included files, environment variables and values stored in files.
     ///   - host: The instances that share this host.
@@ -19,9 +19,9 @@ extension Configuration {
         yaml: String,
         file: String,
         environment: any ConfigurationEnvironment = EmptyConfigurationEnvironment(),
-        host: HostInfo = HostInfo(),
+        host: LocalMachineInfo = LocalMachineInfo(),
         checkRegex: (String) -> String?,
-        checkFile: (ConfiguredFile) -> [FileProblem] = { _ in [] },
+        checkFile: (ReferencedFile) -> [ReferencedFileDiagnostic] = { _ in [] },
         warn: (ConfigurationError) -> Void = { _ in }
     ) throws(ConfigurationErrors) -> Configuration {
         try load(
@@ -38,7 +38,7 @@ extension Configuration {
     /// Parses and validates a configuration file in UTF-8, or in UTF-16 as some Windows editors save it.
     ///
     /// - Parameters:
-    ///   - bytes: The file's contents, at most ``fileSizeLimit`` bytes.
+    ///   - bytes: The file's contents, at most ``maxFileBytes`` bytes.
     ///   - file: The file's path, for error messages and relative paths.
     ///   - environment: Provides included files, environment variables and values stored in files.
     ///   - host: The instances that share this host.
@@ -52,19 +52,21 @@ extension Configuration {
         bytes: [UInt8],
         file: String,
         environment: any ConfigurationEnvironment = EmptyConfigurationEnvironment(),
-        host: HostInfo = HostInfo(),
-        shared: SharedFragment? = nil,
+        host: LocalMachineInfo = LocalMachineInfo(),
+        shared: RolloutConfigurationFiles? = nil,
         checkRegex: (String) -> String?,
-        checkFile: (ConfiguredFile) -> [FileProblem] = { _ in [] },
+        checkFile: (ReferencedFile) -> [ReferencedFileDiagnostic] = { _ in [] },
         warn: (ConfigurationError) -> Void = { _ in }
     ) throws(ConfigurationErrors) -> Configuration {
         let report = ValidationReport(file: file, host: host)
         var inclusion = IncludeResolver(report: report, environment: environment)
-        let configuration = inclusion.mergedTree(of: bytes, named: file, sharing: shared).flatMap { root in
-            Configuration.read(ConfigurationValue(value: root.value, location: root.location, path: "", report: report))
+        let configuration = inclusion.mergedTree(of: bytes, atPath: file, rollout: shared).flatMap { root in
+            Configuration.read(
+                ConfigurationValue(value: root.value, location: root.location, keyPath: "", report: report)
+            )
         }
         report.runDeferredChecks(regex: checkRegex, file: checkFile)
-        let errors = report.finish()
+        let errors = report.finalizeErrors()
         var reported: Set<String> = []
         for warning in report.warnings where reported.insert(warning.description).inserted { warn(warning) }
         if let errors { throw errors }

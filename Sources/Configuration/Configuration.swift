@@ -5,54 +5,55 @@
 package struct Configuration: Sendable, Equatable {
     /// The node's name, zone and thread count.
     package var node: NodeSettings
-    /// How this node finds the others; nil for a single node, when the file has no `cluster` section.
+    /// Member discovery and gossip settings; nil for a single node, whose file has no `cluster` section.
     package var cluster: Cluster?
-    /// Listeners in file order; empty only before the first rollout.
+    /// The listeners in file order; empty only while the node waits for its first configuration rollout from the cluster.
     ///
     /// Addresses are unique, except those with port 0.
     package var listeners: [Listener]
-    /// The file's pools in order, followed by those from dynamic sources.
+    /// The pools of the configuration file in order, followed by those from Docker and Kubernetes.
     package var pools: ChunkedList<Pool>
     /// The health endpoint for a layer 4 load balancer; nil without a `health` section.
-    package var health: Health?
+    package var healthEndpoint: Health?
     /// The admin API address; nil with `admin: off`.
     ///
     /// Default `127.0.0.1:9901`: local only, since without a token anyone can send commands.
-    package var admin: Endpoint?
+    package var adminAddress: Endpoint?
     /// Who may use the admin API.
     package var adminAccess = AdminAccess()
-    /// An address that serves `/metrics` alone, besides the admin API; nil, the default, for none.
-    package var metrics: Endpoint?
-    /// How a node shuts down.
+    /// An extra address that serves only `/metrics`, which the admin API also serves; none by default.
+    package var metricsAddress: Endpoint?
+    /// The timing of a graceful shutdown.
     package var drain: Drain
     package var log: Log
     /// ACME settings; nil, the default, if no certificates are ordered.
-    package var certificates: ACMESettings?
+    package var acme: ACMESettings?
     /// DNS settings for backend names.
     package var resolver = ResolverSettings()
     /// Trace export settings; nil, the default, disables export.
-    package var traces: TracingSettings?
+    package var tracing: TracingSettings?
     /// The Docker engine whose containers add pools and routes; none by default.
-    package var docker: DockerSource?
+    package var docker: DockerSourceSettings?
     /// The API server whose Ingresses add pools, routes and certificates; nil for none.
-    package var kubernetes: KubernetesSource?
-    /// Lookup tables for request values, in file order; none by default.
-    package var maps: [ValueMap] = []
-    /// Settings for configuration rollouts; nil, the default, if the host does not take part.
+    package var kubernetes: KubernetesSourceSettings?
+    /// The `maps` section: lookup tables like nginx's `map`, in file order; none by default.
+    package var maps: [VariableMapDefinition] = []
+    /// Settings for receiving configuration from cluster-wide rollouts; nil, the default, disables them on this host.
     package var rollouts: Rollouts?
 
-    /// The pools defined in the file; only these may reference files and URLs or serve TCP and UDP listeners.
-    package var filePools: [Pool] { Array(pools.prefix { $0.origin == nil }) }
+    /// The pools of the configuration file; only these may reference files and URLs or serve TCP and UDP listeners.
+    package var staticPools: [Pool] { Array(pools.prefix { $0.origin == nil }) }
 
     package struct Health: Sendable, Equatable {
-        /// The `FileDescriptorName=` of a socket unit shared by a host's instances, which reports the host's health.
-        package var socket: String?
-        /// The address to bind if systemd passes no socket; nil only if ``socket`` is set.
+        /// The `FileDescriptorName=` of the health endpoint's systemd socket, which all instances share and which
+        /// reports the health of the whole host.
+        package var systemdSocketName: String?
+        /// The health endpoint's address, bound if systemd passes no socket; nil only if ``systemdSocketName`` is set.
         package var address: Endpoint?
 
-        /// A health endpoint: a socket of systemd, an address, or both.
-        package init(socket: String? = nil, address: Endpoint?) {
-            self.socket = socket
+        /// Creates a health endpoint from a systemd socket name, an address, or both.
+        package init(systemdSocketName: String? = nil, address: Endpoint?) {
+            self.systemdSocketName = systemdSocketName
             self.address = address
         }
     }
@@ -60,14 +61,15 @@ package struct Configuration: Sendable, Equatable {
     package struct NodeSettings: Sendable, Equatable {
         /// Name of the node; nil means the host's name.
         package var name: String?
-        /// The host name shared by all instances; nil uses the system's host name.
+        /// The name of the machine, which is the same for all Apus instances on it; nil uses the system's host name.
         package var host: String?
         /// The node's rack or availability zone; none by default.
         ///
         /// Backends in the same zone are preferred.
         package var zone: String?
-        /// Event loops in the data plane, 1 to 256; nil (`auto`), the default, means one for each core the process may use.
-        package var threads: Int?
+        /// Event loops in the data plane, 1 to 256; nil (`auto`), the default, means one for each core the process may
+        /// use.
+        package var threadCount: Int?
         /// The absolute path of the directory for persistent state, such as overrides.
         ///
         /// Default `/var/lib/apus`, which systemd creates (`StateDirectory=`).
@@ -83,16 +85,16 @@ package struct Configuration: Sendable, Equatable {
         /// The memory limit in bytes, at least 16 MiB; above 90 % the node accepts fewer connections.
         ///
         /// Nil (`auto`), the default, uses the machine's memory or the cgroup limit.
-        package var maxMemory: Int?
+        package var maxMemoryBytes: Int?
     }
 
     /// The `drain` section: the timing of a graceful shutdown.
     package struct Drain: Sendable, Equatable {
-        /// How long an unready node keeps accepting, so that the layer 4 load balancer notices; 0 to 24 h.
+        /// How long a draining node keeps accepting connections after it reports not ready; 0 to 24 h.
         ///
-        /// Default 5 s: two probes at 2 s intervals, plus a margin.
-        package var notice: Duration
-        /// How long in-flight exchanges may take after the notice period; 0 to 24 h.
+        /// Default 5 s, so that the layer 4 load balancer notices: two probes at 2 s intervals, plus a margin.
+        package var noticePeriod: Duration
+        /// How long in-flight requests may take to finish once a draining node stops accepting connections; 0 to 24 h.
         ///
         /// Default 30 s, the same as the backend response timeout.
         package var deadline: Duration
@@ -102,7 +104,7 @@ package struct Configuration: Sendable, Equatable {
         /// Least severe level written: trace, debug, info, notice, warning, error or critical; default info.
         package var level: Level
         /// The access log destination; off by default, since it costs one write per request.
-        package var access: AccessDestination
+        package var accessDestination: AccessDestination
         /// The access log format; JSON by default.
         package var accessFormat = AccessFormat.json
         /// Whether secret query parameter values are redacted in the access log; true by default.
@@ -114,7 +116,7 @@ package struct Configuration: Sendable, Equatable {
         /// Nil, the default, uses a size that most receivers accept.
         package var maxMessageSize: Int?
 
-        /// A log level, by swift-log's names.
+        /// A log level, named as in swift-log.
         package enum Level: String, Sendable, CaseIterable {
             case trace, debug, info, notice, warning, error, critical
         }
@@ -127,9 +129,9 @@ package struct Configuration: Sendable, Equatable {
         }
 
         package enum AccessFormat: Sendable, Equatable {
-            /// A JSON object with all available fields.
+            /// Each access log line is a JSON object with all available fields.
             case json
-            /// A template with request and response variables.
+            /// Each access log line is rendered from a template with request and response variables.
             case template(Template)
         }
     }
@@ -139,7 +141,7 @@ package struct Configuration: Sendable, Equatable {
 package enum Endpoint: Sendable, Hashable {
     /// A literal IPv4 or IPv6 address (without brackets) and a port, 0 to 65535; 0 lets the kernel choose.
     case ip(String, port: Int)
-    /// A host name, resolved when the node starts; only for backends and for members to join.
+    /// A host name, resolved when the node starts; allowed only for backends and cluster seeds.
     case host(String, port: Int)
     /// The absolute path of a Unix domain socket, written `unix:/path`.
     case unix(String)
@@ -149,7 +151,7 @@ package enum Endpoint: Sendable, Hashable {
 package struct SourceLocation: Sendable, Hashable {
     package var line: Int
     package var column: Int
-    /// 0 for the main file; included files are numbered in order of inclusion.
+    /// The index of the configuration file: 0 for the main file, then included files in order of inclusion.
     package var fileIndex: Int
 
     package init(line: Int, column: Int, fileIndex: Int = 0) {

@@ -1,17 +1,17 @@
 /// Provides the host's files and environment variables, since this module does no I/O.
 package protocol ConfigurationEnvironment {
-    /// A file's contents; an oversized file may be truncated, but must still exceed ``Configuration/fileSizeLimit``.
-    func bytes(of path: String) throws(UnreadableFile) -> [UInt8]
+    /// A file's contents; an oversized file may be truncated, but must still exceed ``Configuration/maxFileBytes``.
+    func readFile(at path: String) throws(ConfigurationFileReadError) -> [UInt8]
     /// The files whose paths match a pattern with `*`, `?` and `[...]`.
     func paths(matching pattern: String) -> [String]
     /// The path with symbolic links resolved, which is shared by all paths to the same file.
-    func identity(of path: String) -> String
+    func canonicalPath(of path: String) -> String
     /// An environment variable; nil if unset.
-    func variable(_ name: String) -> String?
+    func environmentVariable(_ name: String) -> String?
 }
 
 /// Why a file cannot be read.
-package enum UnreadableFile: Error, Equatable {
+package enum ConfigurationFileReadError: Error, Equatable {
     case directory
     /// Any other failure, with the system's error message.
     case failure(String)
@@ -21,11 +21,13 @@ package enum UnreadableFile: Error, Equatable {
 package struct EmptyConfigurationEnvironment: ConfigurationEnvironment {
     package init() {}
 
-    package func bytes(of path: String) throws(UnreadableFile) -> [UInt8] { throw .failure("there are no files here") }
+    package func readFile(at path: String) throws(ConfigurationFileReadError) -> [UInt8] {
+        throw .failure("files are unavailable")
+    }
 
     package func paths(matching pattern: String) -> [String] { [] }
 
-    package func identity(of path: String) -> String { path }
+    package func canonicalPath(of path: String) -> String { path }
 
-    package func variable(_ name: String) -> String? { nil }
+    package func environmentVariable(_ name: String) -> String? { nil }
 }

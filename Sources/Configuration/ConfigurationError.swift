@@ -5,16 +5,16 @@ package struct ConfigurationError: Error, Sendable, Equatable, CustomStringConve
     /// The start of the invalid key or value.
     package var location: SourceLocation
     /// The key path, such as `pools.api.backends[0].weight`; empty for the file as a whole.
-    package var path: String
+    package var keyPath: String
     /// One line that states the problem and how to fix it.
     package var message: String
-    /// Whether the configuration is still usable.
+    /// Whether this is only a warning, so that the configuration can still be used.
     package var isWarning = false
 
-    /// `FILE:LINE:COLUMN: error: PATH: MESSAGE`, or with `warning`, in one line.
+    /// The error on one line, as `FILE:LINE:COLUMN: error: PATH: MESSAGE`; a warning has `warning` instead of `error`.
     package var description: String {
-        let place = "\(file):\(location.line):\(location.column): \(isWarning ? "warning" : "error"): "
-        return path.isEmpty ? place + message : place + path + ": " + message
+        let prefix = "\(file):\(location.line):\(location.column): \(isWarning ? "warning" : "error"): "
+        return keyPath.isEmpty ? prefix + message : prefix + keyPath + ": " + message
     }
 }
 

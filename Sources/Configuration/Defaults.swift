@@ -1,13 +1,13 @@
-// All defaults. The reason for each is documented on its property.
+// The default values of all settings. The reason for each is documented on the setting's property.
 
 extension Configuration {
     /// The default admin API address; local only, since no token is required.
-    package static let adminDefault = Endpoint.ip("127.0.0.1", port: 9901)
+    package static let defaultAdminAddress = Endpoint.ip("127.0.0.1", port: 9901)
 }
 
 extension Configuration.NodeSettings {
-    /// Uses the host name, no zone and one event loop per core.
-    package static let defaults = Self(name: nil, threads: nil, stateDirectory: "/var/lib/apus")
+    /// Defaults: the host name as the node name, no zone, and one event loop per core.
+    package static let defaults = Self(name: nil, threadCount: nil, stateDirectory: "/var/lib/apus")
 }
 
 extension Configuration.Cluster {
@@ -15,7 +15,7 @@ extension Configuration.Cluster {
     static let defaults = Self(
         name: "apus",
         address: .ip("0.0.0.0", port: 7946),
-        join: [],
+        seedAddresses: [],
         security: .insecure,
         gossipInterval: .milliseconds(100),
         joinTimeout: .seconds(10)
@@ -23,70 +23,70 @@ extension Configuration.Cluster {
 }
 
 extension Configuration.Drain {
-    /// A 5 s notice period, then 30 s to finish.
-    package static let defaults = Self(notice: .seconds(5), deadline: .seconds(30))
+    /// Defaults: keep accepting connections for 5 s, then give in-flight requests 30 s to finish.
+    package static let defaults = Self(noticePeriod: .seconds(5), deadline: .seconds(30))
 }
 
 extension Configuration.Log {
-    /// `info`, and no access log.
-    package static let defaults = Self(level: .info, access: .off)
+    /// Defaults: log level `info` and no access log.
+    package static let defaults = Self(level: .info, accessDestination: .off)
 }
 
 extension Listener.Limits {
-    /// 32 KiB and 100 headers per request; no body limit.
-    package static let defaults = Self(headerSize: 32 << 10, headerCount: 100, bodySize: nil)
+    /// Defaults: a request head of at most 32 KiB and 100 headers, and no body size limit.
+    package static let defaults = Self(maxHeadBytes: 32 << 10, maxHeaderCount: 100, maxBodyBytes: nil)
 }
 
 extension Listener.Timeouts {
     /// Defaults: 10 s to read the request head, 30 s between body reads, and a 60 s idle timeout.
-    package static let defaults = Self(head: .seconds(10), body: .seconds(30), idle: .seconds(60))
+    package static let defaults = Self(requestHead: .seconds(10), body: .seconds(30), idle: .seconds(60))
 }
 
 extension Listener.Sessions {
-    /// 16,384 sessions at a time, ended by the idle timeout alone.
-    package static let defaults = Self(limit: 16_384, responses: nil)
+    /// Defaults: up to 16,384 concurrent UDP sessions, which end only by the idle timeout.
+    package static let defaults = Self(maxConcurrentSessions: 16_384, expectedResponsesPerDatagram: nil)
 }
 
 extension Listener.HSTS {
-    /// Defaults: a `max-age` of two years, without `includeSubDomains`.
+    /// The HSTS defaults: a `max-age` of two years, without `includeSubDomains`.
     package static let defaults = Self(
         maxAge: .seconds(2 * 365 * 86_400),
         includesSubdomains: false,
-        isPreloaded: false
+        sendsPreloadDirective: false
     )
 }
 
 extension Listener.Handshakes {
-    /// 1,024 handshakes at a time, 10 s for each.
-    package static let defaults = Self(limit: 1_024, timeout: .seconds(10))
+    /// Defaults: up to 1,024 concurrent TLS handshakes, each with a 10 s timeout.
+    package static let defaults = Self(maxConcurrent: 1_024, timeout: .seconds(10))
 }
 
 extension Pool.TLS {
-    /// Verifies the certificate against the system trust store.
-    package static let defaults = Self(verifies: true, minimumVersion: .version12)
+    /// Defaults: verify the backend's certificate against the system trust store, and require TLS 1.2 or later.
+    package static let defaults = Self(verifiesCertificate: true, minimumVersion: .version12)
 }
 
 extension Pool.Timeouts {
-    /// 2 s to connect, 30 s to respond, 60 s idle, 1 h in a tunnel.
+    /// The default backend timeouts: 2 s to connect, 30 s to respond, 60 s idle, and 1 h idle in a tunnel.
     package static let defaults = Self(connect: .seconds(2), response: .seconds(30), idle: .seconds(60))
 }
 
 extension Pool.Queue {
     /// Defaults: up to 1,024 queued requests, each waiting at most 5 s.
-    package static let defaults = Self(limit: 1_024, timeout: .seconds(5))
+    package static let defaults = Self(maxQueuedRequests: 1_024, timeout: .seconds(5))
 }
 
 extension RetrySettings {
-    /// Retries only unprocessed or idempotent requests; 4 attempts and a 20 % budget.
+    /// Defaults: up to 4 attempts for unprocessed or idempotent requests, with retries capped at 20 % of the pool's requests.
     package static let defaults = Self(
-        onConnectFailure: true,
-        onReset: true,
-        statuses: [],
-        attempts: 4,
+        retriesOnConnectFailure: true,
+        retriesOnReset: true,
+        retriableStatuses: [],
+        maxAttempts: 4,
         perTryTimeout: nil,
-        includesNonIdempotent: false,
-        budget: 20,
-        limit: nil
+        retriesNonIdempotent: false,
+        budgetPercent: 20,
+        maxConcurrentRetries: nil
     )
 }
 
@@ -110,10 +110,10 @@ extension PassiveHealth {
     /// Defaults: 5 failures eject a backend for 10 s, growing to 5 min; at most half of a pool is ejected at once.
     package static let defaults = Self(
         consecutiveFailures: 5,
-        statuses: [502...504],
-        window: .seconds(60),
-        baseEjection: .seconds(10),
-        maxEjection: .seconds(300),
+        failureStatuses: [502...504],
+        deduplicationWindow: .seconds(60),
+        baseEjectionTime: .seconds(10),
+        maxEjectionTime: .seconds(300),
         maxEjectedPercent: 50
     )
 }

@@ -1,5 +1,5 @@
 extension Duration {
-    /// Whole nanoseconds; 0 for a negative duration, `UInt64.max` for one beyond 584 years.
+    /// The duration in whole nanoseconds; 0 if negative, and `UInt64.max` if over 584 years.
     package var nanoseconds: UInt64 {
         let (seconds, attoseconds) = self.components
         guard seconds >= 0, attoseconds >= 0 else { return 0 }

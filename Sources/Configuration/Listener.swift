@@ -2,79 +2,81 @@
 package struct Listener: Sendable, Equatable {
     /// The listener's key in `listeners`.
     package var name: String
-    /// `FileDescriptorName=` of a socket unit; its sockets win over ``address`` when systemd passed them.
-    package var socket: String?
-    /// An `.ip` or `.unix` address; nil only for a listener with a ``socket``.
+    /// The `FileDescriptorName=` of a systemd socket unit, whose sockets are used instead of ``address`` if passed.
+    package var systemdSocketName: String?
+    /// An `.ip` or `.unix` address; nil only for a listener with a ``systemdSocketName``.
     package var address: Endpoint?
     /// Routes in the file's order; `pool:` on the listener is one route that matches everything.
     package var routes: [Route]
-    /// The routes from dynamic sources: all groups, or empty if there are no such routes.
-    package var dynamicRoutes: [RouteGroup] = []
+    /// The route groups from Docker and Kubernetes; empty if those sources add no routes.
+    package var dynamicRouteGroups: [DynamicRouteGroup] = []
     package var limits: Limits
     package var timeouts: Timeouts
-    /// The only peers that may connect; empty, the default, for all.
-    package var acceptFrom: [AddressRange] = []
+    /// The address ranges that may connect (`accept_from`); empty, the default, allows all.
+    package var allowedPeers: [AddressRange] = []
     /// Load balancers that must send a PROXY header; other peers must not send one.
-    package var acceptProxy: [AddressRange] = []
+    package var proxyProtocolSenders: [AddressRange] = []
     /// Whether a PROXY header with destination port 443 means that the client used HTTPS, as in ingress-nginx.
-    package var infersHTTPSFromProxyPort = false
+    package var infersHTTPSFromPROXYHeaderPort = false
     /// Proxies whose `X-Forwarded-*` and `Forwarded` headers are trusted.
     package var trustedProxies: [AddressRange] = []
-    /// Additional headers accepted from trusted proxies; none by default, since many proxies forward the client's
-    /// values.
+    /// Which of `X-Forwarded-Port`, `X-Forwarded-Prefix` and `X-Real-IP` are accepted from trusted proxies.
+    ///
+    /// None by default, since many proxies pass these headers on from the client unchecked.
     package var trustedHeaders: [TrustedHeader] = []
     /// The node's name in the Via request header.
     ///
     /// None by default, because backends such as nginx do not compress responses to requests with Via.
-    package var via: String?
+    package var viaPseudonym: String?
     /// TLS settings; nil, the default, for plaintext.
     package var tls: TLS?
     /// Whether HTTP/2 is enabled, negotiated by ALPN or with prior knowledge on plaintext.
     ///
     /// Default true.
-    package var http2 = true
+    package var isHTTP2Enabled = true
     /// Whether HTTP/3 is enabled on the same UDP port; default false.
-    package var http3 = false
+    package var isHTTP3Enabled = false
     /// The listener-wide rate limit; none by default.
     package var rateLimit: RateLimit?
     /// The per-client concurrency limit; unlimited by default.
-    package var clientLimit: ClientLimit?
+    package var clientLimit: ClientConcurrencyLimit?
     /// `ban`: ban rules and blocklists.
-    package var bans: [BanRule] = []
+    package var banRules: [BanRule] = []
     /// The maximum number of client connections, 1 to 10,000,000; further ones wait in the accept queue.
     ///
-    /// Nil by default: the node's limit suffices unless listeners compete.
+    /// Nil, the default, applies only the node-wide limit, which all listeners share.
     package var maxConnections: Int?
     /// The maximum number of in-flight requests, 1 to 10,000,000; further ones get 503.
     ///
     /// Unlimited by default.
     package var maxRequests: Int?
-    /// `rebalance`: whether a host closes the active connections that it has beyond its share; default false.
-    package var rebalances = false
+    /// `rebalance`: whether a host that has more than its share of the cluster's connections closes the excess; default
+    /// false.
+    package var rebalancesConnections = false
     /// The allowed `Upgrade` protocols, in lowercase; empty (`off`) for none.
     ///
     /// Default `websocket`: applications expect it to work, and other backends just ignore the upgrade.
-    package var upgrades = ["websocket"]
+    package var allowedUpgradeProtocols = ["websocket"]
     /// The default CORS policy, also applied if no route matches; nil leaves CORS to the backends.
     package var cors: Route.CORS?
     /// The default response settings, inherited by the listener's routes.
     package var responseSettings = ResponseSettings()
     /// The routes of a `protocol: tcp` listener, in file order; nil on other listeners, which use ``routes``.
-    package var streams: [StreamRoute]?
+    package var tcpRoutes: [TCPListenerRoute]?
     /// Limits on the sessions of a listener with `protocol: udp`; nil on all others.
-    package var sessions: Sessions?
+    package var udpSessionLimits: Sessions?
     /// The trace sampling settings; nil if tracing is off.
-    package var sample: TracingSettings.Sampling?
+    package var traceSampling: TracingSettings.Sampling?
     /// Whether the listener serves ACME HTTP-01 challenges ahead of its routes.
     ///
     /// True for plaintext HTTP listeners if the file has a `certificates` section.
     package var servesACMEChallenges = false
-    /// The access settings inherited by all routes, including dynamic ones.
+    /// The authentication, CORS and request ID settings that all routes inherit, including those from Docker and Kubernetes.
     var access = AccessSettings()
     /// Whether routes inherit an authentication method.
     package var authenticatesRequests: Bool { access.authentication != nil }
 
-    /// An entry of `trusted_headers`.
+    /// A forwarding header that is accepted from trusted proxies only if `trusted_headers` lists it.
     package enum TrustedHeader: String, Sendable, CaseIterable {
         case port = "x-forwarded-port"
         case prefix = "x-forwarded-prefix"
@@ -86,25 +88,25 @@ package struct Listener: Sendable, Equatable {
         /// The maximum size of a request head in bytes, including the request line and blank line; larger ones get 431.
         ///
         /// Default 32 KiB, like nginx's four large header buffers.
-        package var headerSize: Int
+        package var maxHeadBytes: Int
         /// The maximum number of request headers; more get 431.
         ///
         /// Default 100, as in Envoy and Apache.
-        package var headerCount: Int
+        package var maxHeaderCount: Int
         /// The maximum request body size in bytes; larger bodies get 413.
         ///
         /// Nil (`unlimited`) by default, since bodies are streamed.
-        package var bodySize: Int?
+        package var maxBodyBytes: Int?
         /// The maximum number of concurrent streams per HTTP/2 connection, 1 to 10,000.
         ///
         /// Default 128, as in nginx.
-        package var concurrentStreams = 128
+        package var maxConcurrentStreams = 128
         /// The minimum average rate, in bytes per second, at which a client must send a body and read a response.
         ///
         /// Default 0 (none), since some clients stream data as they produce it.
-        package var minRate = 0
+        package var minBytesPerSecond = 0
         /// The age at which a connection is closed gracefully; unlimited by default.
-        package var connectionAge: Duration?
+        package var maxConnectionAge: Duration?
         /// The number of requests after which a connection is closed gracefully; unlimited by default.
         package var requestsPerConnection: Int?
 
@@ -117,8 +119,8 @@ package struct Listener: Sendable, Equatable {
         /// The time from a request's first byte to the end of its head, after which it gets 408.
         ///
         /// Default 10 s.
-        package var head: Duration
-        /// The time between two reads of a request body, after which it gets 408.
+        package var requestHead: Duration
+        /// The maximum time between two reads of a request body; a slower client gets 408.
         ///
         /// Default 30 s.
         package var body: Duration

@@ -1,10 +1,12 @@
 extension Template {
-    /// Variables available only in the access log; all but the last five are also JSON log fields of the same name.
+    /// Template variables available only in the access log.
+    ///
+    /// Each is also a JSON log field, except `request`, `time_clf` and the durations in seconds.
     package enum LogVariable: String, Sendable, CaseIterable {
         /// The arrival time of the request, in RFC 3339 format.
         case time
         case listener
-        /// The client's address, as `client_ip`.
+        /// The client's IP address, the same value as the `client_ip` variable.
         case client
         case method
         /// The request target as received.
@@ -28,37 +30,37 @@ extension Template {
         case backend
         /// The RFC 9209 proxy error type.
         case error
-        /// Why the node responded locally or ended the exchange.
+        /// Why the proxy generated the response itself or aborted the request.
         case reason
         /// The protocol violation for which a backend response was rejected.
         case cause
         /// The backends whose attempts failed for this request, each with the failure reason.
         case failedAttempts = "failed_attempts"
-        /// Attempts that failed before the last one.
+        /// The number of backend attempts that failed before the last one.
         case retries
         /// The trace that the request belongs to.
         case traceID = "trace_id"
         /// The ID of this node's span.
         case spanID = "span_id"
-        /// Bytes of the request's body.
+        /// The size of the request body in bytes.
         case bytesIn = "bytes_in"
         /// Bytes of the response, including its head.
         case bytesOut = "bytes_out"
         case datagramsIn = "datagrams_in"
         case datagramsOut = "datagrams_out"
-        /// Milliseconds until the request was sent to the backend.
+        /// Milliseconds from the start of the request until it was sent to the backend.
         case sentTime = "sent_ms"
-        /// Milliseconds until the backend began to respond.
+        /// Milliseconds from the start of the request until the backend began to respond.
         case responseStartTime = "answered_ms"
         /// Milliseconds until there was a connection to the backend.
         case connectedTime = "connected_ms"
-        /// Milliseconds until the exchange ended.
+        /// The total duration of the request and its response, in milliseconds.
         case totalTime = "total_ms"
-        /// Seconds until the request was sent to the backend.
+        /// Seconds from the start of the request until it was sent to the backend.
         case sentSeconds = "sent_s"
-        /// Seconds until the backend began to respond.
+        /// Seconds from the start of the request until the backend began to respond.
         case responseStartSeconds = "answered_s"
-        /// Seconds until the exchange ended.
+        /// The total duration of the request and its response, in seconds.
         case totalSeconds = "total_s"
         case request
         /// The time in Common Log Format.

@@ -10,7 +10,7 @@ extension Route {
         package var assumesEmailVerified = false
         /// Maps backend request headers to the claims that supply their values.
         package var claimHeaders: [HeaderLine] = []
-        /// The accompanying `jwt` settings for API clients, if any.
+        /// The `jwt` settings that let API clients present a token instead of logging in, if any.
         package var jwt: JWTAuth?
 
         /// An OIDC client registration; routes with the same client share sessions.
@@ -25,20 +25,20 @@ extension Route {
             /// `login_parameters`: additional query parameters of the authorization request.
             package var loginParameters: [String: String] = [:]
             /// The path prefix of the `callback` and `sign_out` endpoints.
-            package var path = "/oauth2"
+            package var endpointPathPrefix = "/oauth2"
             /// `session`: the maximum time before a user must log in again.
             package var sessionLifetime = Duration.seconds(12 * 3_600)
             /// `post_logout_url`: where the provider redirects after logout; nil for its own page.
             package var postLogoutURL: String?
         }
 
-        /// Conditions that must all hold; each matches any of its values, and is ignored if empty.
+        /// An `allow` rule: a user must satisfy every nonempty list by matching one of its values.
         package struct AllowRule: Sendable, Equatable {
             package var groups: [String] = []
             /// Lowercase domains of verified email addresses.
-            package var domains: [String] = []
+            package var emailDomains: [String] = []
             package var emails: [String] = []
-            package var claims: [String: [String]] = [:]
+            package var allowedValuesByClaim: [String: [String]] = [:]
         }
     }
 
@@ -46,7 +46,7 @@ extension Route {
 }
 
 extension Listener {
-    /// Whether any route uses OIDC, or the listener sets it for routes added later.
+    /// Whether any route uses OIDC, or the listener has OIDC settings that Docker or Kubernetes routes would inherit.
     package var hasOIDC: Bool { access.isOIDC || routes.contains { $0.oidc != nil } }
 }
 

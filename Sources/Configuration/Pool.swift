@@ -6,24 +6,24 @@ package import Base
 package struct Pool: Sendable, Equatable {
     /// The pool's key in `pools`.
     package var name: String
-    /// The uniquely named backends in file order; empty only if all come from ``sources``.
+    /// The uniquely named backends in file order; empty only if all come from ``backendSources``.
     ///
     /// After parsing, a host name entry stands for all its addresses; the data plane gets one backend per address.
     package var backends: [Backend] = []
-    /// The object that defines the pool, such as `container shop-web-1`; nil for a static pool.
+    /// The container or Kubernetes object that defines the pool, such as `container shop-web-1`; nil for a static pool.
     package var origin: String?
-    /// Whether a rollout defines the pool.
+    /// Whether the pool comes from a cluster-wide configuration rollout rather than the node's own file.
     package var isFromRollout = false
     /// External backend lists that change at run time.
-    package var sources: [BackendSource] = []
-    /// All other settings, also accessible as dynamic members.
+    package var backendSources: [BackendSource] = []
+    /// The pool's load balancing, health check and connection settings, also accessible as dynamic members.
     @usableFromInline
     package var options: CopyOnWrite<Options> = Options.defaults
 
     @inlinable
     @inline(__always)
     package subscript<Value>(dynamicMember path: WritableKeyPath<Options, Value>) -> Value {
-        // Read directly from the box, since an intermediate getter would copy all options.
+        // Read the copy-on-write storage directly, since going through `options.value` would copy all options.
         get { options.box.value[keyPath: path] }
         _modify { yield &options.value[keyPath: path] }
     }
@@ -40,41 +40,43 @@ package struct Pool: Sendable, Equatable {
         /// The request attribute that `consistent_hash` and `maglev` hash; default `client_ip`, which every request
         /// has.
         package var hashKey = HashKey.clientIP
-        /// The key sources in order of preference, if `hash_key` is a list or reads the body; replaces ``hashKey``.
+        /// The request attributes to hash, in order of preference; used instead of ``hashKey`` if `hash_key` is a list or a body field.
         ///
         /// A request that has none of them goes to the least loaded backend.
         package var hashKeyCandidates: [HashKeyCandidate] = []
-        /// The load at which a backend's keys overflow to other backends, in percent of its share; unbounded by default.
+        /// The load, in percent of a backend's fair share, above which its hash keys overflow to other backends;
+        /// unbounded by default.
         package var hashBalanceFactor: Int?
         /// Active health check; nil when none is configured.
         @Boxed package var healthCheck: HealthCheck?
-        /// Passive health; nil when switched off with `passive_health: off`.
+        /// Settings for ejecting backends that fail live requests; nil with `passive_health: off`.
         ///
-        /// On by default: a backend that fails should not wait for its next check, and a pool may have no check at all.
+        /// On by default, since active health checks detect failures later or may not be configured.
         @Boxed package var passiveHealth: PassiveHealth? = .defaults
         /// The number of idle connections pooled per event loop and backend; 0 disables keep-alive.
         ///
         /// Default 32, as nginx's documentation suggests; enough for a few thousand requests per second at 10 ms each.
-        package var keepalive = 32
+        package var maxIdleConnections = 32
         package var timeouts = Timeouts.defaults
         /// Limits for the queue in which requests wait while every usable backend is at `max_connections`.
         package var queue = Queue.defaults
         /// Whether the node is ready only while this pool has a usable backend.
         ///
         /// Default false, so that one failed pool does not take the node out of service for all other pools.
-        package var critical = false
+        package var isRequiredForReadiness = false
         /// The ramp-up for a backend that comes up; nil, the default, gives it its full share at once.
         ///
         /// Most backends are warm once healthy, and a ramp shifts load to the others.
         package var slowStart: SlowStart?
-        /// The percentage of backends that may be down before all are used again, 0 to 100.
+        /// The percentage of unhealthy backends, 0 to 100, above which traffic goes to all backends regardless of
+        /// health.
         ///
         /// Nil (`off`) by default: if every backend is unhealthy, a 503 serves the client better.
-        package var panicThreshold: Int?
+        package var panicThresholdPercent: Int?
         /// Sticky session settings; off by default.
-        @Boxed package var sticky: StickySettings?
+        @Boxed package var stickySessions: StickySettings?
         /// The PROXY protocol version sent to backends; none by default.
-        package var sendProxy: SendProxy?
+        package var proxyProtocolVersion: SendProxy?
         /// Backend TLS settings; nil, the default, for plaintext.
         @Boxed package var tls: TLS?
         /// Whether backends use HTTP/2 (`protocol: h2`), by ALPN with TLS and by prior knowledge without.
@@ -84,15 +86,16 @@ package struct Pool: Sendable, Equatable {
         /// The maximum number of streams per HTTP/2 connection, 1 to 10,000; backends may set a lower limit.
         ///
         /// Default 100, the minimum recommended by RFC 9113 section 6.5.2.
-        package var concurrentStreams = 100
-        /// The retry policy; nil, the default, uses ``RetrySettings/defaults`` without a budget.
+        package var maxConcurrentStreams = 100
+        /// The retry policy; nil, the default, uses ``RetrySettings/defaults`` with no cap on the percentage of retried requests.
         @Boxed package var retries: RetrySettings?
-        /// The maximum number of in-flight exchanges across all backends, 1 to 1,000,000; unlimited by default.
+        /// The maximum number of in-flight requests across all of the pool's backends, 1 to 1,000,000; unlimited by
+        /// default.
         package var maxConnections: Int?
         /// Whether the backend request is aborted when the client half-closes.
         ///
         /// Default false, since the client may still be waiting for the response.
-        package var abortsOnClose = false
+        package var abortsOnClientHalfClose = false
         /// Whether a request body is buffered, as far as space allows, before it is forwarded.
         ///
         /// Default false: bodies are streamed.
@@ -100,10 +103,10 @@ package struct Pool: Sendable, Equatable {
         /// What happens to proxied TCP connections when their backend fails its health checks.
         ///
         /// Default `keep`, as in HAProxy and Envoy: the connection may still work, and closing it loses its state.
-        package var onDown = OnDown.keep
+        package var onBackendDown = OnDown.keep
         /// How long TCP connections may stay open after an operator drains their backend.
         ///
-        /// Nil, the default, breaks no connection, but the drain may never end.
+        /// Nil, the default, waits indefinitely for them to close.
         package var drainDeadline: Duration?
     }
 
@@ -130,12 +133,12 @@ package struct Pool: Sendable, Equatable {
     /// The request attribute that `consistent_hash` and `maglev` hash; if it is missing, the client address is used.
     package enum HashKey: Sendable, Equatable {
         case clientIP
-        /// The value of a header, whose name is lowercase.
+        /// The hash key is the value of the request header with this lowercase name.
         case header(String)
         case cookie(String)
-        /// The path without the query.
+        /// The hash key is the request path, without the query.
         case path
-        /// A ``Template`` with request variables.
+        /// The hash key is the expansion of a ``Template`` with request variables.
         case template(String)
     }
 
@@ -143,53 +146,53 @@ package struct Pool: Sendable, Equatable {
         /// The backend name, unique within the pool; defaults to the address as written.
         package var name: String
         package var address: Endpoint
-        /// Share of the pool's work relative to the others, 0 to 256; 0 takes none.
+        /// The backend's relative share of the pool's traffic, 0 to 256; 0 receives none.
         ///
         /// Default 1.
         package var weight: Int
-        /// The maximum number of in-flight exchanges, 1 to 1,000,000; unlimited by default.
+        /// The maximum number of in-flight requests to this backend, 1 to 1,000,000; unlimited by default.
         package var maxConnections: Int?
         /// The backend's zone, compared with `node.zone`; none by default.
         package var zone: String?
         /// The backup level: 0, the default, is primary; a higher level is used only while no lower one is usable.
-        package var backup = 0
+        package var backupLevel = 0
         /// Which addresses of a host name are used.
         ///
         /// Default `all`.
-        package var addresses = AddressSelection.all
-        /// The name of the configuration entry that expanded to this backend; nil if it is an entry itself.
-        package var entry: String?
+        package var addressSelection = AddressSelection.all
+        /// The name of the `backends` entry, such as a host name, that expanded to this backend; nil for a directly listed backend.
+        package var parentEntryName: String?
         /// The host name's current addresses in connection order; empty for a literal address.
-        package var resolved: [Endpoint] = []
+        package var resolvedAddresses: [Endpoint] = []
     }
 
     /// Which addresses of a host name receive traffic.
     package enum AddressSelection: String, Sendable, CaseIterable {
-        /// Uses one address at a time and fails over to the next.
+        /// Uses one of the host name's resolved addresses at a time, and fails over to the next.
         case one
-        /// All addresses of one family, each as a separate backend.
+        /// Uses all of the host name's resolved addresses of one IP family, each as a separate backend.
         case all
     }
 
     /// An external list of backends.
     package struct BackendSource: Sendable, Equatable {
         package var kind: Kind
-        /// Defaults for the list's backends; the name and address are placeholders.
-        package var template: Backend
+        /// The default settings for backends from the external list; the name and address are placeholders.
+        package var backendDefaults: Backend
 
         package enum Kind: Sendable, Equatable {
-            /// The SRV records of this name.
+            /// Backends discovered from the DNS SRV records of this name.
             case srvRecords(String)
             case file(String)
             indirect case url(RemoteList)
-            /// A named list maintained by the pool's dynamic source.
+            /// A named backend list that the pool's dynamic source, such as Kubernetes, keeps up to date.
             case supplied(String)
         }
     }
 
     /// The traffic ramp-up for a new or recovered backend.
     package struct SlowStart: Sendable, Equatable {
-        /// The time to ramp from 10 % to the full share, 1 s to 1 h.
+        /// The time over which a backend's traffic ramps from 10 % to its full share, 1 s to 1 h.
         ///
         /// Default 30 s: caches and JIT compilers are warm by then.
         package var window: Duration
@@ -201,7 +204,7 @@ package struct Pool: Sendable, Equatable {
         package var connect: Duration
         /// The timeout from the end of the request to the final response head; default 30 s.
         package var response: Duration
-        /// The maximum inactivity during an exchange; default 60 s.
+        /// The maximum time without activity during a backend request or response; default 60 s.
         package var idle: Duration
         /// How long an idle connection stays pooled; nil, the default, uses ``idle``.
         package var keepalive: Duration?
@@ -216,7 +219,7 @@ package struct Pool: Sendable, Equatable {
         /// The maximum number of queued requests on this node; further ones get 503.
         ///
         /// Default 1,024.
-        package var limit: Int
+        package var maxQueuedRequests: Int
         /// The maximum time in the queue, after which a request gets 503.
         ///
         /// Default 5 s.
@@ -255,38 +258,40 @@ package struct HealthCheck: Sendable, Equatable {
     /// Default 3.
     package var unhealthyThreshold: Int
 
-    /// The type of probe.
+    /// The type of health check.
     package enum Kind: Sendable, Equatable {
-        /// Passes if a connection can be opened.
+        /// A TCP health check, which passes if a connection can be opened.
         case tcp
-        /// Sends `send`, if not empty, over TCP and passes if `expect` comes back.
+        /// A TCP health check that sends `send`, if not empty, and passes if the backend replies with `expect`.
         case text(send: [UInt8], expect: [UInt8])
         /// Sends a datagram and passes if the response contains `expect`; empty accepts any response.
         case udp(send: [UInt8], expect: [UInt8])
         /// Sends an HTTP request and passes if the response meets its expectations.
         case http(Request)
-        /// `grpc.health.v1.Health/Check`; success when the service, or with an empty name the whole backend, is serving.
+        /// Calls `grpc.health.v1.Health/Check` and passes if the service is serving; an empty name checks the whole
+        /// backend.
         case grpc(service: String)
     }
 
     /// The request of an `http` check and the expected response.
     package struct Request: Sendable, Equatable {
-        /// The method: any token except CONNECT.
+        /// The HTTP method of the health check request; any except CONNECT.
         ///
         /// Default GET.
         package var method = "GET"
         /// The path that the health check requests; default `/`.
         package var path = "/"
-        /// The value of `Host`; nil, the default, for the backend's address.
+        /// The health check's `Host` header; nil, the default, uses the backend's address.
         package var host: String?
-        /// Additional headers; a User-Agent replaces the default one.
+        /// Additional headers for the health check request; a User-Agent replaces the default one.
         package var headers: [Route.HeaderLine] = []
         /// The response status codes that count as healthy.
         ///
         /// Default 200.
         package var expectedStatuses = [200...200]
-        /// Content required in the first 64 KiB of the body; nil, the default, accepts any body.
-        package var expected: Content?
+        /// The content that a health check requires in the first 64 KiB of the response body; nil, the default, accepts
+        /// any body.
+        package var expectedBody: Content?
 
         package init(path: String = "/", host: String? = nil, expectedStatuses: [ClosedRange<Int>] = [200...200]) {
             self.path = path
@@ -298,33 +303,33 @@ package struct HealthCheck: Sendable, Equatable {
     /// Content to search for in a response body.
     package enum Content: Sendable, Equatable {
         case bytes([UInt8])
-        /// A PCRE2 regex.
+        /// A PCRE2 regex to search for in the health check's response body.
         case regex(String)
     }
 }
 
 /// The `passive_health` of a pool: outlier ejection based on live traffic.
 package struct PassiveHealth: Sendable, Equatable {
-    /// The number of consecutive connection errors, timeouts or ``statuses`` that ejects a backend.
+    /// The number of consecutive connection errors, timeouts or ``failureStatuses`` that ejects a backend.
     ///
     /// Default 5, as in Envoy.
     package var consecutiveFailures: Int
     /// The statuses that count as failures, 500 to 599; empty (`off`) for none.
     ///
     /// Default 502, 503 and 504, which indicate a broken backend, whereas 500 indicates one broken page.
-    package var statuses: [ClosedRange<Int>]
-    /// The period in which timeouts and ``statuses`` count only once per client and path.
+    package var failureStatuses: [ClosedRange<Int>]
+    /// The period within which repeated timeouts and ``failureStatuses`` for one client and path count as one failure.
     ///
     /// Default 1 min: a user who reloads a broken page must not eject its backend.
-    package var window: Duration
+    package var deduplicationWindow: Duration
     /// The duration of the first ejection; the n-th lasts n times as long.
     ///
     /// Default 10 s.
-    package var baseEjection: Duration
+    package var baseEjectionTime: Duration
     /// The maximum ejection duration.
     ///
     /// Default 5 min.
-    package var maxEjection: Duration
+    package var maxEjectionTime: Duration
     /// The maximum percentage of backends ejected at once, 0 to 100.
     ///
     /// One backend can always be ejected, unless this is 0 or it is the only one. Default 50.

@@ -1,7 +1,7 @@
 extension Pool {
-    /// An entry of a `hash_key` list.
+    /// One of the request attributes in a `hash_key` list; the first that a request has is hashed.
     package enum HashKeyCandidate: Sendable, Equatable {
-        /// A value from the request head or the connection.
+        /// A hash key taken from the request head or the connection, rather than from the body.
         case head(HashKey)
         case body(JSONHashKey)
     }
@@ -9,11 +9,11 @@ extension Pool {
     /// A hash key from a JSON request body.
     package struct JSONHashKey: Sendable, Equatable {
         /// The unescaped tokens of a JSON pointer (RFC 6901).
-        package var pointer: [String]
-        /// The members by which an element is selected from the array at the pointer; empty to hash the whole value.
+        package var pointerTokens: [String]
+        /// The field names and values (`where`) that select which element of a JSON array to hash; empty hashes the whole value.
         package var elementFilter: [String: String]
-        /// The number of bytes at the start of the body that are searched.
-        package var limit: Int
+        /// The maximum number of bytes at the start of the request body to search for the hash key.
+        package var maxScannedBodyBytes: Int
     }
 
     /// Whether the choice of a backend depends on in-flight counts.

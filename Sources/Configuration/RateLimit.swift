@@ -5,17 +5,17 @@
 /// Nodes share their counts, so the limit applies approximately across the cluster.
 package struct RateLimit: Sendable, Equatable {
     /// The sustained number of requests, `connections` or `sessions` per ``period``, 1 to 1,000,000.
-    package var requests: Int
-    /// `per`: the period that ``requests`` applies to, 1 s to 24 h.
+    package var requestsPerPeriod: Int
+    /// `per`: the period that ``requestsPerPeriod`` applies to, 1 s to 24 h.
     ///
     /// Default 1 s.
     package var period: Duration
-    /// The bucket size, 1 to 1,000,000.
+    /// The token bucket's capacity, which is the largest allowed burst, 1 to 1,000,000.
     ///
-    /// Defaults to ``requests``.
+    /// Defaults to ``requestsPerPeriod``.
     package var burst: Int
-    /// The key that selects a bucket; nil, the default, uses one bucket for all requests.
-    package var key: Pool.HashKey?
+    /// The request attribute that selects a token bucket; nil, the default, uses one bucket for all requests.
+    package var bucketKey: Pool.HashKey?
     /// Exempt clients, such as the health checks of a layer 4 load balancer.
-    package var except: [AddressRange] = []
+    package var exemptAddresses: [AddressRange] = []
 }

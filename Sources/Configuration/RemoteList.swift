@@ -1,31 +1,31 @@
 extension Pool {
-    /// A list of backends at a URL, and how it is fetched.
+    /// The URL of a backend list or IP blocklist, and the settings for polling it.
     package struct RemoteList: Sendable, Equatable {
         /// An http or https URL.
         package var url: String
         /// The name in logs, reports and metrics: the URL without query values, which may be secret.
-        package var name: String
+        package var displayName: String
         /// The polling interval, 100 ms to 24 h, with up to 20 % jitter subtracted to spread the nodes' requests.
         ///
         /// Default 10 s, the same as the maximum DNS refresh interval.
-        package var interval = Duration.seconds(10)
-        /// The timeout for the whole response.
+        package var pollInterval = Duration.seconds(10)
+        /// The timeout for downloading the whole list.
         ///
         /// Default 5 s.
         package var timeout = Duration.seconds(5)
-        /// The maximum list size in bytes, 1 KiB to 4 MiB.
+        /// The maximum size of a downloaded list in bytes, 1 KiB to 4 MiB.
         ///
-        /// Default 1 MiB, as for a file.
-        package var maxSize = Configuration.fileSizeLimit
+        /// Default 1 MiB, the same as for a list file.
+        package var maxResponseBytes = Configuration.maxFileBytes
         /// Additional request headers, such as `authorization`.
-        package var headers: [Route.HeaderLine] = []
+        package var requestHeaders: [Route.HeaderLine] = []
         /// TLS settings for an https URL.
         package var tls = TLS.defaults
 
         /// Creates a list with default settings for an http or https URL.
         package init(url: String) {
             self.url = url
-            self.name = Self.redactedURL(of: url)
+            self.displayName = Self.redactedURL(of: url)
         }
 
         /// Returns the URL with each query value replaced by `...`.

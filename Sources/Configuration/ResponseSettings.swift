@@ -6,13 +6,16 @@ package struct ResponseSettings: Sendable, Equatable {
     package var errorPages: [ErrorPage] = []
     /// `intercept_errors`: backend statuses that are also replaced by an error page; nil for none.
     package var interceptedStatuses: [ClosedRange<Int>]?
-    /// Whether machine-readable error bodies are intercepted too; true only if the route itself sets
-    /// `intercept_errors`.
+    /// Whether error pages also replace backend errors with machine-readable bodies, such as JSON.
+    ///
+    /// True only if the route sets `intercept_errors` itself instead of inheriting it.
     package var interceptsAPIErrors = false
     /// Response compression settings (`compression`); nil if not configured.
     @Boxed package var compression: Compression?
-    /// `rewrite_back`; nil, the default, rewrites only URIs that contain the backend-facing host.
-    @Boxed package var rewriteBack: ReverseRewrite?
+    /// How URIs in response headers are mapped back to the client's URL (`rewrite_back`).
+    ///
+    /// Nil, the default, rewrites only URIs that contain the backend-facing host.
+    @Boxed package var reverseRewrite: ReverseRewrite?
 
     /// Conditional response changes (`response_rules`); nil if not configured.
     package var rules: [ResponseRule]?
@@ -20,15 +23,15 @@ package struct ResponseSettings: Sendable, Equatable {
     /// An entry of `response_rules`: match conditions and the changes to apply.
     package struct ResponseRule: Sendable, Equatable {
         /// The statuses to match; empty matches all.
-        package var statuses: [ClosedRange<Int>] = []
+        package var matchedStatuses: [ClosedRange<Int>] = []
         /// Conditions on response headers, with lowercase names.
         package var headerConditions: [Route.NamedValue] = []
-        package var headers = Route.HeaderChanges()
-        package var replacements: [Replacement] = []
+        package var headerChanges = Route.HeaderChanges()
+        package var headerReplacements: [Replacement] = []
         /// The cache lifetime to set; nil leaves `Expires` and `Cache-Control` unchanged.
-        package var expiry: Expiry?
-        /// The new status; nil keeps the original.
-        package var status: Int?
+        package var cacheExpiry: Expiry?
+        /// The status code that replaces the response's status; nil keeps the original.
+        package var newStatus: Int?
 
         /// An entry of `replace`: rewrites a header whose whole value matches a regex.
         package struct Replacement: Sendable, Equatable {
@@ -36,16 +39,17 @@ package struct ResponseSettings: Sendable, Equatable {
             package var name: String
             package var regex: String
             /// The replacement, in which `${1}` and so on refer to capture groups.
-            package var text: String
+            package var replacementTemplate: String
         }
 
         /// How to set `Expires` and `Cache-Control`, like nginx's `expires` directive.
         package enum Expiry: Sendable, Equatable {
             /// The response expires this long after it is sent.
             case after(Duration)
-            /// `epoch`: browsers must always revalidate.
+            /// `epoch`: the response expires in the past, so browsers must always revalidate it.
             case past
-            /// `max`: ten years, for content with versioned URLs.
+            /// `max`: the response effectively never expires (it is cached for ten years), for content with versioned
+            /// URLs.
             case never
         }
     }
@@ -53,16 +57,16 @@ package struct ResponseSettings: Sendable, Equatable {
     package struct ErrorPage: Sendable, Equatable {
         /// The statuses that use this error page: a single status, all 4xx or all 5xx.
         package var statuses: ClosedRange<Int>
-        /// The format, derived from the file extension.
+        /// The error page's format, derived from its file extension.
         package var format: Format
-        /// The absolute path of a file.
-        package var path: String
+        /// The absolute path of the error page's file.
+        package var filePath: String
 
         package enum Format: String, Sendable, CaseIterable {
             case html
             case json
             case txt
-            /// A complete HTTP response including its head, like HAProxy's `errorfile`.
+            /// The error page file holds a complete HTTP response, including its head, like HAProxy's `errorfile`.
             case http
         }
     }
@@ -75,11 +79,11 @@ package struct ResponseSettings: Sendable, Equatable {
         /// Default zstd, then gzip, because zstd compresses better.
         package var encodings = Encoding.allCases
         /// The media types to compress; each may contain one `*` wildcard.
-        package var types = Self.textTypes
+        package var mediaTypes = Self.defaultMediaTypes
         /// The minimum response size to compress, in bytes.
         ///
         /// Default 1 KiB: less fits in one packet anyway.
-        package var minSize = 1_024
+        package var minResponseBytes = 1_024
         /// The compression level, from 1 (fastest) to 9 (smallest).
         ///
         /// Default 1, as in nginx and HAProxy: higher levels cost several times the CPU for a few percent.
@@ -93,15 +97,15 @@ package struct ResponseSettings: Sendable, Equatable {
         }
 
         /// Text and other compressible media types; most images, videos and archives are already compressed.
-        package static let textTypes = [
+        package static let defaultMediaTypes = [
             "text/*", "application/json", "application/javascript", "application/x-javascript", "application/xml",
             "application/*+json", "application/*+xml", "application/wasm", "image/svg+xml", "image/x-icon", "image/bmp",
             "font/ttf", "font/otf", "application/vnd.ms-fontobject",
         ]
 
-        /// Whether a media type matches ``textTypes``.
+        /// Whether a media type matches ``defaultMediaTypes``.
         package static func isCompressibleType(_ type: String) -> Bool {
-            self.textTypes.contains { pattern in
+            self.defaultMediaTypes.contains { pattern in
                 let parts = pattern.split(separator: "*", omittingEmptySubsequences: false)
                 guard parts.count == 2 else { return pattern == type }
                 return type.hasPrefix(parts[0]) && type.hasSuffix(parts[1]) && type.count >= pattern.count
@@ -119,14 +123,14 @@ package struct ResponseSettings: Sendable, Equatable {
         /// `cookie_domains`: replacements for the cookie Domain attribute.
         package var cookieDomains: [Replacement] = []
 
-        /// The settings where neither the route nor its listener has a `rewrite_back`.
+        /// The settings used if neither the route nor its listener sets `rewrite_back`.
         package static let defaults = Self()
 
         /// Which URIs in response headers are mapped back from the backend's URL to the client's.
         package enum Scope: Sendable, Equatable {
             /// `rewrite_back: false`: no URI is rewritten automatically.
             case nothing
-            /// Rewrites URIs that contain the backend-facing host; the default, since clients cannot use them.
+            /// Rewrites only absolute URIs with the backend's internal host name, which clients cannot use; the default.
             case hosts
             /// `rewrite_back: true`: also rewrites relative URIs, which have no host.
             case all
@@ -139,18 +143,18 @@ package struct ResponseSettings: Sendable, Equatable {
         package var to: String
     }
 
-    /// The settings used if neither the route nor its listener has any.
+    /// The response settings used if neither the route nor its listener configures any.
     package static let defaults = Self()
 
     /// Returns the route's effective settings, taking unset values from the listener.
-    package func inheriting(_ listener: Self) -> Self {
+    package func inheriting(from listenerSettings: Self) -> Self {
         Self(
-            errorPages: self.errorPages + listener.errorPages,
-            interceptedStatuses: self.interceptedStatuses ?? listener.interceptedStatuses,
+            errorPages: self.errorPages + listenerSettings.errorPages,
+            interceptedStatuses: self.interceptedStatuses ?? listenerSettings.interceptedStatuses,
             interceptsAPIErrors: self.interceptedStatuses != nil,
-            compression: self.compression ?? listener.compression,
-            rewriteBack: self.rewriteBack ?? listener.rewriteBack,
-            rules: self.rules ?? listener.rules
+            compression: self.compression ?? listenerSettings.compression,
+            reverseRewrite: self.reverseRewrite ?? listenerSettings.reverseRewrite,
+            rules: self.rules ?? listenerSettings.rules
         )
     }
 }

@@ -7,16 +7,17 @@ package struct Route: Sendable, Equatable {
     /// All conditions must hold; a route without conditions matches everything.
     package var match: Match
     package var target: Target
-    /// The cluster-wide name that the route's limits are counted under; nil uses the route's index.
-    package var limitScope: String?
-    /// All other settings, also accessible as dynamic members.
+    /// The cluster-wide identifier of this route's rate and concurrency limit counters; nil uses the route's index.
+    package var limitCounterName: String?
+    package var source = RouteDefinitionLocation()
+    /// The route's settings other than its match and target, also accessible as dynamic members.
     @usableFromInline
     package var options: CopyOnWrite<Options> = Options.none
 
     @inlinable
     @inline(__always)
     package subscript<Value>(dynamicMember path: WritableKeyPath<Options, Value>) -> Value {
-        // Read directly from the box, since an intermediate getter would copy all options.
+        // Read the copy-on-write storage directly, since going through `options.value` would copy all options.
         get { options.box.value[keyPath: path] }
         _modify { yield &options.value[keyPath: path] }
     }
@@ -26,8 +27,8 @@ package struct Route: Sendable, Equatable {
     package struct Options: Sendable, Equatable {
         static let none = CopyOnWrite(Self())
 
-        /// Static files to try before the target, if any.
-        @Boxed package var files: Files?
+        /// Static files to look up before the request goes to the route's target; nil serves none.
+        @Boxed package var staticFiles: Files?
         /// Rewrites of the path and host sent to the backend.
         package var rewrite = Rewrite()
         package var requestHeaders = HeaderChanges()
@@ -43,19 +44,18 @@ package struct Route: Sendable, Equatable {
         /// The route's rate limit, applied in addition to the listener's.
         @Boxed package var rateLimit: RateLimit?
         /// The route's per-client concurrency limit, applied in addition to the listener's.
-        @Boxed package var clientLimit: ClientLimit?
+        @Boxed package var clientLimit: ClientConcurrencyLimit?
         /// The route's ban rules, applied in addition to the listener's.
-        package var bans: [BanRule] = []
+        package var banRules: [BanRule] = []
         /// Overrides the listener's allowed `Upgrade` protocols.
-        package var upgrades: [String]?
+        package var allowedUpgradeProtocols: [String]?
         /// Whether requests are traced if the listener has tracing on; default true.
         package var isTraced = true
         /// The route's own or inherited authentication; nil allows everyone.
         @Boxed package var authentication: AuthenticationMethod?
-        /// Whether the route's identity headers are stripped only from requests for its hosts, instead of on the whole
-        /// listener.
-        package var hasHostScopedIdentity = false
-        /// Whether `${request_id}` is the `X-Request-ID` of any client that sends one, as in ingress-nginx.
+        /// Whether client-sent copies of this route's identity headers are stripped only for its hosts, not on the whole listener.
+        package var stripsIdentityHeadersPerHost = false
+        /// Whether `${request_id}` uses the client's `X-Request-ID` header if present, as in ingress-nginx.
         package var keepsClientRequestID = false
         /// The route's own or inherited CORS policy; nil leaves CORS to the backends.
         @Boxed package var cors: CORS?
@@ -67,7 +67,7 @@ package struct Route: Sendable, Equatable {
     package struct Match: Sendable, Equatable {
         /// Host patterns, lower case, without port; one must match.
         package var hosts: [Host] = []
-        package var client: Client?
+        package var clientAddress: Client?
         package var path: Path?
         /// Method names, one of which must be the request's (case-sensitive).
         package var methods: [String] = []
@@ -78,14 +78,14 @@ package struct Route: Sendable, Equatable {
         /// Conditions on query parameters; all must hold.
         package var query: [NamedValue] = []
         /// Conditions on map lookup results; all must hold.
-        package var maps: [NamedValue] = []
+        package var mapConditions: [NamedValue] = []
         /// The condition on the body, evaluated last.
         @Boxed package var body: Body?
     }
 
     /// A condition on the client's address.
     package struct Client: Sendable, Hashable {
-        /// Networks and addresses; never empty.
+        /// The IP networks and addresses that the client's address is compared with; never empty.
         package var ranges: [AddressRange]
         /// Whether the client must be outside these ranges (`{not: [...]}`).
         package var isNegated = false
@@ -100,7 +100,7 @@ package struct Route: Sendable, Equatable {
 
     /// A condition on the path (without the query), compared byte by byte.
     package enum Path: Sendable, Hashable {
-        /// `path`: the whole path.
+        /// `path`: the request path must equal this value.
         case exact(String)
         /// `path_prefix`: `/v1` matches `/v1` and `/v1/x`, not `/v10`. Never ends in `/`, but for `/` itself.
         case prefix(String)
@@ -123,7 +123,7 @@ package struct Route: Sendable, Equatable {
         case prefix(String)
         /// `{regex: x}`: a PCRE2 regex that must match the whole value.
         case regex(String)
-        /// `{present: true}`, or `{present: false}` for "must be absent".
+        /// Requires the value to be present (`{present: true}`) or absent (`{present: false}`).
         case present(Bool)
     }
 }

@@ -1,15 +1,15 @@
-// Route targets and actions.
+// Defines where a route sends requests and how it modifies them.
 
 package import Base
 
 extension Route {
-    /// Where requests of a route go.
+    /// The destination of a route's requests.
     package enum Target: Sendable, Equatable {
         /// Proxies to one pool, given by its index in ``Configuration/pools``.
         case pool(Int)
-        /// `pools`: a weighted split, chosen at random or consistently by `key`.
+        /// `pools`: splits traffic by weight, choosing a pool at random or by the hash of `key`.
         case split([WeightedTarget], key: Pool.HashKey?)
-        /// `pool` with a variable: the template yields a pool name, and the route matches only if that pool exists.
+        /// Proxies to the pool whose name a template yields for each request; the route is skipped if no such pool exists.
         ///
         /// `pools` lists all pool names in the order of ``Configuration/pools``.
         case named(String, pools: [String])
@@ -19,15 +19,17 @@ extension Route {
 
     /// One destination of a weighted traffic split.
     package struct WeightedTarget: Sendable, Equatable {
-        /// The index in ``Configuration/pools``; nil if ``status`` is set.
-        package var pool: Int?
+        /// The target pool's index in ``Configuration/pools``; nil if ``errorStatus`` is set.
+        package var poolIndex: Int?
         /// The error status, 400 to 599, to respond with instead of proxying.
-        package var status: Int?
+        package var errorStatus: Int?
         /// The relative weight, 0 to 1,000,000; 0 gets no traffic.
         ///
         /// Default 1.
         package var weight: Int
-        /// The route that handles this share, if the shares have different actions; only dynamic sources set it.
+        /// A copy of the route with this target's own actions, such as header changes; nil if all targets of the split share them.
+        ///
+        /// Only Docker or Kubernetes routes set it.
         @Boxed package var route: Route?
     }
 
@@ -45,7 +47,7 @@ extension Route {
         /// `set` and `remove`: replaces or removes parameters by name, leaving the others as sent.
         case parameters(set: [Parameter], removed: [String])
 
-        /// The values that may contain request variables.
+        /// The new query string or parameter values, which may contain `${name}` request variables.
         package var templates: [String] {
             switch self {
             case .whole(let text): [text]
@@ -63,9 +65,9 @@ extension Route {
     /// The `rewrite` of a route: changes to the URL sent to the backend.
     package struct Rewrite: Sendable, Equatable {
         package var path: PathChange?
-        /// Nil keeps the client's query.
+        /// Changes to the query string sent to the backend; nil keeps the client's query.
         package var query: QueryChange?
-        /// The Host header, with an optional port; nil keeps the client's.
+        /// The Host header sent to the backend, with an optional port; nil keeps the client's.
         package var host: String?
     }
 
@@ -73,16 +75,16 @@ extension Route {
     package struct Redirect: Sendable, Equatable {
         /// The redirect status: 301 (the default), 302, 303, 307 or 308.
         package var status = 301
-        /// `http` or `https`; nil keeps the request's.
+        /// The redirect's scheme, `http` or `https`; nil keeps the request's scheme.
         package var scheme: String?
-        /// A host without port; nil keeps the request's.
+        /// The host to redirect to, without a port; nil keeps the request's host.
         package var host: String?
-        /// Nil keeps the request's port, or drops it if the scheme or host changes.
+        /// The redirect's port; nil keeps the request's port, or drops it if the scheme or host changes.
         package var port: Int?
         package var path: PathChange?
-        /// Whether the query is left out.
+        /// Whether the redirect's `Location` omits the request's query string.
         package var stripsQuery = false
-        /// Nil keeps the client's query.
+        /// Changes to the redirect's query string; nil keeps the client's query.
         package var query: QueryChange?
     }
 
@@ -92,7 +94,8 @@ extension Route {
         package var status = 200
         /// The response body, at most 64 KiB; empty by default.
         package var body = ""
-        /// Additional headers; with a body, `content-type` defaults to `text/plain; charset=utf-8`.
+        /// Additional headers of the fixed response; with a body, `content-type` defaults to `text/plain;
+        /// charset=utf-8`.
         package var headers: [HeaderLine] = []
     }
 
@@ -111,6 +114,17 @@ extension Route {
         package var add: [HeaderLine] = []
         /// The lowercase names of the headers to remove.
         package var remove: [String] = []
+        /// Which alternative spellings, such as `X_User`, of the headers in ``set`` and ``remove`` are also removed;
+        /// nil for none.
+        package var removedVariants: Variants?
+
+        /// `remove_variants`: spellings of a header name with other separators than hyphens.
+        package enum Variants: String, Sendable, CaseIterable {
+            /// Header name spellings with dots or underscores instead of hyphens, such as `X.User` and `X_User`.
+            case all
+            /// Only header name spellings with at least one dot, such as `X.User` for `X-User`.
+            case dotted
+        }
 
         package var isEmpty: Bool { self.set.isEmpty && self.add.isEmpty && self.remove.isEmpty }
     }
@@ -118,17 +132,17 @@ extension Route {
     /// The `mirror` of a route: requests are copied to another pool, whose responses are discarded.
     package struct Mirror: Sendable, Equatable {
         /// Index of the pool in ``Configuration/pools``.
-        package var pool: Int
+        package var poolIndex: Int
         /// The integer part of the percentage of requests to mirror.
         ///
         /// Default 100.
         package var percent: Int
-        /// The fractional part of the percentage, in requests per million.
+        /// The fractional part of the mirrored percentage, in requests per million: 5,000 for 12.5%.
         package var fractionPerMillion = 0
         /// The maximum body size in bytes; larger requests are not mirrored.
         ///
         /// Default 64 KiB, since copies are buffered in memory.
-        package var bodySize: Int
+        package var maxBodyBytes: Int
 
         /// The number of requests per million to mirror.
         package var ratePerMillion: Int { percent * 10_000 + fractionPerMillion }
@@ -144,13 +158,15 @@ extension Route {
         @Boxed package var body: Duration?
         /// Replaces the pool's tunnel timeout.
         @Boxed package var tunnel: Duration?
-        /// Limits the whole exchange, including retries and the response body; unlimited by default.
+        /// The timeout for the whole request, including retries and the response body; unlimited by default.
         @Boxed package var request: Duration?
+        /// Limits each attempt, from sending the request to the end of the response; unlimited by default.
+        @Boxed package var attempt: Duration?
     }
 
     /// The `limits` of a route, which override the listener's.
     package struct Limits: Sendable, Equatable {
-        /// Nil inherits the listener's limit.
+        /// The route's request body size limit; nil inherits the listener's.
         package var bodySize: BodySize?
     }
 
@@ -167,34 +183,34 @@ extension Route {
         /// The maximum body size in bytes; a larger body does not match.
         ///
         /// Default 64 KiB, since it is buffered until the route is chosen.
-        package var limit: Int
+        package var maxBodyBytes: Int
 
         package enum Selector: Sendable, Equatable {
-            /// `json_pointer` (RFC 6901), as its unescaped tokens; empty for the whole document.
+            /// Selects a value in a JSON body by the unescaped tokens of a JSON pointer (RFC 6901); empty selects the whole document.
             case json(pointer: [String])
             /// `form_field`: selects a field of an `application/x-www-form-urlencoded` body.
             case form(name: String)
-            /// The raw body.
+            /// Selects the whole request body, unparsed.
             case whole
         }
 
-        /// How a value is compared.
+        /// How the selected part of the request body is compared.
         package enum Test: Sendable, Equatable {
-            /// `equals` with text: a JSON string or a form field's value.
+            /// `equals` with a string: the selected JSON string or form field must equal it.
             case text(String)
-            /// `equals` with a number, `true`, `false` or `null` without quotes, compared as it is written.
+            /// `equals` with an unquoted number, `true`, `false` or `null`: the selected body value must have exactly this spelling.
             case literal(String)
-            /// `prefix`: a string prefix.
+            /// `prefix`: the selected body value must start with this string.
             case prefix(String)
-            /// `regex`: must match a whole value, or any part of a raw body.
+            /// `regex`: must match the selected JSON value or form field in full; if none is selected, it may match anywhere in the body.
             case regex(String)
-            /// `present`: whether there is a value of any kind.
+            /// `present`: whether the selected JSON value or form field must exist or must be absent.
             case present(Bool)
         }
     }
 
-    /// The routes of the shares of a traffic split; empty unless the shares have different actions.
-    package var shareRoutes: [Route] {
+    /// One route per target of a weighted split; empty unless the targets have different actions.
+    package var splitTargetRoutes: [Route] {
         if case .split(let shares, _) = target { shares.compactMap(\.route) } else { [] }
     }
 
@@ -208,9 +224,9 @@ extension Route {
         Self(match: Match(), target: .redirect(Redirect(status: 307, scheme: "https", host: "${host}:${port}")))
     }
 
-    /// A route that responds 400 and asks for TLS, for requests that have no host to redirect to.
-    package static var tlsRequired: Self {
-        Self(match: Match(), target: .respond(DirectResponse(status: 400, body: "This port speaks TLS: use https.\n")))
+    /// A route that responds 400 to plaintext requests that cannot be redirected to HTTPS because they have no host.
+    package static var tlsRequiredErrorRoute: Self {
+        Self(match: Match(), target: .respond(DirectResponse(status: 400, body: "This port requires https://.\n")))
     }
 
     /// Creates a route that forwards matching requests unchanged to one pool.

@@ -4,10 +4,11 @@ extension Listener {
         /// The listener's maximum number of sessions on this node, 1 to 1,000,000.
         ///
         /// Default 16,384: each needs an ephemeral port, of which the kernel has 28,232 per local address.
-        package var limit: Int
-        /// The responses expected per client datagram, 0 to 100, after which the session ends.
+        package var maxConcurrentSessions: Int
+        /// The number of backend responses expected per client datagram, 0 to 100; the UDP session ends once they
+        /// arrive.
         ///
         /// With nil, the default, only ``Listener/Timeouts/idle`` ends it.
-        package var responses: Int?
+        package var expectedResponsesPerDatagram: Int?
     }
 }

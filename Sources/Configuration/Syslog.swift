@@ -3,18 +3,18 @@ extension Configuration {
     package struct Syslog: Sendable, Hashable {
         /// The syslog server's address; defaults to the local `/dev/log`.
         package var address = Endpoint.unix("/dev/log")
-        /// The transport for an IP address; default UDP.
+        /// The protocol used to reach a syslog server that has an IP address; default UDP.
         package var transport = Transport.udp
         /// The syslog facility; default `local0`.
         package var facility = Facility.local0
-        /// The program's name in each message.
+        /// The program name (APP-NAME) in each syslog message.
         package var tag = "apus"
 
         /// How messages get to a syslog server over IP.
         package enum Transport: String, Sendable, CaseIterable {
-            /// A datagram for each message.
+            /// Sends each message as one UDP datagram.
             case udp
-            /// One connection, with octet-counting framing.
+            /// Sends all messages over one TCP connection, with octet-counting framing.
             case tcp
         }
 
@@ -23,7 +23,7 @@ extension Configuration {
             case user, daemon, local0, local1, local2, local3, local4, local5, local6, local7
 
             /// The numeric facility code (RFC 5424 section 6.2.1).
-            package var number: Int {
+            package var code: Int {
                 switch self {
                 case .user: 1
                 case .daemon: 3

@@ -1,12 +1,12 @@
 package struct CertificateFiles: Sendable, Hashable {
     /// The path of the PEM file with the leaf certificate, followed by its intermediates.
-    package var certificate: String
+    package var certificatePath: String
     /// The path of the PEM private key, which may be the certificate's file.
-    package var key: String
+    package var privateKeyPath: String
 
-    package init(certificate: String, key: String) {
-        self.certificate = certificate
-        self.key = key
+    package init(certificatePath: String, privateKeyPath: String) {
+        self.certificatePath = certificatePath
+        self.privateKeyPath = privateKeyPath
     }
 }
 
@@ -15,7 +15,9 @@ package enum MinimumTLSVersion: String, Sendable, CaseIterable {
     case version13 = "1.3"
 }
 
-/// Cipher suites of TLS 1.2, by OpenSSL's names; those of TLS 1.3 are all good and cannot be chosen.
+/// TLS 1.2 cipher suites, by their OpenSSL names.
+///
+/// TLS 1.3 suites are all secure and are not configurable.
 package enum TLSCiphers {
     /// The cipher suites of Mozilla's intermediate profile, except DHE suites, which need DH parameters.
     package static let mozillaIntermediate = [
@@ -23,7 +25,7 @@ package enum TLSCiphers {
         "ECDHE-RSA-AES256-GCM-SHA384", "ECDHE-ECDSA-CHACHA20-POLY1305", "ECDHE-RSA-CHACHA20-POLY1305",
     ]
 
-    /// All configurable suites, including those for legacy clients.
+    /// All configurable TLS 1.2 cipher suites, including those for legacy clients.
     package static let allSupported =
         mozillaIntermediate + [
             "ECDHE-ECDSA-AES128-SHA", "ECDHE-RSA-AES128-SHA", "ECDHE-ECDSA-AES256-SHA", "ECDHE-RSA-AES256-SHA",
@@ -38,46 +40,49 @@ extension TLSCiphers {
 extension Listener {
     /// The `tls` settings of a listener.
     package struct TLS: Sendable, Equatable {
-        /// The server certificates, selected by SNI; the first is the default.
+        /// The server certificate files, selected by SNI; the first is the default.
         ///
-        /// Empty only with ``acmeNames`` or ``supplied`` certificates.
+        /// Empty only if the listener gets its certificates from ACME or Kubernetes.
         package var certificates: [CertificateFiles]
-        /// Certificates from dynamic sources; ``certificates`` take precedence.
-        package var supplied: [SuppliedCertificate] = []
-        /// The lowercase names to order certificates for; ``certificates`` take precedence.
+        /// In-memory certificates, such as from Kubernetes Secrets; configured certificate files take precedence.
+        package var inMemoryCertificates: [InMemoryCertificate] = []
+        /// The lowercase host names to order ACME certificates for; ``certificates`` take precedence.
         package var acmeNames: [String] = []
-        /// Whether the ACME names are the exact hosts of the routes, including dynamic ones.
-        package var ordersForRouteHosts = false
+        /// Whether ACME certificates are ordered for the routes' non-wildcard hosts, including those from Docker and Kubernetes.
+        package var usesACMEForRouteHosts = false
         /// The minimum TLS version; default 1.2, as in Mozilla's intermediate profile.
         package var minimumVersion: MinimumTLSVersion
         /// TLS 1.2 cipher suites, chosen by client preference; default ``TLSCiphers/mozillaIntermediate``.
         package var ciphers: [String]
         /// Client certificate (mTLS) settings; none are requested by default.
         package var clientCertificates: ClientCertificates?
-        /// Client certificate policies from dynamic sources, by SNI name; ignored with ``clientCertificates``.
-        package var clientPolicies: [String: ClientCertificatePolicy] = [:]
-        /// The index of the pool that gets the undecrypted connections for each SNI name, from dynamic sources.
-        package var passthroughPools: [String: Int] = [:]
+        /// Client certificate (mTLS) policies from Kubernetes, by SNI name; ignored if the listener has its own mTLS settings.
+        package var clientCertificatePoliciesBySNI: [String: ClientCertificatePolicy] = [:]
+        /// Maps each SNI name that Kubernetes configures for TLS passthrough to the index of its pool.
+        package var passthroughPoolIndicesBySNI: [String: Int] = [:]
         /// The `Strict-Transport-Security` response header; none by default.
         package var hsts: HSTS?
-        package var handshakes: Handshakes
-        /// Whether HTTP/2 is offered: the listener's `http2`.
+        package var handshakeLimits: Handshakes
+        /// Whether HTTP/2 is offered in ALPN, copied from the listener's `http2` setting.
         package var offersHTTP2 = true
         /// Whether HTTP/3 is offered, copied from the listener's `http3` setting.
         package var offersHTTP3 = false
-        /// Whether connections may carry any protocol, in which case ALPN negotiates one of ``protocols`` or none.
-        package var carriesRawTCP = false
-        /// Protocols that the backends of a listener with `protocol: tcp` speak, the preferred one first; default none.
-        package var protocols: [String] = []
+        /// Whether the listener has `protocol: tcp`, so that ALPN offers only ``alpnProtocols`` instead of the HTTP versions.
+        package var isUsedByTCPListener = false
+        /// The ALPN protocols that a `protocol: tcp` listener negotiates for its backends, preferred first; none by
+        /// default.
+        package var alpnProtocols: [String] = []
         /// `strict_sni`: whether an unknown SNI name is rejected instead of getting the default certificate.
-        package var rejectsUnknownNames = false
+        package var rejectsUnknownSNI = false
     }
 
     package struct ClientCertificates: Sendable, Equatable {
-        /// The PEM file of CAs that verify client certificates, or a name for ``suppliedCAs`` in messages.
+        /// The path of the PEM file of CAs that verify client certificates.
+        ///
+        /// If ``inMemoryCAs`` is set, this is not a path but a label for those CAs in error messages.
         package var caFile: String
-        /// The CAs from a dynamic source in PEM format, which replace the file.
-        package var suppliedCAs: [UInt8]?
+        /// PEM CA certificates supplied by a dynamic source such as Kubernetes, used instead of the CA file.
+        package var inMemoryCAs: [UInt8]?
         /// The CRL file; nil, the default, skips revocation checks.
         package var crlFile: String?
         /// Whether clients without a certificate are rejected.
@@ -95,16 +100,16 @@ extension Listener {
         /// Whether to send `includeSubDomains`; default false, since subdomains may belong to someone else.
         package var includesSubdomains: Bool
         /// Whether to send the HSTS `preload` directive; default false.
-        package var isPreloaded: Bool
+        package var sendsPreloadDirective: Bool
     }
 
     package struct Handshakes: Sendable, Equatable {
-        /// The maximum number of concurrent handshakes, 1 to 1,000,000, split among event loops; excess aborts the
-        /// oldest.
+        /// The maximum number of concurrent TLS handshakes, 1 to 1,000,000, divided among the event loops.
         ///
-        /// Default 1,024: ten thousand new connections per second at a 100 ms round trip.
-        package var limit: Int
-        /// Time for one handshake; default 10 s, as for a request's head.
+        /// At the limit, a new handshake aborts the oldest. Default 1,024: enough for 10,000 new connections per second
+        /// at a 100 ms round trip.
+        package var maxConcurrent: Int
+        /// The timeout for one TLS handshake; default 10 s, as for a request head.
         package var timeout: Duration
     }
 }
@@ -115,19 +120,19 @@ extension Pool {
         /// Whether a backend's certificate must be valid and have the right name.
         ///
         /// Default true.
-        package var verifies: Bool
+        package var verifiesCertificate: Bool
         /// The PEM file of CAs that verify backend certificates; nil, the default, uses the system trust store.
         package var caFile: String?
         /// `verify_depth`: the maximum number of intermediate CAs.
         package var verifyDepth: Int?
         /// The name for SNI and verification; nil, the default, uses each backend's host name or IP address.
         package var serverName: String?
-        /// Whether each request's host name, if it has one, is the server name (`server_name: ${host}`).
+        /// Whether the request's host name, if any, is sent to the backend as the SNI name (`server_name: ${host}`).
         package var usesRequestHostForSNI = false
         /// The client certificate presented to backends; none by default.
-        package var certificate: CertificateFiles?
-        /// TLS material from a dynamic source, which replaces the files.
-        package var supplied: SuppliedBackendTLS?
+        package var clientCertificate: CertificateFiles?
+        /// CAs and a client certificate from a dynamic source, used instead of the configured files.
+        package var inMemoryCertificates: InMemoryBackendTLSMaterial?
         /// The minimum TLS version for backend connections; default 1.2.
         package var minimumVersion: MinimumTLSVersion
         /// Cipher suites of TLS 1.2 that backends may choose; default ``TLSCiphers/mozillaIntermediate``.
@@ -137,6 +142,6 @@ extension Pool {
         /// Whether each backend chooses HTTP/2 or HTTP/1.1 (`protocol: auto`).
         package var negotiatesProtocol = false
         /// Whether TCP listeners also use the pool; their connections send no ALPN.
-        package var carriesRawTCP = false
+        package var isUsedByTCPListener = false
     }
 }

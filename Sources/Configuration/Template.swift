@@ -24,9 +24,9 @@ package struct Template: Sendable, Equatable {
         case header(String)
         /// `cookie:NAME`: the value of a request cookie.
         case cookie(String)
-        /// `query:NAME`: a parameter's value, decoded.
+        /// `query:NAME`: the decoded value of a query parameter.
         case parameter(String)
-        /// `map:NAME`: the result of a ``ValueMap`` lookup.
+        /// `map:NAME`: the result of a ``VariableMapDefinition`` lookup.
         case map(String)
         /// `1` to `99`: a capture group of the route's `path_regex`.
         case group(Int)
@@ -36,23 +36,23 @@ package struct Template: Sendable, Equatable {
     package enum Part: Sendable, Equatable {
         /// Literal text.
         case text(String)
-        /// A request variable, with the default that follows `|`.
+        /// A request variable and its fallback text, written as `${name|fallback}`.
         case value(Variable, fallback: String)
-        /// An access log variable, with its default.
+        /// An access log variable and its fallback text, written as `${name|fallback}`.
         case logged(LogVariable, fallback: String)
     }
 
     package private(set) var parts: [Part] = []
     /// Unknown variable names, which are kept as literal text.
-    package private(set) var unknownNames: [String] = []
+    package private(set) var unknownVariableNames: [String] = []
     package var hasVariables: Bool { parts.contains { if case .value = $0 { true } else { false } } }
 
     package var mapNames: [String] { parts.compactMap { if case .value(.map(let name), _) = $0 { name } else { nil } } }
 
     /// Parses a template.
     ///
-    /// `isForLog` enables the access log's additional variables.
-    package init(_ text: String, isForLog: Bool = false) {
+    /// `isAccessLogFormat` enables the access log's additional variables.
+    package init(_ text: String, isAccessLogFormat: Bool = false) {
         var rest = text[...]
         var literal = ""
         while let start = rest.firstRange(of: "${"), let end = rest[start.upperBound...].firstIndex(of: "}") {
@@ -60,7 +60,7 @@ package struct Template: Sendable, Equatable {
             let name = inside.prefix { $0 != "|" }
             literal += rest[..<start.lowerBound]
             let fallback = String(inside.dropFirst(name.count + 1))
-            let logged = isForLog ? LogVariable(rawValue: String(name)) : nil
+            let logged = isAccessLogFormat ? LogVariable(rawValue: String(name)) : nil
             if let part = logged.map({ Part.logged($0, fallback: fallback) })
                 ?? Self.parseVariable(String(name)).map({ Part.value($0, fallback: fallback) })
             {
@@ -68,7 +68,7 @@ package struct Template: Sendable, Equatable {
                 literal = ""
                 parts.append(part)
             } else {
-                if !unknownNames.contains(String(name)) { unknownNames.append(String(name)) }
+                if !unknownVariableNames.contains(String(name)) { unknownVariableNames.append(String(name)) }
                 literal += rest[start.lowerBound...end]
             }
             rest = rest[rest.index(after: end)...]
@@ -77,22 +77,22 @@ package struct Template: Sendable, Equatable {
         if !literal.isEmpty { parts.append(.text(literal)) }
     }
 
-    /// The variables that take no argument.
-    static let simpleVariables: [(name: String, value: Variable)] = [
+    /// The template variables written without a `:NAME` argument, such as `${host}`.
+    static let variablesWithoutArgument: [(name: String, value: Variable)] = [
         ("client_ip", .clientAddress), ("client_port", .clientPort), ("scheme", .scheme), ("host", .host),
         ("port", .port), ("path", .path), ("query", .query), ("request_id", .requestID),
         ("certificate_subject", .certificateSubject),
     ]
 
-    /// The list of variables, for error messages.
+    /// The names of the supported template variables, formatted for error messages.
     static var variableListHint: String {
-        let all = simpleVariables.map(\.name) + ["header:NAME", "cookie:NAME", "query:NAME", "map:NAME"]
+        let all = variablesWithoutArgument.map(\.name) + ["header:NAME", "cookie:NAME", "query:NAME", "map:NAME"]
         return "variables are " + all.joined(separator: ", ")
     }
 
     private static func parseVariable(_ name: String) -> Variable? {
-        if let known = simpleVariables.first(where: { $0.name == name }) { return known.value }
-        if let group = Quantity.integer(name), (1...99).contains(group) { return .group(group) }
+        if let known = variablesWithoutArgument.first(where: { $0.name == name }) { return known.value }
+        if let group = QuantitySyntax.parseInteger(name), (1...99).contains(group) { return .group(group) }
         guard let colon = name.firstIndex(of: ":") else { return nil }
         let argument = String(name[name.index(after: colon)...])
         switch name[..<colon] {

@@ -1,27 +1,27 @@
 /// The `traces` section: which requests are sampled, and where their spans go.
 package struct TracingSettings: Sendable, Equatable {
     /// The http or https URL of an OTLP/HTTP collector.
-    package var url: String
-    package var sample = Sampling()
+    package var collectorURL: String
+    package var sampling = Sampling()
     /// Additional headers for export requests, such as `authorization`.
-    package var headers: [Route.HeaderLine] = []
+    package var exportHeaders: [Route.HeaderLine] = []
     /// The PEM file of CAs that verify the collector's certificate; nil, the default, uses the system trust store.
     package var caFile: String?
     /// Resource attributes, which add to or override the node's name, zone and version.
-    package var attributes: [String: String] = [:]
+    package var resourceAttributes: [String: String] = [:]
     /// The size of the export queue in bytes, 1 MiB to 1 GiB.
     ///
     /// Default 16 MiB, or about 20,000 spans.
-    package var queueSize = 16 << 20
+    package var maxQueuedBytes = 16 << 20
 
     /// Sampling settings; a nil value is inherited from the enclosing section or the default.
     package struct Sampling: Sendable, Equatable {
         /// The sampling rate for new traces in parts per million; all by default, as in OpenTelemetry's libraries.
         package var ratePerMillion: Int?
-        /// The lowercase name of a request header that controls sampling; none by default.
-        package var header: String?
+        /// The lowercase name of a request header that forces tracing on or off for its request; none by default.
+        package var controlHeader: String?
         /// Whether a client's `traceparent` and its sampled flag are honored; default true.
-        package var followsParents: Bool?
+        package var honorsTraceparent: Bool?
 
         package init() {}
 
@@ -29,8 +29,8 @@ package struct TracingSettings: Sendable, Equatable {
         package func inheriting(_ other: Self) -> Self {
             var both = self
             both.ratePerMillion = self.ratePerMillion ?? other.ratePerMillion
-            both.header = self.header ?? other.header
-            both.followsParents = self.followsParents ?? other.followsParents
+            both.controlHeader = self.controlHeader ?? other.controlHeader
+            both.honorsTraceparent = self.honorsTraceparent ?? other.honorsTraceparent
             return both
         }
     }

@@ -9,24 +9,24 @@ package struct AdminHandlers: Sendable {
     package var status: @Sendable () async -> StatusReport
     /// Returns a report for every pool, in configuration order.
     package var pools: @Sendable () async -> [PoolReport]
-    /// Returns the backends of a pool that match a name or configured entry, or nil if the pool does not exist.
-    package var backends: @Sendable (_ pool: String, _ name: String) async -> [BackendReport]?
+    /// Returns a pool's backends that have this name or were resolved from the entry with this name; nil for an unknown pool.
+    package var findBackendReports: @Sendable (_ pool: String, _ name: String) async -> [BackendReport]?
     /// Returns the errors of configuration sources other than the main file.
-    package var sourceErrors: @Sendable () -> [OriginDiagnostic]
+    package var configurationSourceErrors: @Sendable () -> [ConfigurationSourceDiagnostic]
     /// Returns all known members including this node, sorted by name.
     ///
     /// A standalone node lists only itself.
     package var members: @Sendable () async -> [MemberReport]
     /// Returns the cluster's current state and traffic, or nil if the requested member is unknown.
-    package var overview: @Sendable (OverviewQuery) async -> ClusterOverview?
+    package var clusterOverview: @Sendable (ClusterOverviewQuery) async -> ClusterOverview?
     /// Returns the traffic history of the last 15 minutes.
     package var timeSeries: @Sendable (TimeSeriesQuery) async -> TimeSeriesSet
     /// Applies a backend override on this node and propagates it to the cluster.
-    package var override: @Sendable (BackendCommand) async -> CommandOutcome
+    package var applyBackendOverride: @Sendable (BackendOverrideCommand) async -> AdminCommandOutcome
     /// Drains (true) or undrains (false) this node.
-    package var setNodeDrain: @Sendable (Bool) async -> CommandOutcome
+    package var setNodeDrain: @Sendable (Bool) async -> AdminCommandOutcome
     /// Removes a dead or departed member from the cluster's member list.
-    package var forgetMember: @Sendable (String) async -> CommandOutcome
+    package var forgetMember: @Sendable (String) async -> AdminCommandOutcome
     /// Checks connectivity between all members.
     ///
     /// Returns nil on a standalone node.
@@ -34,15 +34,15 @@ package struct AdminHandlers: Sendable {
     /// Returns the backends that operators added or removed, sorted by pool and address.
     package var backendListOverrides: @Sendable () async -> [BackendListOverrideReport]
     /// Adds or removes a backend on this node and propagates the change to the cluster.
-    package var changeBackendList: @Sendable (BackendListCommand) async -> BackendListOutcome
-    /// Returns all active overrides, sorted by pool and backend.
-    package var overrides: @Sendable () async -> [OverrideReport]
+    package var changeBackendList: @Sendable (AddRemoveBackendCommand) async -> AddRemoveBackendOutcome
+    /// Returns all active operator overrides, such as backend drains and weights, sorted by pool and backend.
+    package var backendOverrides: @Sendable () async -> [BackendOverrideReport]
     /// Removes all overrides of a backend.
-    package var removeOverrides: @Sendable (_ pool: String, _ backend: String) async -> CommandOutcome
+    package var removeOverrides: @Sendable (_ pool: String, _ backend: String) async -> AdminCommandOutcome
     /// Returns the certificate status of each ACME-managed domain name.
     package var certificates: @Sendable () async -> [CertificateReport]
     /// Orders a new ACME certificate for a domain name.
-    package var renewCertificate: @Sendable (String) async -> CommandOutcome
+    package var renewCertificate: @Sendable (String) async -> AdminCommandOutcome
     /// Reloads the configuration file atomically.
     package var reload: @Sendable () async -> ReloadOutcome
     /// Returns all metric families except the process metrics, which ``AdminServer`` adds.
@@ -55,20 +55,20 @@ package struct AdminHandlers: Sendable {
     ///
     /// Called on every probe of the health socket that its instances share, so it must be cheap.
     package var hostReadiness: @Sendable () -> HostReadinessReport
-    /// Whether the process is live.
+    /// Returns the result of the liveness probe.
     ///
     /// Called on every probe, so it must be cheap.
     package var isLive: @Sendable () -> Bool
 
     /// Drains (true) or undrains (false) all instances on this node's host.
-    package var setHostDrain: @Sendable (Bool) async -> CommandOutcome = { _ in .unsupported }
+    package var setHostDrain: @Sendable (Bool) async -> AdminCommandOutcome = { _ in .unsupported }
 
-    /// The handler of the ban routes.
-    ///
-    /// Nil disables them.
-    package var bans: (any BanAdmin)?
-    package var requests: (any RequestInspector)?
-    package var rollouts: (any RolloutAdmin)?
+    /// The handler for the `/v1/bans` endpoints, or nil to disable them.
+    package var banCommandHandler: (any BanCommandHandler)?
+    package var requestInspector: (any LiveTrafficInspector)?
+    package var rolloutCommandHandler: (any RolloutCommandHandler)?
+    /// Explains how the node would handle a request, or throws `InvalidDryRunQueryError`.
+    package var explainRequest: (@Sendable (RequestDryRunQuery) async throws -> RequestDryRunReport)?
 
     /// Creates the handlers.
     ///
@@ -77,24 +77,28 @@ package struct AdminHandlers: Sendable {
         status: @escaping @Sendable () async -> StatusReport,
         pools: @escaping @Sendable () async -> [PoolReport],
         backends: @escaping @Sendable (_ pool: String, _ name: String) async -> [BackendReport]?,
-        sourceErrors: @escaping @Sendable () -> [OriginDiagnostic] = { [] },
+        configurationSourceErrors: @escaping @Sendable () -> [ConfigurationSourceDiagnostic] = { [] },
         members: @escaping @Sendable () async -> [MemberReport] = { [] },
-        overview: @escaping @Sendable (OverviewQuery) async -> ClusterOverview? = { _ in nil },
+        clusterOverview: @escaping @Sendable (ClusterOverviewQuery) async -> ClusterOverview? = { _ in nil },
         timeSeries: @escaping @Sendable (TimeSeriesQuery) async -> TimeSeriesSet = { _ in TimeSeriesSet() },
-        override: @escaping @Sendable (BackendCommand) async -> CommandOutcome = { _ in .unsupported },
-        setNodeDrain: @escaping @Sendable (Bool) async -> CommandOutcome = { _ in .unsupported },
-        forgetMember: @escaping @Sendable (String) async -> CommandOutcome = { _ in .unsupported },
+        applyBackendOverride: @escaping @Sendable (BackendOverrideCommand) async -> AdminCommandOutcome = { _ in
+            .unsupported
+        },
+        setNodeDrain: @escaping @Sendable (Bool) async -> AdminCommandOutcome = { _ in .unsupported },
+        forgetMember: @escaping @Sendable (String) async -> AdminCommandOutcome = { _ in .unsupported },
         checkConnectivity: @escaping @Sendable () async -> ConnectivityReport? = { nil },
         backendListOverrides: @escaping @Sendable () async -> [BackendListOverrideReport] = { [] },
-        changeBackendList: @escaping @Sendable (BackendListCommand) async -> BackendListOutcome = { _ in
+        changeBackendList: @escaping @Sendable (AddRemoveBackendCommand) async -> AddRemoveBackendOutcome = { _ in
             .unavailable("this node does not accept commands")
         },
-        overrides: @escaping @Sendable () async -> [OverrideReport] = { [] },
-        removeOverrides: @escaping @Sendable (_ pool: String, _ backend: String) async -> CommandOutcome = { _, _ in
+        backendOverrides: @escaping @Sendable () async -> [BackendOverrideReport] = { [] },
+        removeOverrides: @escaping @Sendable (_ pool: String, _ backend: String) async -> AdminCommandOutcome = {
+            _,
+            _ in
             .unsupported
         },
         certificates: @escaping @Sendable () async -> [CertificateReport] = { [] },
-        renewCertificate: @escaping @Sendable (String) async -> CommandOutcome = { _ in .unsupported },
+        renewCertificate: @escaping @Sendable (String) async -> AdminCommandOutcome = { _ in .unsupported },
         reload: @escaping @Sendable () async -> ReloadOutcome = { .unavailable("this node does not accept commands") },
         metrics: @escaping @Sendable () async -> [MetricFamily],
         readiness: @escaping @Sendable () -> ReadinessReport,
@@ -103,18 +107,18 @@ package struct AdminHandlers: Sendable {
     ) {
         self.status = status
         self.pools = pools
-        self.backends = backends
-        self.sourceErrors = sourceErrors
+        self.findBackendReports = backends
+        self.configurationSourceErrors = configurationSourceErrors
         self.members = members
-        self.overview = overview
+        self.clusterOverview = clusterOverview
         self.timeSeries = timeSeries
-        self.override = override
+        self.applyBackendOverride = applyBackendOverride
         self.setNodeDrain = setNodeDrain
         self.forgetMember = forgetMember
         self.checkConnectivity = checkConnectivity
         self.backendListOverrides = backendListOverrides
         self.changeBackendList = changeBackendList
-        self.overrides = overrides
+        self.backendOverrides = backendOverrides
         self.removeOverrides = removeOverrides
         self.certificates = certificates
         self.renewCertificate = renewCertificate

@@ -4,7 +4,7 @@ package enum BuildInfo {
     /// The semantic version.
     package static let version = String(cString: apus_version())
 
-    /// The Swift compiler version, found by comparison because the language does not expose it.
+    /// The Swift compiler version, found with `#if compiler` checks because Swift does not expose it as a value.
     package static var swiftVersion: String {
         #if compiler(>=6.4)
         "6.4 or later"
@@ -20,9 +20,9 @@ package enum BuildInfo {
     }
 
     /// The build mode and platform, such as `release, Linux x86_64`.
-    package static var buildDescription: String { "\(mode), Linux \(architecture)" }
+    package static var buildDescription: String { "\(buildMode), Linux \(architecture)" }
 
-    private static var mode: String {
+    private static var buildMode: String {
         #if DEBUG
         "debug"
         #else

@@ -1,15 +1,17 @@
 import CNettle
 
-/// Single-block AES-128 (FIPS 197), for 16-byte values that never repeat.
+/// AES-128 encryption of a single 16-byte block (FIPS 197).
+///
+/// Equal plaintexts give equal ciphertexts, so use it only for values that never repeat.
 package struct AES128: Sendable {
     /// The key and block size in bytes.
-    package static let size = 16
+    package static let keyAndBlockSize = 16
 
     private var encryptionContext = aes128_ctx()
     private var decryptionContext = aes128_ctx()
 
     package init(key: SymmetricKey) {
-        precondition(key.bytes.count == Self.size, "an AES-128 key must be 16 bytes")
+        precondition(key.bytes.count == Self.keyAndBlockSize, "an AES-128 key must be 16 bytes")
         nettle_aes128_set_encrypt_key(&encryptionContext, key.bytes)
         nettle_aes128_set_decrypt_key(&decryptionContext, key.bytes)
     }
@@ -27,9 +29,9 @@ package struct AES128: Sendable {
         _ state: aes128_ctx,
         to block: [UInt8]
     ) -> [UInt8] {
-        precondition(block.count == size, "an AES block must be 16 bytes")
+        precondition(block.count == keyAndBlockSize, "an AES block must be 16 bytes")
         var (state, result) = (state, block)
-        cipher(&state, size, &result, block)
+        cipher(&state, keyAndBlockSize, &result, block)
         return result
     }
 }

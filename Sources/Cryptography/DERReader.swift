@@ -10,17 +10,17 @@ package struct DERReader {
     /// The content of the next value if it has this tag.
     package func peek(tag: UInt8) -> ArraySlice<UInt8>? {
         var copy = self
-        return copy.take(tag: tag)
+        return copy.readValue(tag: tag)
     }
 
     /// Consumes the next value if it has this tag, and returns its content.
-    package mutating func take(tag: UInt8) -> ArraySlice<UInt8>? {
+    package mutating func readValue(tag: UInt8) -> ArraySlice<UInt8>? {
         guard self.remainingBytes.first == tag else { return nil }
-        return self.takeAny()?.content
+        return self.readAnyValue()?.content
     }
 
     /// Consumes the next value with any tag; nil at the end or for malformed input.
-    package mutating func takeAny() -> (whole: ArraySlice<UInt8>, content: ArraySlice<UInt8>)? {
+    package mutating func readAnyValue() -> (whole: ArraySlice<UInt8>, content: ArraySlice<UInt8>)? {
         var remainingBytes = self.remainingBytes.dropFirst()
         guard let first = remainingBytes.popFirst() else { return nil }
         var length = Int(first)
@@ -37,7 +37,7 @@ package struct DERReader {
         return (whole, content)
     }
 
-    /// Formats an object identifier in dotted notation (section 8.19).
+    /// Formats an ASN.1 object identifier in dotted notation (X.690 section 8.19).
     package static func dottedOID(_ identifier: ArraySlice<UInt8>) -> String {
         var numbers: [UInt64] = []
         var number: UInt64 = 0

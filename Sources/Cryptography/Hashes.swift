@@ -8,7 +8,7 @@ package enum SHA256 {
         var state = sha256_ctx()
         nettle_sha256_init(&state)
         nettle_sha256_update(&state, bytes.count, bytes)
-        return digest(of: byteCount) { nettle_sha256_digest(&state, byteCount, $0) }
+        return makeDigestBytes(of: byteCount) { nettle_sha256_digest(&state, byteCount, $0) }
     }
 }
 
@@ -20,13 +20,13 @@ package enum SHA1 {
         var state = sha1_ctx()
         nettle_sha1_init(&state)
         nettle_sha1_update(&state, bytes.count, bytes)
-        return digest(of: byteCount) { nettle_sha1_digest(&state, byteCount, $0) }
+        return makeDigestBytes(of: byteCount) { nettle_sha1_digest(&state, byteCount, $0) }
     }
 }
 
 /// HMAC-SHA256 (RFC 2104).
 package struct HMACSHA256: Sendable {
-    /// The precomputed state after absorbing the key.
+    /// The HMAC context with the key already set, which each message starts from.
     private let keyedState: hmac_sha256_ctx
 
     package init(key: SymmetricKey) {
@@ -39,7 +39,7 @@ package struct HMACSHA256: Sendable {
     package func authenticationCode(of bytes: [UInt8]) -> [UInt8] {
         var state = keyedState
         nettle_hmac_sha256_update(&state, bytes.count, bytes)
-        return digest(of: SHA256.byteCount) { nettle_hmac_sha256_digest(&state, SHA256.byteCount, $0) }
+        return makeDigestBytes(of: SHA256.byteCount) { nettle_hmac_sha256_digest(&state, SHA256.byteCount, $0) }
     }
 }
 
@@ -51,26 +51,28 @@ package enum HKDFSHA256 {
     ///   - secret: The secret that all keys come from.
     ///   - salt: The common purpose of all keys.
     ///   - info: The purpose of this key; keys for different purposes are independent.
-    ///   - count: Bytes of the key, at most 8,160.
+    ///   - outputByteCount: Bytes of the key, at most 8,160.
     /// - Returns: The key.
-    package static func key(from secret: SymmetricKey, salt: [UInt8], info: [UInt8], count: Int) -> SymmetricKey {
-        precondition((0...255 * SHA256.byteCount).contains(count), "HKDF-SHA256 output exceeds 8,160 bytes")
+    package static func deriveKey(from secret: SymmetricKey, salt: [UInt8], info: [UInt8], outputByteCount: Int)
+        -> SymmetricKey
+    {
+        precondition((0...255 * SHA256.byteCount).contains(outputByteCount), "HKDF-SHA256 output exceeds 8,160 bytes")
         let extracted = HMACSHA256(key: SymmetricKey(data: salt)).authenticationCode(of: secret.bytes)
         let expander = HMACSHA256(key: SymmetricKey(data: extracted))
         var key: [UInt8] = []
         var block: [UInt8] = []
         var number: UInt8 = 0
-        while key.count < count {
+        while key.count < outputByteCount {
             number += 1
             block = expander.authenticationCode(of: block + info + [number])
             key += block
         }
-        return SymmetricKey(data: Array(key.prefix(count)))
+        return SymmetricKey(data: Array(key.prefix(outputByteCount)))
     }
 }
 
 /// Allocates `count` bytes for `write` to fill.
-private func digest(of count: Int, _ write: (UnsafeMutablePointer<UInt8>) -> Void) -> [UInt8] {
+private func makeDigestBytes(of count: Int, _ write: (UnsafeMutablePointer<UInt8>) -> Void) -> [UInt8] {
     [UInt8](unsafeUninitializedCapacity: count) { buffer, written in
         guard let start = buffer.baseAddress else { return }
         write(start)

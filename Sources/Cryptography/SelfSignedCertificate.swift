@@ -1,6 +1,6 @@
 import CGnuTLS
 
-/// Self-signed certificates.
+/// Generates self-signed certificates.
 package enum SelfSignedCertificate {
     /// Creates a certificate for DNS names and IP addresses.
     ///
@@ -10,15 +10,15 @@ package enum SelfSignedCertificate {
     ///   - validity: The validity period in Unix seconds.
     ///   - challengeDigest: The key authorization hash for TLS-ALPN-01 (RFC 8737, 3); otherwise nil.
     /// - Returns: PEM; nil if GnuTLS fails.
-    package static func pem(
-        names: [CertificateName],
-        key: SigningKey,
+    package static func makePEM(
+        names: [X509SubjectAltName],
+        key: P256SigningKey,
         validity: ClosedRange<Int>,
         challengeDigest: [UInt8]? = nil
     ) -> [UInt8]? {
-        var made: gnutls_x509_crt_t?
-        guard let key = GnuTLSPrivateKey(pem: key.pem), gnutls_x509_crt_init(&made) == GNUTLS_E_SUCCESS,
-            let certificate = made
+        var handle: gnutls_x509_crt_t?
+        guard let key = GnuTLSPrivateKey(pem: key.pem), gnutls_x509_crt_init(&handle) == GNUTLS_E_SUCCESS,
+            let certificate = handle
         else { return nil }
         defer { gnutls_x509_crt_deinit(certificate) }
         let commonName = "certificate pending"
@@ -31,14 +31,14 @@ package enum SelfSignedCertificate {
             gnutls_x509_crt_set_serial(certificate, serial, serial.count),
             gnutls_x509_crt_set_activation_time(certificate, validity.lowerBound),
             gnutls_x509_crt_set_expiration_time(certificate, validity.upperBound),
-            // The common name.
+            // Set the subject's common name (OID 2.5.4.3).
             gnutls_x509_crt_set_dn_by_oid(certificate, "2.5.4.3", 0, commonName, UInt32(commonName.utf8.count)),
         ]
         for name in names {
             results.append(
                 gnutls_x509_crt_set_subject_alt_name(
                     certificate,
-                    name.kind,
+                    name.gnuTLSNameType,
                     name.bytes,
                     UInt32(name.bytes.count),
                     UInt32(GNUTLS_FSAN_APPEND)
@@ -53,6 +53,6 @@ package enum SelfSignedCertificate {
         }
         results.append(gnutls_x509_crt_sign2(certificate, certificate, key.key, GNUTLS_DIG_SHA256, 0))
         guard results.allSatisfy({ $0 == GNUTLS_E_SUCCESS }) else { return nil }
-        return GnuTLSBytes.takeDatum { gnutls_x509_crt_export2(certificate, GNUTLS_X509_FMT_PEM, $0) }
+        return GnuTLSDatumBridge.copyAndFreeDatum { gnutls_x509_crt_export2(certificate, GNUTLS_X509_FMT_PEM, $0) }
     }
 }

@@ -1,8 +1,8 @@
 import CGnuTLS
 
-/// Certificates that are trusted directly, whoever issued them.
+/// Verifies certificate chains against trusted certificates that need not be root CAs.
 ///
-/// The TLS library trusts an intermediate CA only if it also has the root.
+/// NIOSSL alone trusts an intermediate CA only if it also has the root.
 package final class TrustAnchors: @unchecked Sendable {
     /// The required extended key usage, by OID (RFC 5280 section 4.2.1.12).
     package enum Purpose: String {
@@ -10,25 +10,24 @@ package final class TrustAnchors: @unchecked Sendable {
         case server = "1.3.6.1.5.5.7.3.1"
     }
 
-    // Read-only after initialization, so threads may share it.
+    // The GnuTLS list of trusted certificates; read-only after initialization, so threads may share it.
     private let trustList: gnutls_x509_trust_list_t
-    private let depth: Int?
+    private let maxIntermediateCAs: Int?
 
-    /// Creates the trust anchors; nil if the TLS library can verify alone, because every DER certificate chains to a
-    /// root in the set.
+    /// Creates a verifier that trusts these DER certificates, or returns nil if NIOSSL's own verification is enough.
     ///
-    /// `isNeeded` forces creation, for connections that the TLS library does not verify. `depth` limits the number of
-    /// intermediate CAs, which the TLS library cannot do.
-    package init?(_ certificates: [[UInt8]], isNeeded: Bool = false, depth: Int? = nil) {
+    /// NIOSSL is enough if the set includes each certificate's issuer and there is no `maxIntermediateCAs` limit. Set
+    /// `forcesCreation` for connections that NIOSSL does not verify.
+    package init?(_ certificates: [[UInt8]], forcesCreation: Bool = false, maxIntermediateCAs: Int? = nil) {
         let known = certificates.compactMap { GnuTLSCertificate(der: $0) }
-        let names = Set(known.map(\.subject))
-        var made: gnutls_x509_trust_list_t?
-        guard isNeeded || depth != nil || known.contains(where: { !names.contains($0.issuer) }),
-            gnutls_x509_trust_list_init(&made, 0) == GNUTLS_E_SUCCESS, let list = made
+        let names = Set(known.map(\.subjectDER))
+        var handle: gnutls_x509_trust_list_t?
+        guard forcesCreation || maxIntermediateCAs != nil || known.contains(where: { !names.contains($0.issuerDER) }),
+            gnutls_x509_trust_list_init(&handle, 0) == GNUTLS_E_SUCCESS, let list = handle
         else { return nil }
-        (self.trustList, self.depth) = (list, depth)
+        (self.trustList, self.maxIntermediateCAs) = (list, maxIntermediateCAs)
         for certificate in known {
-            _ = GnuTLSBytes.withDatum(certificate.der) {
+            _ = GnuTLSDatumBridge.withDatum(certificate.der) {
                 gnutls_x509_trust_list_add_trust_mem(list, $0, nil, GNUTLS_X509_FMT_DER, 0, 0)
             }
         }
@@ -38,9 +37,11 @@ package final class TrustAnchors: @unchecked Sendable {
 
     /// Whether the leaf of a DER chain is currently valid and chains to one of the anchors.
     package func verify(_ chain: [[UInt8]], for purpose: Purpose) -> Bool {
-        let shown = chain.compactMap { GnuTLSCertificate(der: $0) }
-        guard !shown.isEmpty, shown.count == chain.count else { return false }
-        let certificates = self.depth.map { Self.certificationPath(in: shown, depth: $0) } ?? shown
+        let presentedChain = chain.compactMap { GnuTLSCertificate(der: $0) }
+        guard !presentedChain.isEmpty, presentedChain.count == chain.count else { return false }
+        let certificates =
+            self.maxIntermediateCAs.map { Self.certificationPath(in: presentedChain, maxIntermediateCAs: $0) }
+            ?? presentedChain
         var pointers = certificates.map { Optional($0.certificate) }
         var identifier = Array(purpose.rawValue.utf8) + [0]
         var status: UInt32 = 0
@@ -64,10 +65,15 @@ package final class TrustAnchors: @unchecked Sendable {
         return withExtendedLifetime(certificates) { result >= 0 && status == 0 }
     }
 
-    /// The leaf and up to `depth` of its issuers, whatever order they were presented in.
-    private static func certificationPath(in shown: [GnuTLSCertificate], depth: Int) -> [GnuTLSCertificate] {
-        var (path, rest) = (Array(shown.prefix(1)), shown.dropFirst())
-        while path.count <= depth, let next = rest.firstIndex(where: { $0.subject == path.last?.issuer }) {
+    /// Returns the leaf certificate and up to `maxIntermediateCAs` issuers in chain order, however the peer ordered
+    /// them.
+    private static func certificationPath(in presentedChain: [GnuTLSCertificate], maxIntermediateCAs: Int)
+        -> [GnuTLSCertificate]
+    {
+        var (path, rest) = (Array(presentedChain.prefix(1)), presentedChain.dropFirst())
+        while path.count <= maxIntermediateCAs,
+            let next = rest.firstIndex(where: { $0.subjectDER == path.last?.issuerDER })
+        {
             path.append(rest.remove(at: next))
         }
         return path

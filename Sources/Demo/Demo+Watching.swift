@@ -2,10 +2,10 @@ import Glibc
 import Terminal
 
 extension Demo {
-    /// The polling interval.
+    /// How often the demo reads its child processes' output while it waits.
     private static let pollInterval = Duration.milliseconds(5)
-    /// How long redrawing is suspended when the demo starts timing an event.
-    private static let redrawDelay = Duration.milliseconds(500)
+    /// How long the screen is not redrawn after the demo starts a timed wait, since drawing would distort short measurements.
+    private static let redrawPauseAtStartOfWait = Duration.milliseconds(500)
 
     /// Waits for a condition while processing child output.
     ///
@@ -15,27 +15,27 @@ extension Demo {
         while true {
             if try condition() { return ContinuousClock.now - began }
             guard ContinuousClock.now - began < limit else { return nil }
-            try readChildOutput(Self.pollInterval)
+            try readChildOutput(timeout: Self.pollInterval)
             // Drawing queries all nodes and takes a few milliseconds, which would distort short measurements.
-            if ContinuousClock.now - began > Self.redrawDelay { draw() }
+            if ContinuousClock.now - began > Self.redrawPauseAtStartOfWait { draw() }
         }
     }
 
     /// Processes child output until a deadline, redrawing if there is a screen.
     func keepRunning(until moment: ContinuousClock.Instant) throws {
         repeat {
-            try readChildOutput(min(Self.pollInterval * 4, max(.zero, moment - ContinuousClock.now)))
+            try readChildOutput(timeout: min(Self.pollInterval * 4, max(.zero, moment - ContinuousClock.now)))
             draw()
         } while ContinuousClock.now < moment
     }
 
-    /// Sends a command to the load generator and returns the report that acknowledges it.
+    /// Sends a command to the load generator and returns the load results that it prints as acknowledgement.
     @discardableResult
-    func sendLoadCommand(_ command: LoadGeneratorCommand) throws -> LoadResults {
+    func sendLoadCommand(_ command: LoadGeneratorCommand) throws -> LoadGeneratorResults {
         guard let loadGenerator else { throw DemoError.noTraffic }
         loadGenerator.send(command)
-        var response: LoadResults?
-        _ = try wait(atMost: .seconds(5)) {
+        var response: LoadGeneratorResults?
+        _ = try wait(atMost: .seconds(15)) {
             response = loadGenerator.takeResponse()
             return response != nil
         }
@@ -46,30 +46,30 @@ extension Demo {
     /// Reads child output for a while.
     ///
     /// Throws if a child exited or the demo was interrupted.
-    private func readChildOutput(_ time: Duration) throws {
-        guard !Interrupt.isRequested else { throw DemoInterrupted() }
+    private func readChildOutput(timeout: Duration) throws {
+        guard !InterruptSignal.isRequested, !Console.isOutputPipeBroken else { throw DemoInterrupted() }
         let reporters = backends.map(\.process) + (loadGenerator.map { [$0.process] } ?? [])
         var entries = reporters.map { pollfd(fd: $0.stdoutDescriptor, events: Int16(POLLIN), revents: 0) }
-        let milliseconds = Int32(clamping: Int(time / .milliseconds(1)))
+        let milliseconds = Int32(clamping: Int(timeout / .milliseconds(1)))
         poll(&entries, nfds_t(entries.count), milliseconds)
         for (index, backend) in backends.enumerated() {
-            let samples = backend.readSamples()
-            loadEvenness?.add(samples, of: index)
+            let samples = backend.readInFlightSamples()
+            imbalanceMeter?.add(samples, backendIndex: index)
         }
-        loadGenerator?.read()
+        loadGenerator?.readAvailableOutput()
         let all = reporters + (nodes + standaloneNodes).compactMap(\.process)
         if let ended = all.first(where: { $0.termination != nil }) {
             // Ctrl-C may have ended the child first, so report an interruption instead of a child failure.
-            guard !Interrupt.isRequested else { throw DemoInterrupted() }
-            throw DemoError.exitedEarly(ended.name, log: files.readLog(of: ended.name))
+            guard !InterruptSignal.isRequested, !Console.isOutputPipeBroken else { throw DemoInterrupted() }
+            throw DemoError.exitedEarly(ended.name, log: demoDirectory.readLog(of: ended.name))
         }
     }
 
     /// Redraws the screen, throttled to a readable rate.
     func draw() {
         guard let screen, let loadGenerator, screen.isRedrawDue else { return }
-        let nodes = nodesInUse
-        let reports = nodes.map { $0.backends() }
+        let nodes = nodesReceivingTraffic
+        let reports = nodes.map { $0.fetchBackends() }
         let observer = nodes.first(where: \.isServing)
         screen.draw(
             DemoView.Snapshot(
@@ -77,10 +77,10 @@ extension Demo {
                 dashboardURL: dashboardURL,
                 nodes: nodes.map(\.name),
                 observingNodeName: observer?.name ?? "-",
-                members: observer?.members() ?? [],
-                reports: reports,
+                members: observer?.fetchMembers() ?? [],
+                backendReportsByNode: reports,
                 backends: backends.map { ($0.kind, $0.latestReport) },
-                load: loadGenerator.report,
+                load: loadGenerator.latestResults,
                 backendMode: backendMode
             ),
             elapsed: .now - startTime,

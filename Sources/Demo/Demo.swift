@@ -5,34 +5,34 @@ import Terminal
 
 /// Runs the demo: starts its processes, plays the scenarios and shuts down in order.
 package final class Demo {
-    /// Each node's percentage of the clients.
-    static let clientShares = [80, 15, 5]
+    /// The percentage of the simulated clients that connect to each demo node.
+    static let clientPercentagesByNode = [80, 15, 5]
     /// The total request rate, which three of the four backends can sustain.
     static let requestsPerSecond = 200
 
     let script: DemoScript
-    let files: DemoFiles
-    let keyFile: String
+    let demoDirectory: DemoDirectory
+    let clusterKeyPath: String
     var backends: [DemoBackend] = []
     var backendMode = DemoBackendMode.normal
     var nodes: [DemoNode]
-    /// The unclustered nodes that run during a comparison.
+    /// The unclustered nodes that run while the demo compares them with the cluster.
     var standaloneNodes: [DemoNode] = []
     /// Whether traffic goes to the cluster instead of the standalone nodes.
-    var isTargetingCluster = true
+    var isSendingTrafficToCluster = true
     var loadGenerator: DemoLoadGenerator?
     var eventLog: DemoEventLog
     var screen: DemoScreen?
-    var loadEvenness: LoadEvenness?
-    var comparison: DemoComparison?
-    var limitComparison: LimitComparison?
+    var imbalanceMeter: LoadImbalanceMeter?
+    var balancingComparison: BalancingComparison?
+    var connectionLimitComparison: ConnectionLimitComparison?
     var startTime = ContinuousClock.now
 
     /// The backends to put in the nodes' configurations.
     var backendPorts: [(kind: DemoBackendKind, port: Int)] { backends.map { ($0.kind, $0.port) } }
     /// The dashboard URL of the node that is never killed.
     var dashboardURL: String { nodes.last?.dashboardURL ?? "" }
-    var nodesInUse: [DemoNode] { isTargetingCluster ? nodes : standaloneNodes }
+    var nodesReceivingTraffic: [DemoNode] { isSendingTrafficToCluster ? nodes : standaloneNodes }
 
     /// Runs the demo for a given time, or until it is interrupted.
     ///
@@ -43,19 +43,19 @@ package final class Demo {
     ///   - clusterKey: The cluster key, in key file format.
     /// - Throws: If no traffic flowed or a process failed.
     package static func run(seconds: Int?, clusterKey: String) throws {
-        Interrupt.install()
-        try FileLimit.raiseIfNeeded()
-        guard let directory = PrivateDirectory() else { throw DemoError.noDirectory(errno) }
-        let files = DemoFiles(directory: directory.path)
+        InterruptSignal.install()
+        try OpenFileLimit.raiseIfNeeded()
+        guard let directory = PrivateTemporaryDirectory() else { throw DemoError.noDirectory(errno) }
+        let files = DemoDirectory(directory: directory.path)
         try Demo(script: DemoScript(seconds: seconds), files: files, clusterKey: clusterKey).run()
     }
 
-    private init(script: DemoScript, files: DemoFiles, clusterKey: String) throws(DemoError) {
+    private init(script: DemoScript, files: DemoDirectory, clusterKey: String) throws(DemoError) {
         self.script = script
-        self.files = files
-        keyFile = try files.write(clusterKey + "\n", to: "cluster.key")
-        nodes = (1...Self.clientShares.count).map { DemoNode(name: "node-\($0)", files: files) }
-        eventLog = DemoEventLog(start: .now, printsImmediately: true)
+        self.demoDirectory = files
+        clusterKeyPath = try files.write(clusterKey + "\n", toFileNamed: "cluster.key")
+        nodes = (1...Self.clientPercentagesByNode.count).map { DemoNode(name: "node-\($0)", files: files) }
+        eventLog = DemoEventLog(startTime: .now, printsImmediately: true)
     }
 
     /// Runs until the script ends or a signal arrives.
@@ -83,66 +83,67 @@ package final class Demo {
     private func startProcesses() throws {
         Console.print("starting \(DemoBackendKind.allCases.count) backends and \(nodes.count) nodes")
         backends = try DemoBackendKind.allCases.map { kind in
-            try DemoBackend(kind: kind, log: files.logFile(of: kind.rawValue))
+            try DemoBackend(kind: kind, log: demoDirectory.logFile(of: kind.rawValue))
         }
         for backend in backends {
             guard try wait(atMost: .seconds(10), until: { backend.port > 0 }) != nil else {
-                throw DemoError.notStarted(backend.kind.rawValue, log: files.readLog(of: backend.kind.rawValue))
+                throw DemoError.notStarted(backend.kind.rawValue, log: demoDirectory.readLog(of: backend.kind.rawValue))
             }
         }
-        // The first node restarts on another port after it is killed, so it starts last and is no member's seed.
-        for node in nodes.reversed() { try startMember(node) }
+        // Start the first node last, so that no other node uses it as a gossip seed: its port changes when the demo
+        // kills and restarts it.
+        for node in nodes.reversed() { try startClusterMember(node) }
         for node in nodes { try awaitReady(node) }
         guard try wait(atMost: .seconds(10), until: { self.nodes.allSatisfy { self.seesAllMembersAlive($0) } }) != nil
         else {
-            throw DemoError.notStarted("the cluster", log: nodes.map { files.readLog(of: $0.name) }.joined())
+            throw DemoError.notStarted("the cluster", log: nodes.map { demoDirectory.readLog(of: $0.name) }.joined())
         }
         Console.print("cluster dashboard: \(dashboardURL)")
         let load = try DemoLoadGenerator(
-            shares: Self.clientShares,
-            directory: files.directory,
-            log: files.logFile(of: "load")
+            shares: Self.clientPercentagesByNode,
+            directory: demoDirectory.directory,
+            log: demoDirectory.logFile(of: "load")
         )
         self.loadGenerator = load
         try sendLoadCommand(.ports(nodes.map(\.port)))
         startTime = .now
         let isLive = Console.isTerminal
-        eventLog = DemoEventLog(start: startTime, printsImmediately: !isLive)
+        eventLog = DemoEventLog(startTime: startTime, printsImmediately: !isLive)
         if isLive { screen = DemoScreen() }
         try sendLoadCommand(.rate(Self.requestsPerSecond))
     }
 
     /// Starts a node that joins the running ones, and waits until it is gossiping.
-    func startMember(_ node: DemoNode) throws {
+    func startClusterMember(_ node: DemoNode) throws {
         let seeds = nodes.filter { $0 !== node && $0.process != nil }.compactMap(\.gossipAddress)
-        try node.start(backendPorts, cluster: .init(keyFile: keyFile, seeds: seeds))
+        try node.start(backendPorts, cluster: .init(keyFile: clusterKeyPath, seeds: seeds))
         guard try wait(atMost: .seconds(15), until: { node.isGossiping() }) != nil else {
-            throw DemoError.notStarted(node.name, log: files.readLog(of: node.name))
+            throw DemoError.notStarted(node.name, log: demoDirectory.readLog(of: node.name))
         }
     }
 
     func awaitReady(_ node: DemoNode) throws {
         guard try wait(atMost: .seconds(15), until: { node.isReady() }) != nil else {
-            throw DemoError.notStarted(node.name, log: files.readLog(of: node.name))
+            throw DemoError.notStarted(node.name, log: demoDirectory.readLog(of: node.name))
         }
     }
 
     /// Whether a node considers all members alive.
     func seesAllMembersAlive(_ node: DemoNode) -> Bool {
-        node.members().count { $0.state == .alive } == nodes.count
+        node.fetchMembers().count { $0.state == .alive } == nodes.count
     }
 
     // MARK: Playing
 
     private func runScenarios() throws {
         eventLog.log(
-            "clients send \(Self.requestsPerSecond) requests a second, \(Self.clientSharesText) of them to \(Self.nodeNamesText)"
+            "clients send \(Self.requestsPerSecond) requests a second, \(Self.clientPercentagesByNodeText) of them to \(Self.nodeNamesText)"
         )
         if !script.omittedScenarios.isEmpty {
             let titles = script.omittedScenarios.map(\.title).joined(separator: "; ")
             eventLog.log("skipped because --seconds is too short: \(titles)")
         }
-        var due = startTime + script.warmUp
+        var due = startTime + script.warmUpDuration
         try keepRunning(until: due)
         repeat {
             for slot in script.steps {
@@ -154,14 +155,19 @@ package final class Demo {
                 case .limits: try runLimitsScenario(until: due)
                 case .comparison: try runComparisonScenario(until: due)
                 }
-                // A scenario that ran too long does not shorten the following one, unless that is the final scenario.
+                // If the node kill scenario, or any scenario of an endless demo, ran late, shift the schedule so that
+                // the next one gets its full time.
                 if slot.scenario == .kill || script.repeats { due = max(due, .now) }
             }
         } while script.repeats
     }
 
-    static var clientSharesText: String { clientShares.map { "\($0)" }.joined(separator: "/") + " %" }
-    private static var nodeNamesText: String { (1...clientShares.count).map { "node-\($0)" }.joined(separator: "/") }
+    static var clientPercentagesByNodeText: String {
+        clientPercentagesByNode.map { "\($0)" }.joined(separator: "/") + " %"
+    }
+    private static var nodeNamesText: String {
+        (1...clientPercentagesByNode.count).map { "node-\($0)" }.joined(separator: "/")
+    }
 
     // MARK: Shutdown
 
@@ -189,18 +195,21 @@ package final class Demo {
         for backend in backends { expectCleanExit(backend.process, within: .seconds(5)) }
         for backend in backends { backend.readToEnd() }
         if screen != nil { for line in eventLog.lines { Console.print(line) } }
-        let report = loadGenerator?.report ?? LoadResults()
+        let report = loadGenerator?.latestResults ?? LoadGeneratorResults()
         let summary = DemoSummary(
-            load: report,
+            loadResults: report,
             backends: backends.map { ($0.kind, $0.latestReport) },
-            comparison: comparison,
-            limitComparison: limitComparison,
+            balancingComparison: balancingComparison,
+            connectionLimitComparison: connectionLimitComparison,
             omittedScenarios: script.omittedScenarios,
             elapsed: elapsed
         )
         for line in summary.lines { Console.print(line) }
         if !failed.isEmpty {
-            throw DemoError.uncleanExit(failed.map(\.name), log: failed.map { files.readLog(of: $0.name) }.joined())
+            throw DemoError.uncleanExit(
+                failed.map(\.name),
+                log: failed.map { demoDirectory.readLog(of: $0.name) }.joined()
+            )
         }
         guard report.responseCount > report.responsesByStatusClass[4] else { throw DemoError.noTraffic }
     }

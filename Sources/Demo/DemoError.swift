@@ -14,22 +14,23 @@ enum DemoError: Error, CustomStringConvertible {
 
     var description: String {
         switch self {
-        case .noDirectory(let code): "cannot make a temporary directory: \(String(cString: strerror(code)))"
+        case .noDirectory(let code):
+            "cannot create a temporary directory: \(String(cString: strerror(code))); set TMPDIR to a writable directory"
         case .cannotWrite(let path, let code): "cannot write \(path): \(String(cString: strerror(code)))"
-        case .notStarted(let name, let log): "\(name) did not start\(Self.logSuffix(log))"
-        case .exitedEarly(let name, let log): "\(name) exited early\(Self.logSuffix(log))"
+        case .notStarted(let name, let log): "\(name) did not start\(Self.messageSuffix(quotingLog: log))"
+        case .exitedEarly(let name, let log): "\(name) exited early\(Self.messageSuffix(quotingLog: log))"
         case .uncleanExit(let names, let log):
-            "\(names.joined(separator: ", ")) did not exit cleanly\(Self.logSuffix(log))"
+            "\(names.joined(separator: ", ")) did not exit cleanly\(Self.messageSuffix(quotingLog: log))"
         case .noTraffic: "no request succeeded"
         case .unresponsive(let name): "\(name) is not responding"
         case .commandRejected(let name, let reason): "\(name) rejected a command: \(reason)"
         case .fileLimitTooLow(let limit):
-            "a process may open \(limit) files only, and \(FileLimit.requiredDescriptors) are needed: raise the limit (ulimit -n)"
+            "the open file limit is \(limit), but \(OpenFileLimit.requiredDescriptors) are needed: raise ulimit -n"
         case .interrupted: "interrupted during startup"
         }
     }
 
-    private static func logSuffix(_ log: String) -> String {
+    private static func messageSuffix(quotingLog log: String) -> String {
         log.isEmpty ? "" : "; its log:\n\(log)"
     }
 }

@@ -2,13 +2,13 @@ import Terminal
 
 /// The demo's timestamped log of actions and observations.
 final class DemoEventLog {
-    private let start: ContinuousClock.Instant
+    private let startTime: ContinuousClock.Instant
     /// Whether lines are printed immediately instead of drawn on the live screen.
     private let printsImmediately: Bool
     private(set) var lines: [String] = []
 
-    init(start: ContinuousClock.Instant, printsImmediately: Bool) {
-        self.start = start
+    init(startTime: ContinuousClock.Instant, printsImmediately: Bool) {
+        self.startTime = startTime
         self.printsImmediately = printsImmediately
     }
 
@@ -16,7 +16,7 @@ final class DemoEventLog {
     private static let maxLines = 1_000
 
     func log(_ text: String) {
-        let tenths = Int(((ContinuousClock.now - start).inSeconds * 10).rounded())
+        let tenths = Int(((ContinuousClock.now - startTime).inSeconds * 10).rounded())
         let time = "\(tenths / 10).\(tenths % 10)"
         let line = String(repeating: " ", count: max(0, 6 - time.count)) + "\(time) s  \(text)"
         lines.append(line)

@@ -5,88 +5,33 @@ extension Discovery {
     /// Tracks each pool's discovery sources (DNS, files and URLs), the lookups that are due, and unreported backend
     /// changes.
     struct StateMachine: Sendable {
-        /// A lookup to start.
-        enum Lookup: Sendable, Equatable {
-            case host(String)
-            case service(String)
-            case remote(RemoteListKey)
-            /// A probe of whether the host is reachable over IPv4 or IPv6.
-            case family(Endpoint, [ScopedAddress])
-        }
-
-        /// A completed lookup.
-        ///
-        /// If it failed, `fromPeers` has the list from other members.
-        enum Completion: Sendable {
-            case host(String, DiscoveryResult<ScopedAddress>, fromPeers: AgedList<ScopedAddress>? = nil)
-            case service(String, DiscoveryResult<ServiceRecord>, fromPeers: AgedList<ServiceRecord>? = nil)
-            case file(String, DiscoveryResult<BackendListEntry>)
-            case remote(
-                RemoteListKey,
-                DiscoveryResult<BackendListEntry>,
-                interval: Duration,
-                fromPeers: AgedList<BackendListEntry>? = nil
-            )
-            case family(Endpoint, DiscoveryResult<AddressFamily>)
-        }
-
-        /// A watched pool and its current backends.
-        private struct WatchedPool {
-            var pool: Pool
-            /// The pool's index in the configuration.
-            var index: Int
-            /// Whether the pool cannot use Unix socket backends.
-            var rejectsUnixSockets: Bool
-            /// Backends that operators added or removed.
-            var additions: [BackendAddition] = []
-            var backends: [Pool.Backend] = []
-            /// The backends that were last reported to the caller; nil for none.
-            var reportedBackends: [Pool.Backend]?
-            var omittedBackends: [String] = []
-            /// The per-address backends of each hostname that resolves to several addresses.
-            var expansions: [Endpoint: HostExpansion] = [:]
-            /// When the new backend list became incomplete because some hosts were unresolved.
-            var partialSince: ContinuousClock.Instant?
-            /// Whether all of the pool's discovery sources have been loaded at least once.
-            var wasComplete = false
-            /// When a connection to a backend last failed.
-            var lastConnectFailureTime: ContinuousClock.Instant?
-
-            /// The pool with its discovered backends, as passed to the data plane.
-            var resolvedPool: Pool {
-                var concrete = pool
-                (concrete.backends, concrete.sources) = (backends, [])
-                return concrete
-            }
-        }
-
-        /// Connection failures closer together than this are ignored, because an outage causes many.
+        /// The minimum interval between connect failures that trigger an early DNS lookup, since an outage causes many.
         private static let minConnectFailureInterval = Duration.milliseconds(50)
         /// How long a pool keeps its old backends while the hostnames of new ones are resolved, so that it is not empty
         /// in between.
-        private static let partialGracePeriod = Duration.seconds(3)
+        private static let unresolvedHostGracePeriod = Duration.seconds(3)
 
         /// The latest discovery results: DNS records, and backend lists from files and URLs.
-        private(set) var lists: DiscoveredLists
-        private var pools: [String: WatchedPool] = [:]
+        private(set) var discoveryCache: DiscoveryCache
+        private var watchedPoolsByName: [String: WatchedPool] = [:]
         /// The pools as configured, before discovered backends are added.
         private var configuredPools: ChunkedList<Pool> = []
-        private var reportedPools: ChunkedList<Pool> = []
+        private var lastPublishedPools: ChunkedList<Pool> = []
         /// Indices of the pools that serve UDP.
         private var udpPoolIndices: Set<Int> = []
-        private var additions: [String: [BackendAddition]] = [:]
-        /// The pools that use each supplied list, by list name.
+        private var backendListOverridesByPool: [String: [PoolMembershipOverride]] = [:]
+        /// The pools that use each externally supplied backend list, such as Kubernetes endpoints, by list name.
         private var poolNamesBySuppliedList: [String: [String]] = [:]
         /// The pools whose backends must be recomputed, because their discovery results may have changed.
-        private var stalePoolNames: Set<String> = []
-        /// Pools with changes that were not reported yet.
-        private var changedPoolNames: Set<String> = []
-        private var adminGuard = AdminAPIGuard(address: nil, access: .init(), instanceCount: 1) {
-            didSet { if adminGuard != oldValue { stalePoolNames.formUnion(pools.keys) } }
+        private var poolNamesToRecompute: Set<String> = []
+        /// The names of the pools whose backend changes have not been published to the data plane yet.
+        private var poolsWithUnpublishedChanges: Set<String> = []
+        private var adminGuard = AdminAPIExposureChecker(address: nil, access: .init(), instanceCount: 1) {
+            didSet { if adminGuard != oldValue { poolNamesToRecompute.formUnion(watchedPoolsByName.keys) } }
         }
 
         init(_ settings: Configuration.ResolverSettings = Configuration.ResolverSettings()) {
-            lists = DiscoveredLists(settings)
+            discoveryCache = DiscoveryCache(settings)
         }
     }
 }
@@ -94,128 +39,135 @@ extension Discovery {
 // MARK: Pools
 
 extension Discovery.StateMachine {
-    /// Switches to the pools of a new configuration.
+    /// Switches discovery to the pools of a new configuration.
     ///
-    /// The cost is proportional to the difference.
+    /// The cost is proportional to the number of changed pools.
     mutating func apply(_ configuration: Configuration, at now: ContinuousClock.Instant) {
-        lists.apply(configuration.resolver)
-        adminGuard = AdminAPIGuard(
-            address: configuration.admin,
+        discoveryCache.apply(configuration.resolver)
+        adminGuard = AdminAPIExposureChecker(
+            address: configuration.adminAddress,
             access: configuration.adminAccess,
             instanceCount: adminGuard.instanceCount
         )
-        let (next, datagrams) = (configuration.pools, configuration.datagramPools)
+        let (next, datagrams) = (configuration.pools, configuration.udpPoolIndices)
         let repurposed = datagrams.symmetricDifference(udpPoolIndices).filter { $0 < next.count }
         let indices = repurposed.union(next.indices(differingFrom: configuredPools)).sorted()
         let names = Set(indices.map { next[$0].name })
         for index in indices.filter({ $0 < configuredPools.count }) + configuredPools.indices.dropFirst(next.count) {
             let name = configuredPools[index].name
-            for list in configuredPools[index].suppliedListNames {
+            for list in configuredPools[index].kubernetesBackendListNames {
                 poolNamesBySuppliedList[list]?.removeAll { $0 == name }
                 if poolNamesBySuppliedList[list]?.isEmpty == true { poolNamesBySuppliedList[list] = nil }
             }
             guard !names.contains(name) else { continue }
-            pools[name] = nil
-            setRequired(RequiredLists(), for: name, at: now)
+            watchedPoolsByName[name] = nil
+            setRequiredSources(RequiredSources(), for: name, at: now)
         }
         (configuredPools, udpPoolIndices) = (next, datagrams)
-        reportedPools.truncate(to: next.count)
-        for index in indices { watch(next[index], at: index) }
-        // The caller waits for the first results and takes the backends found by then, even if incomplete.
-        for name in stalePoolNames { pools[name]?.reportedBackends = nil }
+        lastPublishedPools.truncate(to: next.count)
+        for index in indices { watchBackendSources(of: next[index], poolIndex: index) }
+        // Forget the published backends, so that a reload uses the new list at once instead of keeping the old one while hostnames resolve.
+        for name in poolNamesToRecompute { watchedPoolsByName[name]?.lastPublishedBackends = nil }
     }
 
-    /// Extends the protection of the admin API to the ports of all instances up to this number.
-    mutating func protectAdminPorts(upToInstance instance: Int) {
-        adminGuard.instanceCount = max(adminGuard.instanceCount, instance)
+    /// Prevents discovered backends from pointing at the admin API of this host's Apus instances, up to number `instanceCount`.
+    mutating func forbidAdminPortsAsBackends(instanceCount: Int) {
+        adminGuard.instanceCount = max(adminGuard.instanceCount, instanceCount)
     }
 
-    private mutating func watch(_ pool: Pool, at index: Int) {
-        for list in pool.suppliedListNames { poolNamesBySuppliedList[list, default: []].append(pool.name) }
-        let (known, rejectsUnixSockets) = (pools[pool.name], pool.requiresIPBackends || udpPoolIndices.contains(index))
-        // An unchanged pool becomes stale only when its lists change.
-        if known?.pool != pool || known?.rejectsUnixSockets != rejectsUnixSockets { stalePoolNames.insert(pool.name) }
-        var watched = known ?? WatchedPool(pool: pool, index: index, rejectsUnixSockets: rejectsUnixSockets)
-        (watched.pool, watched.index, watched.rejectsUnixSockets) = (pool, index, rejectsUnixSockets)
-        watched.additions = additions[pool.name] ?? []
-        pools[pool.name] = watched
-        reportedPools.setOrAppend(watched.resolvedPool, at: index)
+    private mutating func watchBackendSources(of pool: Pool, poolIndex: Int) {
+        for list in pool.kubernetesBackendListNames { poolNamesBySuppliedList[list, default: []].append(pool.name) }
+        let (known, rejectsUnixSockets) = (
+            watchedPoolsByName[pool.name], pool.requiresIPBackends || udpPoolIndices.contains(poolIndex)
+        )
+        // Recompute the pool's backends only if its settings changed. New lookup results trigger their own recomputation.
+        if known?.pool != pool || known?.rejectsUnixSockets != rejectsUnixSockets {
+            poolNamesToRecompute.insert(pool.name)
+        }
+        var watched = known ?? WatchedPool(pool: pool, index: poolIndex, rejectsUnixSockets: rejectsUnixSockets)
+        (watched.pool, watched.index, watched.rejectsUnixSockets) = (pool, poolIndex, rejectsUnixSockets)
+        watched.backendListOverrides = backendListOverridesByPool[pool.name] ?? []
+        watchedPoolsByName[pool.name] = watched
+        lastPublishedPools.setOrAppend(watched.resolvedPool, at: poolIndex)
     }
 
-    /// Replaces operators' additions and removals of backends.
-    mutating func apply(_ additions: [String: [BackendAddition]]) {
-        self.additions = additions
-        for (name, watched) in pools where watched.additions != additions[name] ?? [] {
-            pools[name]?.additions = additions[name] ?? []
-            stalePoolNames.insert(name)
+    /// Replaces the lists of backends that operators added to or removed from each pool at runtime.
+    mutating func apply(_ overridesByPool: [String: [PoolMembershipOverride]]) {
+        self.backendListOverridesByPool = overridesByPool
+        for (name, watched) in watchedPoolsByName where watched.backendListOverrides != overridesByPool[name] ?? [] {
+            watchedPoolsByName[name]?.backendListOverrides = overridesByPool[name] ?? []
+            poolNamesToRecompute.insert(name)
         }
     }
 
-    /// Replaces externally supplied backend lists by name.
+    /// Replaces the named backend lists that are pushed to discovery, such as Kubernetes endpoints.
     ///
     /// A nil value removes the list.
-    mutating func supply(_ changed: [String: [BackendListEntry]?]) {
-        for (name, backends) in changed {
-            lists.suppliedLists[name] = backends
-            stalePoolNames.formUnion(poolNamesBySuppliedList[name] ?? [])
+    mutating func replaceKubernetesBackendLists(_ listsByName: [String: [BackendListEntry]?]) {
+        for (name, backends) in listsByName {
+            discoveryCache.kubernetesBackendListsByName[name] = backends
+            poolNamesToRecompute.formUnion(poolNamesBySuppliedList[name] ?? [])
         }
     }
 
-    /// Returns the last applied configuration with current backends, and marks them as reported.
-    mutating func markReported(_ configuration: Configuration) -> Configuration {
+    /// Returns the last applied configuration with the currently discovered backends, and clears the pending pool
+    /// changes.
+    mutating func publishDiscoveredBackends(in configuration: Configuration) -> Configuration {
         var concrete = configuration
-        for name in changedPoolNames { _ = markReported(name) }
-        concrete.pools = reportedPools
+        for name in poolsWithUnpublishedChanges { _ = markPoolPublished(named: name) }
+        concrete.pools = lastPublishedPools
         return concrete
     }
 
-    /// Returns the pools whose backends have changed; the changes count as reported from then on.
-    mutating func takeChanges() -> [PoolChange] {
-        changedPoolNames.sorted().compactMap { name in
-            let before = pools[name]?.reportedBackends ?? []
-            return markReported(name).map { PoolChange($0, before: before) }
+    /// Returns the pools whose backends have changed, and marks those changes as published.
+    mutating func takePoolBackendChanges() -> [PoolBackendChanges] {
+        poolsWithUnpublishedChanges.sorted().compactMap { name in
+            let before = watchedPoolsByName[name]?.lastPublishedBackends ?? []
+            return markPoolPublished(named: name).map { PoolBackendChanges($0, before: before) }
         }
     }
 
-    /// A watched pool as it is configured.
-    func configuredPool(_ name: String) -> Pool? { pools[name]?.pool }
+    /// The named pool as configured, without discovered backends; nil if discovery does not watch it.
+    func configuredPool(_ name: String) -> Pool? { watchedPoolsByName[name]?.pool }
 
     /// A pool's backends without operator overrides, or nil if the pool is not watched.
-    func backendsWithoutOverrides(of name: String) -> [Pool.Backend]? {
-        pools[name].map { watched in
-            PoolComposition(
+    func backendsWithoutOverrides(ofPool name: String) -> [Pool.Backend]? {
+        watchedPoolsByName[name].map { watched in
+            PoolBackendListBuilder(
                 watched.pool,
                 additions: [],
-                lists: lists,
+                lists: discoveryCache,
                 rejectsUnixSockets: watched.rejectsUnixSockets
             ).backends
         }
     }
 
-    /// Whether all backends are up to date and every list has a lookup result.
-    var isSettled: Bool { stalePoolNames.isEmpty && lists.allHaveResults }
+    /// Whether every pool's backends are up to date and every discovery source has a lookup result.
+    var areAllPoolsUpToDate: Bool { poolNamesToRecompute.isEmpty && discoveryCache.allSourcesHaveResults }
 
-    /// The discovery sources that no node has loaded yet, or the pools whose initial backends are still being computed.
-    var unloadedListNames: [String] {
-        let pools = pools.filter { !$0.value.wasComplete }.keys
+    /// The names of the discovery sources that pools are still waiting on for their first backends.
+    ///
+    /// If a pool's sources are loaded but its backends are not yet computed, the pool's name is listed instead.
+    var neverLoadedSourceNames: [String] {
+        let pools = watchedPoolsByName.filter { !$0.value.hasLoadedAllSources }.keys
         return Set(
             pools.flatMap { pool in
-                let lists = lists.unloadedListNames(of: pool)
+                let lists = discoveryCache.neverLoadedSourceNames(ofPool: pool)
                 return lists.isEmpty ? [pool] : lists
             }
         ).sorted()
     }
 
-    /// All pools that are watched, in the order of their names.
-    var poolNames: [String] { pools.keys.sorted() }
+    /// The sorted names of all pools that service discovery watches.
+    var poolNames: [String] { watchedPoolsByName.keys.sorted() }
 
-    var hasChanges: Bool { !changedPoolNames.isEmpty }
+    var hasUnpublishedChanges: Bool { !poolsWithUnpublishedChanges.isEmpty }
 
-    private mutating func markReported(_ name: String) -> Pool? {
-        changedPoolNames.remove(name)
-        guard let watched = pools[name] else { return nil }
-        pools[name]?.reportedBackends = watched.backends
-        reportedPools[watched.index] = watched.resolvedPool
+    private mutating func markPoolPublished(named name: String) -> Pool? {
+        poolsWithUnpublishedChanges.remove(name)
+        guard let watched = watchedPoolsByName[name] else { return nil }
+        watchedPoolsByName[name]?.lastPublishedBackends = watched.backends
+        lastPublishedPools[watched.index] = watched.resolvedPool
         return watched.resolvedPool
     }
 }
@@ -224,92 +176,98 @@ extension Discovery.StateMachine {
 
 extension Discovery.StateMachine {
     /// The discovery sources that a pool's backends depend on.
-    private struct RequiredLists {
+    private struct RequiredSources {
         var hosts: Set<String> = []
         var services: Set<String> = []
         var files: Set<String> = []
-        var remote: Set<RemoteListKey> = []
+        var remote: Set<RemoteBackendListID> = []
         var families: Set<Endpoint> = []
     }
 
-    /// Recomposes the pools whose lists changed.
+    /// Recomputes the backends of the pools whose discovery results changed.
     ///
-    /// - Returns: Newly omitted backends with the reasons, by pool.
-    mutating func recomposePools(at now: ContinuousClock.Instant) -> [String: [String]] {
+    /// - Returns: The backends that were newly left out of each pool, with the reasons.
+    mutating func recomputePoolBackends(at now: ContinuousClock.Instant) -> [String: [String]] {
         var news: [String: [String]] = [:]
         var waiting: Set<String> = []
-        for name in stalePoolNames {
-            guard let watched = pools[name] else { continue }
-            var needs = RequiredLists()
-            for source in watched.pool.sources {
+        for name in poolNamesToRecompute {
+            guard let watched = watchedPoolsByName[name] else { continue }
+            var needs = RequiredSources()
+            for source in watched.pool.backendSources {
                 switch source.kind {
                 case .srvRecords(let service): needs.services.insert(service.lowercased())
                 case .file(let path): needs.files.insert(path)
-                case .url(let list): needs.remote.insert(RemoteListKey(pool: name, name: list.name))
+                case .url(let list):
+                    needs.remote.insert(RemoteBackendListID(poolName: name, displayName: list.displayName))
                 case .supplied: break
                 }
             }
-            var composed = PoolComposition(
+            var composed = PoolBackendListBuilder(
                 watched.pool,
-                additions: watched.additions,
-                lists: lists,
+                additions: watched.backendListOverrides,
+                lists: discoveryCache,
                 rejectsUnixSockets: watched.rejectsUnixSockets,
-                previousExpansions: watched.expansions,
+                previousExpansions: watched.backendsByResolvedHost,
                 count: watched.backends.count
             )
             composed.omitBackends(rejectedBy: adminGuard, of: watched.pool)
-            pools[name]?.expansions = composed.expansions
-            (needs.hosts, needs.families) = (composed.requiredHosts, composed.endpointsToProbe)
-            setRequired(needs, for: name, at: now)
-            if lists.unloadedListNames(of: name).isEmpty, !composed.hasUnresolvedHosts {
-                pools[name]?.wasComplete = true
+            watchedPoolsByName[name]?.backendsByResolvedHost = composed.resolvedBackendsByHost
+            (needs.hosts, needs.families) = (composed.hostnamesToResolve, composed.endpointsNeedingIPFamilyProbe)
+            setRequiredSources(needs, for: name, at: now)
+            if discoveryCache.neverLoadedSourceNames(ofPool: name).isEmpty, !composed.hasUnresolvedHosts {
+                watchedPoolsByName[name]?.hasLoadedAllSources = true
             }
-            let since = composed.hasUnresolvedHosts ? watched.partialSince ?? now : nil
-            pools[name]?.partialSince = since
-            if let since, watched.reportedBackends != nil, now - since < Self.partialGracePeriod {
+            let since = composed.hasUnresolvedHosts ? watched.hasUnresolvedHostsSince ?? now : nil
+            watchedPoolsByName[name]?.hasUnresolvedHostsSince = since
+            if let since, watched.lastPublishedBackends != nil, now - since < Self.unresolvedHostGracePeriod {
                 waiting.insert(name)
                 continue
             }
-            if composed.omittedBackends != watched.omittedBackends, !composed.omittedBackends.isEmpty {
-                news[name] = composed.omittedBackends
+            if composed.omittedBackendMessages != watched.omittedBackends, !composed.omittedBackendMessages.isEmpty {
+                news[name] = composed.omittedBackendMessages
             }
-            pools[name]?.omittedBackends = composed.omittedBackends
+            watchedPoolsByName[name]?.omittedBackends = composed.omittedBackendMessages
             // Keep the old backend array if it is unchanged, so that it still shares storage with the data plane's
             // copy.
-            if composed.backends != watched.backends { pools[name]?.backends = composed.backends }
-            if composed.backends == watched.reportedBackends {
-                changedPoolNames.remove(name)
+            if composed.backends != watched.backends { watchedPoolsByName[name]?.backends = composed.backends }
+            if composed.backends == watched.lastPublishedBackends {
+                poolsWithUnpublishedChanges.remove(name)
             } else {
-                changedPoolNames.insert(name)
+                poolsWithUnpublishedChanges.insert(name)
             }
         }
-        stalePoolNames = waiting
+        poolNamesToRecompute = waiting
         return news
     }
 
-    private mutating func setRequired(_ needs: RequiredLists, for pool: String, at now: ContinuousClock.Instant) {
-        lists.hostAddresses.setRequired(needs.hosts, for: pool, at: now)
-        lists.srvRecords.setRequired(needs.services, for: pool, at: now)
-        lists.fileLists.setRequired(needs.files, for: pool, at: now)
-        lists.urlLists.setRequired(needs.remote, for: pool, at: now)
-        lists.addressFamilies.setRequired(needs.families, for: pool, at: now)
+    private mutating func setRequiredSources(
+        _ sources: RequiredSources,
+        for pool: String,
+        at now: ContinuousClock.Instant
+    ) {
+        discoveryCache.hostAddresses.setRequiredSources(sources.hosts, for: pool, at: now)
+        discoveryCache.srvRecords.setRequiredSources(sources.services, for: pool, at: now)
+        discoveryCache.backendListsFromFiles.setRequiredSources(sources.files, for: pool, at: now)
+        discoveryCache.backendListsFromURLs.setRequiredSources(sources.remote, for: pool, at: now)
+        discoveryCache.reachableAddressFamilies.setRequiredSources(sources.families, for: pool, at: now)
     }
 
-    /// The lookups to begin now, at most `limit` of each kind.
+    /// Returns the discovery lookups that are due to start, at most `limit` of each kind.
     mutating func takeDueLookups(at now: ContinuousClock.Instant, limit: Int) -> [Lookup] {
-        let families = lists.addressFamilies.takeDueKeys(at: now, limit: limit).map { endpoint -> Lookup in
+        let families = discoveryCache.reachableAddressFamilies.takeDueSources(at: now, limit: limit).map {
+            endpoint -> Lookup in
             guard case .host(let host, _) = endpoint else { return .family(endpoint, []) }
-            return .family(endpoint, lists.hostAddresses[host]?.cached.values ?? [])
+            return .family(endpoint, discoveryCache.hostAddresses[host]?.cached.values ?? [])
         }
-        return lists.hostAddresses.takeDueKeys(at: now, limit: limit).map(Lookup.host)
-            + lists.srvRecords.takeDueKeys(at: now, limit: limit).map(Lookup.service)
-            + lists.urlLists.takeDueKeys(at: now, limit: limit).map(Lookup.remote)
+        return discoveryCache.hostAddresses.takeDueSources(at: now, limit: limit).map(Lookup.host)
+            + discoveryCache.srvRecords.takeDueSources(at: now, limit: limit).map(Lookup.service)
+            + discoveryCache.backendListsFromURLs.takeDueSources(at: now, limit: limit).map(Lookup.remote)
             + families
     }
 
-    /// The files to check for changes now.
-    mutating func takeDueFiles(at now: ContinuousClock.Instant) -> [String] {
-        lists.fileLists.takeDueKeys(at: now, limit: .max)
+    /// Returns the backend list files that are due to be checked for changes.
+    mutating func takeFilePathsDueForPolling(at now: ContinuousClock.Instant) -> [String] {
+        discoveryCache.backendListsFromFiles.takeDueSources(at: now, limit: .max)
     }
 
     /// Records a lookup result.
@@ -317,73 +275,96 @@ extension Discovery.StateMachine {
     /// `jitter`, from 0 to 1, spreads out later lookups.
     ///
     /// - Returns: An event to log, with the affected pools.
-    mutating func receive(
-        _ result: Completion,
+    mutating func recordLookupResult(
+        _ result: CompletedLookup,
         at now: ContinuousClock.Instant,
         jitter: Double
     ) -> (news: DiscoveryEvent, pools: Set<String>)? {
-        let outcome: LookupEffects
+        let outcome: DiscoveryLookupOutcome
         let pools: Set<String>?
         switch result {
         case .host(let name, let result, let fromPeers):
-            outcome = lists.hostAddresses.receive(result, or: fromPeers, for: name, at: now, jitter: jitter)
-            pools = lists.hostAddresses[name]?.pools
+            outcome = discoveryCache.hostAddresses.recordLookupResult(
+                result,
+                peerFallback: fromPeers,
+                for: name,
+                at: now,
+                jitter: jitter
+            )
+            pools = discoveryCache.hostAddresses[name]?.dependentPoolNames
         case .service(let name, let result, let fromPeers):
-            outcome = lists.srvRecords.receive(result, or: fromPeers, for: name, at: now, jitter: jitter)
-            pools = lists.srvRecords[name]?.pools
+            outcome = discoveryCache.srvRecords.recordLookupResult(
+                result,
+                peerFallback: fromPeers,
+                for: name,
+                at: now,
+                jitter: jitter
+            )
+            pools = discoveryCache.srvRecords[name]?.dependentPoolNames
         case .file(let path, let result):
-            outcome = lists.fileLists.receive(result, for: path, at: now, jitter: jitter)
-            pools = lists.fileLists[path]?.pools
+            outcome = discoveryCache.backendListsFromFiles.recordLookupResult(
+                result,
+                for: path,
+                at: now,
+                jitter: jitter
+            )
+            pools = discoveryCache.backendListsFromFiles[path]?.dependentPoolNames
         case .remote(let listKey, let result, let interval, let fromPeers):
             let bounds = min(.seconds(1), interval)...interval
-            outcome = lists.urlLists.receive(
+            outcome = discoveryCache.backendListsFromURLs.recordLookupResult(
                 result,
-                or: fromPeers,
+                peerFallback: fromPeers,
                 for: listKey,
                 at: now,
                 jitter: jitter,
                 lookupIntervalRange: bounds
             )
-            pools = lists.urlLists[listKey]?.pools
+            pools = discoveryCache.backendListsFromURLs[listKey]?.dependentPoolNames
         case .family(let endpoint, let result):
-            // Unreachable hosts are reported by health checks, not here.
-            stalePoolNames.formUnion(
-                lists.addressFamilies.receive(result, for: endpoint, at: now, jitter: jitter).affectedPools
+            // Do not log failed address family probes, because health checks already report unreachable hosts.
+            poolNamesToRecompute.formUnion(
+                discoveryCache.reachableAddressFamilies.recordLookupResult(
+                    result,
+                    for: endpoint,
+                    at: now,
+                    jitter: jitter
+                ).affectedPools
             )
             return nil
         }
-        stalePoolNames.formUnion(outcome.affectedPools)
+        poolNamesToRecompute.formUnion(outcome.affectedPools)
         return outcome.event.map { ($0, pools ?? []) }
     }
 
-    /// Refetches URL lists immediately, because a reload changed their settings.
-    mutating func refreshSoon(_ listKeys: [RemoteListKey], at now: ContinuousClock.Instant) {
-        for listKey in listKeys { lists.urlLists.refreshSoon(listKey, at: now) }
+    /// Refetches backend lists from their URLs immediately, because a reload changed their settings.
+    mutating func scheduleEarlyRefresh(_ listKeys: [RemoteBackendListID], at now: ContinuousClock.Instant) {
+        for listKey in listKeys { discoveryCache.backendListsFromURLs.scheduleEarlyRefresh(listKey, at: now) }
     }
 
     /// Schedules an early DNS lookup after a failed connection, because the backend's address may have changed.
     ///
-    /// `backend` is nil if no backend address was available; the pool's empty sources are then refreshed.
-    mutating func connectionFailed(pool name: String, backend: String?, at now: ContinuousClock.Instant) {
-        guard let watched = pools[name],
+    /// `backend` is nil if the pool had no address to connect to. The lookups that returned no entries are then
+    /// repeated.
+    mutating func recordConnectFailure(pool name: String, backend: String?, at now: ContinuousClock.Instant) {
+        guard let watched = watchedPoolsByName[name],
             watched.lastConnectFailureTime.map({ now - $0 >= Self.minConnectFailureInterval }) ?? true
         else {
             return
         }
         guard let backend else {
-            pools[name]?.lastConnectFailureTime = now
-            lists.hostAddresses.refreshEmptySoon(of: name, at: now)
-            lists.srvRecords.refreshEmptySoon(of: name, at: now)
+            watchedPoolsByName[name]?.lastConnectFailureTime = now
+            discoveryCache.hostAddresses.scheduleRefreshOfEmptySources(of: name, at: now)
+            discoveryCache.srvRecords.scheduleRefreshOfEmptySources(of: name, at: now)
             return
         }
         guard case .host(let host, let port)? = watched.backends.first(where: { $0.name == backend })?.address
         else { return }
-        pools[name]?.lastConnectFailureTime = now
-        lists.hostAddresses.refreshSoon(host.lowercased(), at: now)
-        lists.addressFamilies.refreshSoon(.host(host.lowercased(), port: port), at: now)
-        for source in watched.pool.sources {
+        watchedPoolsByName[name]?.lastConnectFailureTime = now
+        discoveryCache.hostAddresses.scheduleEarlyRefresh(host.lowercased(), at: now)
+        discoveryCache.reachableAddressFamilies.scheduleEarlyRefresh(.host(host.lowercased(), port: port), at: now)
+        for source in watched.pool.backendSources {
             if case .srvRecords(let service) = source.kind {
-                lists.srvRecords.refreshSoon(service.lowercased(), at: now)
+                discoveryCache.srvRecords.scheduleEarlyRefresh(service.lowercased(), at: now)
             }
         }
     }

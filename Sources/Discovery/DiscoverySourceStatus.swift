@@ -1,7 +1,7 @@
 /// The status of one source of a pool's backends: a hostname, an SRV name, a file or a URL.
 package struct DiscoverySourceStatus: Sendable, Equatable {
     package enum Kind: String, Sendable {
-        /// The addresses of a host name.
+        /// The backends come from resolving a hostname to IP addresses.
         case host
         case srv
         case file
@@ -22,14 +22,14 @@ package struct DiscoverySourceStatus: Sendable, Equatable {
     package var kind: Kind
     /// The hostname, SRV name, file path, or URL with its query redacted.
     package var name: String
-    /// Whether the list is up to date.
+    /// Whether the backends from this discovery source are up to date, stale or unavailable.
     package var state: State
     /// The number of addresses, records or backends in the list.
-    package var count: Int
+    package var entryCount: Int
     /// The time since the last successful lookup, or nil if none has succeeded.
-    package var age: Duration?
+    package var timeSinceLastSuccess: Duration?
     /// The number of lookups that failed or returned no entries.
-    package var failureCount: Int
+    package var failedLookupCount: Int
     /// Why the latest lookup failed or was empty, or nil if it succeeded.
     package var error: String?
 }
@@ -38,27 +38,27 @@ extension Discovery.StateMachine {
     /// The status of every pool's discovery sources, sorted by pool.
     func sourceStatuses(at now: ContinuousClock.Instant) -> [DiscoverySourceStatus] {
         poolNames.flatMap { pool in
-            statuses(.file, lists.fileLists, of: pool, at: now) { $0 }
-                + statuses(.url, lists.urlLists, of: pool, at: now, named: \.name)
-                + statuses(.srv, lists.srvRecords, of: pool, at: now) { $0 }
-                + statuses(.host, lists.hostAddresses, of: pool, at: now) { $0 }
+            statuses(.file, discoveryCache.backendListsFromFiles, of: pool, at: now) { $0 }
+                + statuses(.url, discoveryCache.backendListsFromURLs, of: pool, at: now, sourceName: \.displayName)
+                + statuses(.srv, discoveryCache.srvRecords, of: pool, at: now) { $0 }
+                + statuses(.host, discoveryCache.hostAddresses, of: pool, at: now) { $0 }
         }
     }
 
     private func statuses<Key, Value>(
         _ kind: DiscoverySourceStatus.Kind,
-        _ lists: WatchedLists<Key, Value>,
+        _ cache: DiscoverySourceCache<Key, Value>,
         of pool: String,
         at now: ContinuousClock.Instant,
-        named name: (Key) -> String
+        sourceName: (Key) -> String
     ) -> [DiscoverySourceStatus] {
-        lists.keys(of: pool).sorted { name($0) < name($1) }.compactMap { key in
-            guard let list = lists[key] else { return nil }
+        cache.sources(ofPool: pool).sorted { sourceName($0) < sourceName($1) }.compactMap { key in
+            guard let list = cache[key] else { return nil }
             let held = list.cached
             let state: DiscoverySourceStatus.State =
                 if !held.hasCompletedLookup {
                     .unknown
-                } else if held.problem == nil {
+                } else if held.lastLookupFailure == nil {
                     .current
                 } else {
                     held.values.isEmpty ? .missing : .held
@@ -66,12 +66,12 @@ extension Discovery.StateMachine {
             return DiscoverySourceStatus(
                 pool: pool,
                 kind: kind,
-                name: name(key),
+                name: sourceName(key),
                 state: state,
-                count: held.values.count,
-                age: held.lastSuccessTime.map { now - $0 },
-                failureCount: list.failureCount,
-                error: held.problem?.reason
+                entryCount: held.values.count,
+                timeSinceLastSuccess: held.lastSuccessTime.map { now - $0 },
+                failedLookupCount: list.failedLookupCount,
+                error: held.lastLookupFailure?.reason
             )
         }
     }

@@ -6,7 +6,7 @@ package import HTTPWire
 package protocol BodyEncoder: AnyObject {
     var coding: ContentCoding { get }
     /// The encoder's memory footprint in bytes.
-    var memorySize: Int { get }
+    var memoryFootprintBytes: Int { get }
 
     /// Compresses as much input as fits in `output`.
     ///
@@ -17,9 +17,9 @@ package protocol BodyEncoder: AnyObject {
     /// - Returns: The progress. Until it is done, call again with the remaining input and the same mode.
     func encode(
         _ input: UnsafeRawBufferPointer,
-        _ mode: FlushMode,
+        _ mode: CompressionFlushMode,
         into output: UnsafeMutableRawBufferPointer
-    ) -> EncodingProgress
+    ) -> CompressionProgress
 
     /// Resets the encoder for a new body, even in the middle of one.
     ///
@@ -28,17 +28,17 @@ package protocol BodyEncoder: AnyObject {
 }
 
 /// Whether an encoder may buffer its input.
-package enum FlushMode: Sendable {
+package enum CompressionFlushMode: Sendable {
     /// Buffering is allowed, because more input follows soon.
     case more
-    /// All input so far must be emitted.
+    /// The encoder must flush all input received so far to its output.
     case flush
-    /// The body ends with these bytes.
+    /// This is the last input, so the encoder must finish the compressed stream.
     case end
 }
 
 /// The result of one step of an encoder.
-package struct EncodingProgress: Equatable, Sendable {
+package struct CompressionProgress: Equatable, Sendable {
     /// The number of input bytes consumed.
     package var bytesRead: Int
     /// The number of output bytes written.

@@ -1,7 +1,7 @@
 package import HTTPWire
 
 extension ContentCoding {
-    /// The highest gzip level that uses ISA-L.
+    /// The highest gzip level that uses the ISA-L compression library instead of zlib.
     ///
     /// At these levels zlib takes three times as long for 1 % smaller output.
     private static let maxLevelForFastGzip = 2
@@ -12,7 +12,7 @@ extension ContentCoding {
     ///   - level: From 1 (fastest) to 9 (smallest).
     ///   - usesLowMemory: Minimizes memory, for many long-lived, low-traffic streams.
     /// - Returns: Nil if out of memory.
-    package func encoder(level: Int, usesLowMemory: Bool) -> (any BodyEncoder)? {
+    package func makeEncoder(level: Int, usesLowMemory: Bool) -> (any BodyEncoder)? {
         switch self {
         case .gzip where level <= Self.maxLevelForFastGzip && !usesLowMemory: FastGzipEncoder()
         case .gzip: GzipEncoder(level: level, usesLowMemory: usesLowMemory)

@@ -6,7 +6,7 @@ package final class GzipEncoder: BodyEncoder {
     /// The zlib stream, on the heap because zlib's internal state points back to it.
     private let stream: UnsafeMutablePointer<z_stream>
 
-    package let memorySize: Int
+    package let memoryFootprintBytes: Int
 
     package var coding: ContentCoding { .gzip }
 
@@ -18,7 +18,7 @@ package final class GzipEncoder: BodyEncoder {
     package init?(level: Int, usesLowMemory: Bool = false) {
         // zconf.h gives zlib's memory use as (1 << (windowBits + 2)) + (1 << (memLevel + 9)).
         let (windowBits, memoryLevel): (CInt, CInt) = usesLowMemory ? (12, 5) : (15, 8)
-        self.memorySize = 1 << (windowBits + 2) + 1 << (memoryLevel + 9) + 8_192
+        self.memoryFootprintBytes = 1 << (windowBits + 2) + 1 << (memoryLevel + 9) + 8_192
         self.stream = .allocate(capacity: 1)
         self.stream.initialize(to: z_stream())
         // Adding 16 to windowBits selects the gzip format.
@@ -47,10 +47,10 @@ package final class GzipEncoder: BodyEncoder {
 
     package func encode(
         _ input: UnsafeRawBufferPointer,
-        _ mode: FlushMode,
+        _ mode: CompressionFlushMode,
         into output: UnsafeMutableRawBufferPointer
-    ) -> EncodingProgress {
-        // zlib takes a mutable pointer, and only reads the input.
+    ) -> CompressionProgress {
+        // zlib requires a mutable input pointer but never writes through it.
         let source = input.baseAddress?.assumingMemoryBound(to: Bytef.self)
         self.stream.pointee.next_in = UnsafeMutablePointer(mutating: source)
         self.stream.pointee.avail_in = uInt(input.count)
@@ -63,14 +63,14 @@ package final class GzipEncoder: BodyEncoder {
             case .end: Z_FINISH
             }
         let result = deflate(self.stream, flush)
-        let (left, room) = (self.stream.pointee.avail_in, self.stream.pointee.avail_out)
+        let (left, availableOutput) = (self.stream.pointee.avail_in, self.stream.pointee.avail_out)
         self.stream.pointee.next_in = nil
         self.stream.pointee.next_out = nil
-        // When the output is full, there may be more to write.
-        let isDone = mode == .end ? result == Z_STREAM_END : left == 0 && room > 0
-        return EncodingProgress(
+        // A full output buffer means that zlib may have more compressed data pending.
+        let isDone = mode == .end ? result == Z_STREAM_END : left == 0 && availableOutput > 0
+        return CompressionProgress(
             bytesRead: input.count - Int(left),
-            bytesWritten: output.count - Int(room),
+            bytesWritten: output.count - Int(availableOutput),
             isDone: isDone
         )
     }

@@ -4,7 +4,7 @@ package import HTTPWire
 package final class ZstdEncoder: BodyEncoder {
     private let context: OpaquePointer
 
-    package let memorySize: Int
+    package let memoryFootprintBytes: Int
 
     package var coding: ContentCoding { .zstd }
 
@@ -16,13 +16,13 @@ package final class ZstdEncoder: BodyEncoder {
     package init?(level: Int, usesLowMemory: Bool = false) {
         guard let context = ZSTD_createCCtx() else { return nil }
         ZSTD_CCtx_setParameter(context, ZSTD_c_compressionLevel, CInt(level))
-        // The default window and tables would take megabytes per response.
+        // Shrink zstd's window and hash tables, whose defaults would take megabytes per response.
         ZSTD_CCtx_setParameter(context, ZSTD_c_windowLog, usesLowMemory ? 12 : 16)
         if usesLowMemory || level > 2 {
             ZSTD_CCtx_setParameter(context, ZSTD_c_hashLog, usesLowMemory ? 12 : 16)
             ZSTD_CCtx_setParameter(context, ZSTD_c_chainLog, usesLowMemory ? 12 : 16)
         }
-        // libzstd allocates its memory only when it compresses the first bytes.
+        // libzstd allocates lazily. Compress empty input now to detect allocation failure and measure memory use.
         var (input, output) = (ZSTD_inBuffer(), ZSTD_outBuffer())
         let result = ZSTD_compressStream2(context, &output, &input, ZSTD_e_continue)
         guard ZSTD_isError(result) == 0, ZSTD_isError(ZSTD_CCtx_reset(context, ZSTD_reset_session_only)) == 0 else {
@@ -30,7 +30,7 @@ package final class ZstdEncoder: BodyEncoder {
             return nil
         }
         self.context = context
-        self.memorySize = ZSTD_sizeof_CCtx(context)
+        self.memoryFootprintBytes = ZSTD_sizeof_CCtx(context)
     }
 
     deinit { ZSTD_freeCCtx(self.context) }
@@ -39,9 +39,9 @@ package final class ZstdEncoder: BodyEncoder {
 
     package func encode(
         _ input: UnsafeRawBufferPointer,
-        _ mode: FlushMode,
+        _ mode: CompressionFlushMode,
         into output: UnsafeMutableRawBufferPointer
-    ) -> EncodingProgress {
+    ) -> CompressionProgress {
         var source = ZSTD_inBuffer(src: input.baseAddress, size: input.count, pos: 0)
         var target = ZSTD_outBuffer(dst: output.baseAddress, size: output.count, pos: 0)
         let directive =
@@ -52,6 +52,6 @@ package final class ZstdEncoder: BodyEncoder {
             }
         let left = ZSTD_compressStream2(self.context, &target, &source, directive)
         let isDone = source.pos == source.size && (mode == .more || left == 0)
-        return EncodingProgress(bytesRead: source.pos, bytesWritten: target.pos, isDone: isDone)
+        return CompressionProgress(bytesRead: source.pos, bytesWritten: target.pos, isDone: isDone)
     }
 }

@@ -5,6 +5,8 @@ import Glibc
 package enum StaticFileError: Error, Equatable {
     /// No servable file exists at this path.
     case missing
+    /// The served directory itself does not exist.
+    case directoryMissing
     /// The path contains a symbolic link that is absolute, leaves the directory or forms a loop.
     case linkNotFollowed
     /// The operation needs disk I/O and the caller must not block.
@@ -17,7 +19,7 @@ package enum StaticFileError: Error, Equatable {
     case failed(CInt)
 }
 
-/// An open directory that confines file lookups.
+/// An open document root, which file lookups cannot escape.
 struct DirectoryHandle: ~Copyable {
     let descriptor: CInt
 
@@ -29,7 +31,7 @@ struct DirectoryHandle: ~Copyable {
             Array(path.utf8),
             in: AT_FDCWD,
             CLINUX_PLACE | O_DIRECTORY | O_CLOEXEC,
-            resolve: 0,
+            resolveFlags: 0,
             mayBlock: mayBlock
         )
     }
@@ -38,7 +40,7 @@ struct DirectoryHandle: ~Copyable {
 
     /// Opens a path beneath the directory.
     func open(_ path: [UInt8], _ flags: CInt, mayBlock: Bool) throws(StaticFileError) -> CInt {
-        try Self.open(path, in: self.descriptor, flags, resolve: CLINUX_BENEATH, mayBlock: mayBlock)
+        try Self.open(path, in: self.descriptor, flags, resolveFlags: CLINUX_BENEATH, mayBlock: mayBlock)
     }
 
     /// Opens a path beneath the directory without entering another mount, whose disk might hang; blocks.
@@ -47,7 +49,7 @@ struct DirectoryHandle: ~Copyable {
             Array(path.utf8),
             in: self.descriptor,
             flags,
-            resolve: CLINUX_BENEATH | CLINUX_SAME_MOUNT,
+            resolveFlags: CLINUX_BENEATH | CLINUX_SAME_MOUNT,
             mayBlock: true
         )
     }
@@ -56,13 +58,13 @@ struct DirectoryHandle: ~Copyable {
         _ path: [UInt8],
         in directory: CInt,
         _ flags: CInt,
-        resolve: CInt,
+        resolveFlags: CInt,
         mayBlock: Bool
     ) throws(StaticFileError) -> CInt {
         var opening = clinux_opening(
             flags: UInt64(flags),
             mode: 0,
-            resolve: UInt64(mayBlock ? resolve : resolve | CLINUX_CACHED)
+            resolve: UInt64(mayBlock ? resolveFlags : resolveFlags | CLINUX_CACHED)
         )
         while true {
             let descriptor = (path + [0]).withUnsafeBufferPointer { text in
@@ -81,7 +83,7 @@ struct DirectoryHandle: ~Copyable {
             case EINTR: continue
             // Kernels before 5.12 reject RESOLVE_CACHED with EINVAL.
             case EAGAIN where !mayBlock, EINVAL where !mayBlock: throw .wouldBlock
-            // A concurrent rename interfered; retry.
+            // A concurrent rename interrupted the path lookup, so retry.
             case EAGAIN: continue
             case EXDEV, ELOOP: throw .linkNotFollowed
             case ENOENT, ENOTDIR, ENAMETOOLONG, ENXIO, ENODEV, EISDIR: throw .missing

@@ -28,8 +28,8 @@ struct FileResponseHead {
         self.variesByAcceptEncoding = variesByAcceptEncoding
     }
 
-    static func status(of verdict: FilePreconditions.Outcome) -> Int {
-        switch verdict {
+    static func status(of outcome: FilePreconditions.Outcome) -> Int {
+        switch outcome {
         case .whole: 200
         case .partial: 206
         case .notModified: 304
@@ -39,12 +39,12 @@ struct FileResponseHead {
     }
 
     /// The status line and headers, without the final empty line.
-    func serialized(for verdict: FilePreconditions.Outcome) -> [UInt8] {
-        let status = Self.status(of: verdict)
+    func serialized(for outcome: FilePreconditions.Outcome) -> [UInt8] {
+        let status = Self.status(of: outcome)
         var head: [UInt8] = []
         head.reserveCapacity(320)
-        head += "HTTP/1.1 \(status) \(ReasonPhrase.of(status))\r\n".utf8
-        switch verdict {
+        head += "HTTP/1.1 \(status) \(ReasonPhrase.forStatus(status))\r\n".utf8
+        switch outcome {
         case .whole: self.appendContentHeaders(length: self.metadata.size, in: &head)
         case .partial(let part):
             self.appendContentHeaders(length: part.count, in: &head)
@@ -55,8 +55,8 @@ struct FileResponseHead {
         }
         if let time = self.metadata.modificationTime {
             head += "Last-Modified: ".utf8
-            // The time must not be in the future (RFC 9110 section 8.8.2.1).
-            head += WallClock.httpDate(min(time, Int(WallClock.seconds))).utf8
+            // `Last-Modified` must not be in the future (RFC 9110 section 8.8.2.1).
+            head += WallClock.httpDate(unixSeconds: min(time, Int(WallClock.unixSeconds))).utf8
             head += "\r\n".utf8
         }
         head += "ETag: ".utf8

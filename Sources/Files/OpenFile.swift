@@ -5,15 +5,18 @@ import Synchronization
 /// A file that was opened to be sent; its descriptor is closed with the last reference.
 package final class OpenFile: Sendable {
     package let descriptor: CInt
-    /// The metadata when the file was opened.
-    let status: stat
-    private let disk: ServedDisk
+    /// The file's `stat` metadata at the time it was opened.
+    let fileStatus: stat
+    private let fileSystem: DocumentRootFileSystem
 
-    package var size: Int { Int(self.status.st_size) }
+    package var size: Int { Int(self.fileStatus.st_size) }
     /// The modification time in Unix seconds.
-    var modificationTime: Int { self.status.st_mtim.tv_sec }
+    var modificationTime: Int { self.fileStatus.st_mtim.tv_sec }
     /// The queue for blocking reads of this file.
-    package var diskQueue: DiskQueue { self.disk.queue }
+    package var diskQueue: DiskIOQueue { self.fileSystem.queue }
+
+    /// Whether the file is on a network or FUSE file system, where even a read of cached data may block.
+    package var isOnNetworkFileSystem: Bool { self.fileSystem.isNetworkFileSystem }
 
     private static let openFileCount = Atomic<Int>(0)
     /// The limit on open files, which reserves the remaining descriptors for connections.
@@ -31,7 +34,7 @@ package final class OpenFile: Sendable {
     ///   - disk: The storage of the root directory.
     ///   - mayBlock: Whether blocking disk I/O is allowed.
     /// - Throws: If the file is missing or cannot be opened.
-    init?(_ path: [UInt8], below directory: borrowing DirectoryHandle, on disk: ServedDisk, mayBlock: Bool)
+    init?(_ path: [UInt8], below directory: borrowing DirectoryHandle, on disk: DocumentRootFileSystem, mayBlock: Bool)
         throws(StaticFileError)
     {
         guard Self.openFileCount.load(ordering: .relaxed) < Self.maxOpenFiles else { throw .tooManyOpen }
@@ -43,20 +46,20 @@ package final class OpenFile: Sendable {
             close(self.descriptor)
             return nil
         }
-        (self.status, self.disk) = (status, disk)
-        if mayBlock { disk.inspect(self.descriptor) }
+        (self.fileStatus, self.fileSystem) = (status, disk)
+        if mayBlock { disk.detectFileSystemType(self.descriptor) }
         Self.openFileCount.add(1, ordering: .relaxed)
     }
 
     deinit {
-        if self.disk.isRemote {
-            self.disk.queue.submit { [descriptor] in OpenFile.release(descriptor) }
+        if self.fileSystem.isNetworkFileSystem {
+            self.fileSystem.queue.submit { [descriptor] in OpenFile.closeAndDecrementOpenCount(descriptor) }
         } else {
-            Self.release(self.descriptor)
+            Self.closeAndDecrementOpenCount(self.descriptor)
         }
     }
 
-    private static func release(_ descriptor: CInt) {
+    private static func closeAndDecrementOpenCount(_ descriptor: CInt) {
         close(descriptor)
         Self.openFileCount.subtract(1, ordering: .relaxed)
     }
@@ -96,31 +99,30 @@ package final class OpenFile: Sendable {
     }
 
     /// Reads a range into memory.
-    func bytes(in part: Range<Int>, mayBlock: Bool) throws(StaticFileError) -> [UInt8] {
-        guard !part.isEmpty else { return [] }
+    func readBytes(in byteRange: Range<Int>, mayBlock: Bool) throws(StaticFileError) -> [UInt8] {
+        guard !byteRange.isEmpty else { return [] }
         var result = ReadResult.failed
-        let bytes = [UInt8](unsafeUninitializedCapacity: part.count) { memory, count in
+        let bytes = [UInt8](unsafeUninitializedCapacity: byteRange.count) { memory, count in
             result = self.read(
-                from: part.lowerBound,
-                into: UnsafeMutableRawBufferPointer(UnsafeMutableBufferPointer(rebasing: memory[..<part.count])),
+                from: byteRange.lowerBound,
+                into: UnsafeMutableRawBufferPointer(UnsafeMutableBufferPointer(rebasing: memory[..<byteRange.count])),
                 mayBlock: mayBlock
             )
-            count = result == .bytes(part.count) ? part.count : 0
+            count = result == .bytes(byteRange.count) ? byteRange.count : 0
         }
         switch result {
         case .bytes: return bytes
         case .wouldBlock: throw .wouldBlock
-        // The file is being overwritten concurrently.
+        // There is no errno to report: the read can fail because the file is being overwritten.
         case .failed: throw .failed(0)
         }
     }
 
-    /// Whether the file is cached up to `end`.
+    /// Whether the file is in the page cache up to byte offset `end`.
     ///
-    /// Only the last byte is checked, since the kernel has read the earlier ones too.
+    /// Only the last byte is checked, on the assumption that the file was read into the cache in order.
     package func isInPageCache(upTo end: Int) -> Bool {
-        guard !self.disk.isRemote else { return false }
-        return withUnsafeTemporaryAllocation(byteCount: 1, alignment: 1) {
+        withUnsafeTemporaryAllocation(byteCount: 1, alignment: 1) {
             self.read(from: end - 1, into: $0, mayBlock: false) != .wouldBlock
         }
     }

@@ -5,46 +5,66 @@ package struct StaticFileLookup: Sendable {
     /// The normalized path, after the route's rewrite.
     package let path: [UInt8]
     /// Whether the method is HEAD.
-    package let isHead: Bool
-    /// Whether the body may be transformed later, so that even small files must be streamed.
-    var isStreamed: Bool { self.compression != nil }
+    package let isHeadRequest: Bool
+    /// Whether the route may compress the response, in which case even small files must be streamed.
+    var mustStreamBody: Bool { self.compression != nil }
     /// The route's compression rules, if any.
     let compression: CompressionRules?
     /// The Accept-Encoding value; empty if absent.
     package let acceptEncoding: [UInt8]
     /// The conditional and range headers, if any.
-    let conditions: FilePreconditions?
+    let preconditions: FilePreconditions?
     /// Whether this is an unconditional request for the whole, untransformed file.
-    package var isUnconditionalFullGet: Bool { !self.isHead && !self.isStreamed && self.conditions == nil }
+    package var isUnconditionalFullGet: Bool {
+        !self.isHeadRequest && !self.mustStreamBody && self.preconditions == nil
+    }
 
-    /// Creates a request.
+    /// Whether the client's HTTP version has the chunked encoding that compression needs.
+    package var supportsChunkedEncoding = true
+
+    /// The compression that the client's cached copy presumably has, used to choose the ETag of a 304 response.
     ///
-    /// `header` returns the value for a lowercase header name, or an empty array.
-    package init(path: [UInt8], isHead: Bool, compression: CompressionRules? = nil, header: (StaticString) -> [UInt8]) {
+    /// It is inferred from Accept-Encoding. Nil if the request has If-None-Match or compression does not apply.
+    var presumedCodingInClientCache: ContentCoding? {
+        guard self.supportsChunkedEncoding, self.preconditions?.ifNoneMatch.isEmpty == true,
+            let rules = self.compression
+        else { return nil }
+        return self.acceptEncoding.withUnsafeBytes { ContentCoding.negotiate(acceptEncoding: $0, among: rules.codings) }
+    }
+
+    /// Creates a static file request.
+    ///
+    /// `header` returns the request's value for a lowercase header name, or an empty array.
+    package init(
+        path: [UInt8],
+        isHeadRequest: Bool,
+        compression: CompressionRules? = nil,
+        header: (StaticString) -> [UInt8]
+    ) {
         self.path = path
-        self.isHead = isHead
+        self.isHeadRequest = isHeadRequest
         self.compression = compression
         self.acceptEncoding = header("accept-encoding")
-        self.conditions = FilePreconditions(isHead: isHead, header)
+        self.preconditions = FilePreconditions(isHeadRequest: isHeadRequest, header)
     }
 }
 
 /// A request's preconditions (RFC 9110 section 13) and byte range (section 14).
 struct FilePreconditions {
     private let ifMatch: [UInt8]
-    private let ifNoneMatch: [UInt8]
+    fileprivate let ifNoneMatch: [UInt8]
     private let ifModifiedSince: [UInt8]
     private let ifUnmodifiedSince: [UInt8]
     private let range: [UInt8]
     private let ifRange: [UInt8]
 
-    init?(isHead: Bool = false, _ header: (StaticString) -> [UInt8]) {
+    init?(isHeadRequest: Bool = false, _ header: (StaticString) -> [UInt8]) {
         self.ifMatch = header("if-match")
         self.ifNoneMatch = header("if-none-match")
         self.ifModifiedSince = header("if-modified-since")
         self.ifUnmodifiedSince = header("if-unmodified-since")
         // Only GET has range semantics (RFC 9110 section 14.2).
-        self.range = isHead ? [] : header("range")
+        self.range = isHeadRequest ? [] : header("range")
         self.ifRange = self.range.isEmpty ? [] : header("if-range")
         let all = [self.ifMatch, self.ifNoneMatch, self.ifModifiedSince, self.ifUnmodifiedSince, self.range]
         if all.allSatisfy(\.isEmpty) { return nil }
@@ -53,7 +73,7 @@ struct FilePreconditions {
     enum Outcome: Equatable {
         case whole
         case partial(Range<Int>)
-        /// The client's copy is current.
+        /// The client's cached copy is current, so the response is 304.
         case notModified
         /// If-Match or If-Unmodified-Since does not hold.
         case preconditionFailed
@@ -77,7 +97,7 @@ struct FilePreconditions {
         {
             return .notModified
         }
-        return self.shouldHonorRange(file) ? Self.parseRange(self.range, of: file.size) : .whole
+        return self.shouldHonorRange(file) ? Self.parseRange(self.range, fileSize: file.size) : .whole
     }
 
     /// Whether Range is present and If-Range, if any, matches the file.
@@ -104,7 +124,7 @@ struct FilePreconditions {
     /// Parses Range.
     ///
     /// Invalid and multipart ranges select the whole file, as the RFC allows.
-    private static func parseRange(_ range: [UInt8], of size: Int) -> Outcome {
+    private static func parseRange(_ range: [UInt8], fileSize size: Int) -> Outcome {
         let text = String(decoding: range, as: UTF8.self).lowercased()
         guard text.hasPrefix("bytes=") else { return .whole }
         // A list may contain whitespace and empty elements (RFC 9110 section 5.6.1.2).
@@ -124,7 +144,8 @@ struct FilePreconditions {
             return .partial(first..<min(size, (last ?? size - 1).addingSaturating(1)))
         case (nil, let count?):
             guard count > 0 else { return .rangeNotSatisfiable }
-            // A suffix of an empty file is satisfiable, but Content-Range cannot express it (RFC 9110 section 14.1.2).
+            // A suffix range of an empty file is satisfiable, but Content-Range cannot express it (RFC 9110 section
+            // 14.1.2).
             guard size > 0 else { return .whole }
             return .partial(max(0, size - count)..<size)
         case (nil, nil): return .whole

@@ -1,14 +1,14 @@
 import HTTPWire
 
-/// A file's size and validators, which are the same on all nodes.
+/// A static file's size, ETag and modification time, which do not depend on the node that serves it.
 struct StaticFileMetadata {
-    /// January 2, 2000, in Unix seconds.
-    private static let earliestRealTime = 946_771_200
+    /// Modification times before January 2, 2000 (in Unix seconds) are treated as reproducible-build placeholders.
+    private static let earliestPlausibleModificationTime = 946_771_200
 
     let size: Int
-    /// The modification time in Unix seconds; nil if it does not identify the file's version.
+    /// The modification time in Unix seconds; nil if it is a placeholder, as set by reproducible builds.
     let modificationTime: Int?
-    let etag: [UInt8]
+    var etag: [UInt8]
 
     /// Creates validators with an ETag in nginx's format, which stays valid after a migration from nginx.
     init(size: Int, modificationTime: Int, coding: ContentCoding? = nil) {
@@ -25,11 +25,14 @@ struct StaticFileMetadata {
         self.etag = Array("\"\(digest)-\(String(size, radix: 16))\"".utf8)
     }
 
-    /// Derives the validators from a file's modification time, or from its content if a build has fixed that time.
+    /// Derives the ETag from a file's modification time, or from its content if the time is a reproducible-build
+    /// placeholder.
     init(_ file: OpenFile, coding: ContentCoding?, mayBlock: Bool) throws(StaticFileError) {
         // Reproducible builds use a time in 1970, 1980 or 1985, or the start of some day.
-        if file.modificationTime < Self.earliestRealTime || file.modificationTime.isMultiple(of: 86_400) {
-            self.init(size: file.size, digest: try ContentDigests.digest(of: file, mayBlock: mayBlock))
+        if file.modificationTime < Self.earliestPlausibleModificationTime
+            || file.modificationTime.isMultiple(of: 86_400)
+        {
+            self.init(size: file.size, digest: try ETagDigestCache.digest(of: file, mayBlock: mayBlock))
         } else {
             self.init(size: file.size, modificationTime: file.modificationTime, coding: coding)
         }

@@ -5,35 +5,43 @@ import Glibc
 
 extension StaticFileServer {
     /// The directories that the packaged systemd units hide (`ProtectHome=` in systemd.exec(5)).
-    private static let protectedHomeDirectories = ["/home", "/root", "/run/user"]
-    /// The number of directory entries that are searched for symbolic links, breadth first.
-    private static let maxCheckedEntries = 2_000
+    private static let systemdProtectHomePaths = ["/home", "/root", "/run/user"]
+    /// The maximum number of entries below a document root that validation scans for unusable symbolic links.
+    private static let maxEntriesScannedForSymlinks = 2_000
 
     /// Validates a configured directory and returns its problems, if any.
     ///
     /// A missing directory is only a warning, because it may be mounted later.
-    package static func problems(of path: String) -> [FileProblem] {
+    package static func documentRootProblems(of path: String) -> [ReferencedFileDiagnostic] {
+        let isInHome = self.systemdProtectHomePaths.contains { path == $0 || path.hasPrefix("\($0)/") }
+        let homeNote = isInHome ? "; under systemd, also set ProtectHome=read-only" : ""
         if access(path, R_OK | X_OK) != 0 {
             let remedy =
                 errno == EACCES
-                ? "give the service user access to the directory and its parents, with chmod o+x or a group"
+                ? "give the service user access to the directory and its parents, with chmod o+x or a group\(homeNote)"
                 : "create it, or correct the path"
-            return [FileProblem("\(path): \(String(cString: strerror(errno))); \(remedy)", isWarning: true)]
+            return [
+                ReferencedFileDiagnostic("\(path): \(String(cString: strerror(errno))); \(remedy)", isWarning: true)
+            ]
         }
         var status = stat()
         guard stat(path, &status) == 0, status.st_mode & S_IFMT == S_IFDIR else {
-            return [FileProblem("\(path): is not a directory; specify the directory that contains the files")]
+            return [
+                ReferencedFileDiagnostic("\(path): is not a directory; specify the directory that contains the files")
+            ]
         }
-        // Even if `apus check` can read it as the service user, the systemd units may hide it.
+        // systemd's ProtectHome may hide a home directory from the service, even if `apus check` can read it as the
+        // service user.
         let isService = geteuid() != getuid()
-        guard isService, self.protectedHomeDirectories.contains(where: { path == $0 || path.hasPrefix("\($0)/") })
-        else { return self.linkProblems(in: path) }
+        guard isService, isInHome else { return self.symlinkProblems(in: path) }
         let remedy = "move it, for example to /srv, or set ProtectHome=read-only with systemctl edit apus@.service"
-        return [FileProblem("\(path): hidden from the service by its systemd unit; \(remedy)", isWarning: true)]
+        return [
+            ReferencedFileDiagnostic("\(path): hidden from the service by its systemd unit; \(remedy)", isWarning: true)
+        ]
     }
 
     /// Reports the first symbolic link that requests cannot follow.
-    private static func linkProblems(in root: String) -> [FileProblem] {
+    private static func symlinkProblems(in root: String) -> [ReferencedFileDiagnostic] {
         guard let directory = try? DirectoryHandle(root, mayBlock: true) else { return [] }
         var (paths, index) = (["."], 0)
         while index < paths.count {
@@ -45,11 +53,11 @@ extension StaticFileServer {
             defer { close(entry) }
             var status = stat()
             guard fstat(entry, &status) == 0 else { continue }
-            if status.st_mode & S_IFMT == S_IFDIR, paths.count < self.maxCheckedEntries {
+            if status.st_mode & S_IFMT == S_IFDIR, paths.count < self.maxEntriesScannedForSymlinks {
                 let names = FileOperations.entryNames(in: "\(root)/\(path)").lazy.filter {
                     !Self.isHidden(Array($0.utf8))
                 }
-                paths += names.prefix(self.maxCheckedEntries - paths.count).map { "\(path)/\($0)" }
+                paths += names.prefix(self.maxEntriesScannedForSymlinks - paths.count).map { "\(path)/\($0)" }
             }
             guard status.st_mode & S_IFMT == S_IFLNK else { continue }
             do throws(StaticFileError) {
@@ -58,7 +66,9 @@ extension StaticFileServer {
                 guard error == .linkNotFollowed else { continue }
                 let remedy = "use a relative link inside the directory, or serve the target from another route"
                 let link = root + TextSanitizer.sanitize(String(path.dropFirst()))
-                return [FileProblem("\(link): \(Self.linkNotFollowedMessage); \(remedy)", isWarning: true)]
+                return [
+                    ReferencedFileDiagnostic("\(link): \(Self.symlinkNotFollowedMessage); \(remedy)", isWarning: true)
+                ]
             }
         }
         return []

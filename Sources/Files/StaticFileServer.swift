@@ -8,7 +8,7 @@ package final class StaticFileServer: Sendable {
     /// One path pattern to try, like an entry of nginx's `try_files`.
     private struct CandidatePath {
         let prefix: [UInt8]
-        /// The text after the request path; nil if the pattern does not include the request path.
+        /// The part of the pattern after `${path}`; nil if the pattern has no `${path}`.
         let suffix: [UInt8]?
 
         init(_ text: String) {
@@ -17,7 +17,7 @@ package final class StaticFileServer: Sendable {
             self.suffix = parts.count > 1 ? Array(parts[1].utf8) : nil
         }
 
-        /// Expands the pattern for a request path.
+        /// Returns the file path to try, with the request path substituted for the pattern's placeholder, if any.
         func path(for path: [UInt8]) -> [UInt8] {
             guard let suffix = self.suffix else { return self.prefix }
             // Avoid a double slash between the path and the suffix.
@@ -26,37 +26,38 @@ package final class StaticFileServer: Sendable {
         }
     }
 
-    /// The largest body that is read at once.
+    /// The largest response body, in bytes, that is read into memory at once.
     ///
     /// Larger ones are streamed at the client's pace.
-    private static let maxBufferedSize = 16_384
+    private static let maxBufferedBodyBytes = 16_384
     private static let slash = UInt8(ascii: "/")
     private static let wellKnownDirectoryName = Array(".well-known".utf8)
 
-    /// Explains ``StaticFileError/linkNotFollowed`` in logs and warnings.
-    package static let linkNotFollowedMessage =
+    /// The log and warning text for a symbolic link that is absolute, leaves the served directory or forms a loop.
+    package static let symlinkNotFollowedMessage =
         "symbolic link not followed: it is absolute, leaves the directory or loops"
 
-    let disk: ServedDisk
-    private let rootPath: String
+    let fileSystem: DocumentRootFileSystem
+    /// The path of the served directory.
+    package let rootPath: String
     private let candidatePaths: [CandidatePath]
     private let indexFileNames: [[UInt8]]
     private let precompressedCodings: [ContentCoding]
     private let servesDotfiles: Bool
-    private let mediaTypes: MediaTypes
+    private let mediaTypes: MediaTypeTable
 
     package init(_ files: Route.Files) {
-        self.disk = ServedDisk(directory: files.directory)
+        self.fileSystem = DocumentRootFileSystem(directory: files.directory)
         self.rootPath = files.directory
         self.candidatePaths = files.tryPaths.map { CandidatePath($0) }
-        self.indexFileNames = files.index.map { Array($0.utf8) }
-        self.precompressedCodings = files.isPrecompressed ? [.zstd, .gzip] : []
+        self.indexFileNames = files.indexFileNames.map { Array($0.utf8) }
+        self.precompressedCodings = files.servesPrecompressedFiles ? [.zstd, .gzip] : []
         self.servesDotfiles = files.servesDotfiles
-        self.mediaTypes = MediaTypes(and: files.types)
+        self.mediaTypes = MediaTypeTable(adding: files.mediaTypesByExtension)
     }
 
-    /// The queue for blocking lookups.
-    package var diskQueue: DiskQueue { self.disk.queue }
+    /// The thread pool queue for file lookups that need blocking disk I/O.
+    package var diskQueue: DiskIOQueue { self.fileSystem.queue }
 
     /// Looks up the requested file.
     ///
@@ -64,16 +65,25 @@ package final class StaticFileServer: Sendable {
     package func response(_ request: StaticFileLookup, mayBlock: Bool) throws(StaticFileError) -> FileResponse {
         guard self.servesDotfiles || !Self.isHidden(request.path), !request.path.contains(0) else { throw .missing }
         do throws(StaticFileError) {
-            guard mayBlock || self.disk.isKnownToBeLocal else { throw .wouldBlock }
-            return try self.tryCandidates(request, mayBlock: mayBlock)
+            guard mayBlock || self.fileSystem.isKnownToBeLocal else { throw .wouldBlock }
+            return try self.tryCandidatePaths(request, mayBlock: mayBlock)
         } catch {
-            throw error == .wouldBlock && self.disk.queue.isFull ? .tooManyOpen : error
+            throw error == .wouldBlock && self.fileSystem.queue.isFull ? .tooManyOpen : error
         }
     }
 
-    private func tryCandidates(_ request: StaticFileLookup, mayBlock: Bool) throws(StaticFileError) -> FileResponse {
-        let directory = try DirectoryHandle(self.rootPath, mayBlock: mayBlock)
-        if mayBlock, !self.disk.isKnownToBeLocal { self.disk.inspect(directory.descriptor) }
+    private func openRoot(mayBlock: Bool) throws(StaticFileError) -> DirectoryHandle {
+        do {
+            return try DirectoryHandle(self.rootPath, mayBlock: mayBlock)
+        } catch {
+            throw error == .missing ? .directoryMissing : error
+        }
+    }
+
+    private func tryCandidatePaths(_ request: StaticFileLookup, mayBlock: Bool) throws(StaticFileError) -> FileResponse
+    {
+        let directory = try self.openRoot(mayBlock: mayBlock)
+        if mayBlock, !self.fileSystem.isKnownToBeLocal { self.fileSystem.detectFileSystemType(directory.descriptor) }
         var skippedLink = false
         var last: [UInt8]?
         for candidate in self.candidatePaths {
@@ -81,14 +91,20 @@ package final class StaticFileServer: Sendable {
             guard path != last else { continue }
             last = path
             if path.last != Self.slash {
-                if let found = try self.find(path, request, below: directory, mayBlock: mayBlock, &skippedLink) {
+                if let found = try self.findFile(path, request, below: directory, mayBlock: mayBlock, &skippedLink) {
                     return found
                 }
                 continue
             }
             for name in self.indexFileNames {
                 guard
-                    let found = try self.find(path + name, request, below: directory, mayBlock: mayBlock, &skippedLink)
+                    let found = try self.findFile(
+                        path + name,
+                        request,
+                        below: directory,
+                        mayBlock: mayBlock,
+                        &skippedLink
+                    )
                 else {
                     continue
                 }
@@ -100,31 +116,31 @@ package final class StaticFileServer: Sendable {
     }
 
     /// The response for the file at `path`; nil if there is none.
-    private func find(
+    private func findFile(
         _ path: [UInt8],
         _ request: StaticFileLookup,
         below directory: borrowing DirectoryHandle,
         mayBlock: Bool,
-        _ skippedLink: inout Bool
+        _ didSkipSymlink: inout Bool
     ) throws(StaticFileError) -> FileResponse? {
         let path = Array(path.drop { $0 == Self.slash })
         var precompressedCodings = self.precompressedCodings
         while !precompressedCodings.isEmpty,
             let coding = request.acceptEncoding.withUnsafeBytes({
-                ContentCoding.preferred(by: $0, among: precompressedCodings)
+                ContentCoding.negotiate(acceptEncoding: $0, among: precompressedCodings)
             })
         {
             if let file = try self.open(
                 path + coding.fileSuffix.utf8,
                 below: directory,
                 mayBlock: mayBlock,
-                &skippedLink
+                &didSkipSymlink
             ) {
                 return try self.response(request, with: file, path, coding, mayBlock: mayBlock)
             }
             precompressedCodings.removeAll { $0 == coding }
         }
-        return try self.open(path, below: directory, mayBlock: mayBlock, &skippedLink).map {
+        return try self.open(path, below: directory, mayBlock: mayBlock, &didSkipSymlink).map {
             file throws(StaticFileError) in
             try self.response(request, with: file, path, nil, mayBlock: mayBlock)
         }
@@ -134,12 +150,12 @@ package final class StaticFileServer: Sendable {
         _ path: [UInt8],
         below directory: borrowing DirectoryHandle,
         mayBlock: Bool,
-        _ skippedLink: inout Bool
+        _ didSkipSymlink: inout Bool
     ) throws(StaticFileError) -> OpenFile? {
         do {
-            return try OpenFile(path, below: directory, on: self.disk, mayBlock: mayBlock)
+            return try OpenFile(path, below: directory, on: self.fileSystem, mayBlock: mayBlock)
         } catch .linkNotFollowed {
-            skippedLink = true
+            didSkipSymlink = true
             return nil
         } catch .missing {
             return nil
@@ -153,29 +169,32 @@ package final class StaticFileServer: Sendable {
         _ coding: ContentCoding?,
         mayBlock: Bool
     ) throws(StaticFileError) -> FileResponse {
-        let metadata = try StaticFileMetadata(file, coding: coding, mayBlock: mayBlock)
-        let verdict = request.conditions?.evaluate(on: metadata) ?? .whole
-        let contentType = self.mediaTypes.type(of: path)
+        var metadata = try StaticFileMetadata(file, coding: coding, mayBlock: mayBlock)
+        let outcome = request.preconditions?.evaluate(on: metadata) ?? .whole
+        let contentType = self.mediaTypes.mediaType(of: path)
         // Compression adds Vary to a 200, and a 206 or 304 must have it too (RFC 9110 sections 15.3.7 and 15.4.5).
-        let needsVary = verdict != .whole && request.compression?.applies(to: contentType, size: file.size) == true
+        let needsVary = outcome != .whole && request.compression?.applies(to: contentType, size: file.size) == true
+        if outcome == .notModified, needsVary, coding == nil, let cachedCoding = request.presumedCodingInClientCache {
+            metadata.etag = CompressedETag.make(from: metadata.etag, coding: cachedCoding)
+        }
         let head = FileResponseHead(
             metadata,
             contentType: contentType,
             coding: coding,
             variesByAcceptEncoding: needsVary || !self.precompressedCodings.isEmpty
         )
-        .serialized(for: verdict)
+        .serialized(for: outcome)
         let part: Range<Int> =
-            switch verdict {
+            switch outcome {
             case .whole: 0..<file.size
             case .partial(let part): part
             case .notModified, .preconditionFailed, .rangeNotSatisfiable: 0..<0
             }
-        guard request.isStreamed || (!request.isHead && part.count > Self.maxBufferedSize) else {
-            let body = request.isHead ? [] : try file.bytes(in: part, mayBlock: mayBlock)
-            return .buffered(status: FileResponseHead.status(of: verdict), head: head, body: body)
+        guard request.mustStreamBody || (!request.isHeadRequest && part.count > Self.maxBufferedBodyBytes) else {
+            let body = request.isHeadRequest ? [] : try file.readBytes(in: part, mayBlock: mayBlock)
+            return .buffered(status: FileResponseHead.status(of: outcome), head: head, body: body)
         }
-        return .streamed(status: FileResponseHead.status(of: verdict), head: head, file, part)
+        return .streamed(status: FileResponseHead.status(of: outcome), head: head, file, part)
     }
 
     static func isHidden(_ path: [UInt8]) -> Bool {

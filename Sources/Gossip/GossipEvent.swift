@@ -39,17 +39,17 @@ package enum GossipEvent: Sendable {
     ///
     /// Older releases use only the first.
     case addresses([PeerAddress])
-    /// This node's current load.
+    /// This node's current load report.
     ///
-    /// Delivered every gossip interval, which triggers sending it.
+    /// The event occurs once per gossip interval and makes the state machine send the report to the other members.
     case load(LoadReport)
     /// All of this node's health reports.
     ///
     /// Delivered on each change and at least every second.
     case healthReports([HealthReport])
-    /// An operator set an override on this node.
+    /// An operator overrode a backend's weight, drain state or pool membership through this node.
     ///
-    /// A nil value clears it.
+    /// A nil value clears the override.
     case setOverride(BackendOverride.Subject, value: UInt32?, expiry: UInt64?)
     /// Overrides that this node saved before its restart, to be shared with the cluster again.
     case restoreOverrides([BackendOverride])
@@ -58,24 +58,25 @@ package enum GossipEvent: Sendable {
     /// An operator requested a connectivity check between all members.
     case surveyConnectivity
     /// A local DNS lookup failed, so other members should be queried.
-    case resolveName(PeerLookupResult.Question)
+    case resolveName(PeerServiceDiscoveryResult.Query)
     /// The hash of this node's certificates.
     ///
     /// The first such event enables certificate sharing.
     case certificates(digest: UInt64)
     /// Ask the member of this name for its certificates.
-    case requestCertificates(of: String, question: [UInt8])
+    case requestCertificates(of: String, request: [UInt8])
     /// The node is shutting down and should announce its departure.
     case leave
 }
 
 /// An action that the gossip state machine requests from its runner.
 package enum GossipEffect: Sendable, Equatable {
-    /// Seal the payload and send it as one UDP packet.
+    /// Encrypt the payload and send it as one UDP packet.
     case send(payload: [UInt8], to: PeerAddress)
-    /// Send the sealed request as one frame on a new TCP connection.
+    /// Encrypt the request and send it as one frame on a new TCP connection.
     ///
-    /// Report the response frame, or a timeout after ``GossipSettings/exchangeTimeout``, with an `exchangeEnded` event.
+    /// Report the response frame, or a timeout after ``GossipSettings/tcpRequestTimeout``, with an `exchangeEnded`
+    /// event.
     case exchange(id: UInt64, to: PeerAddress, request: [UInt8])
     /// Deliver a ``GossipEvent/timer`` at this monotonic time, replacing any pending timer.
     case wake(at: Duration)
@@ -95,21 +96,21 @@ package enum GossipEffect: Sendable, Equatable {
     case persistOverrides([BackendOverride])
     /// The cluster's state was fetched from a member for the first time.
     case joined
-    /// No other node was found at any seed; the machine keeps looking.
+    /// No other node was found at any seed address; discovery continues.
     case noPeersFound
-    /// Another live node has this node's name and the same or a later epoch.
+    /// Another live node has this node's name and the same or a later epoch (process start time).
     ///
     /// One of them needs a different name or epoch, and an operator must be notified.
     case nameConflict(by: MemberIdentity, at: PeerAddress)
-    /// The cluster knows this node's name with a later epoch that no live node has, because the wall clock was set back
-    /// between starts.
+    /// The cluster knows this node's name under a later epoch (start time), from a process that is no longer running.
     ///
-    /// Peers ignore this machine's packets, so start a new one with a higher epoch.
+    /// This happens if the wall clock was set back between starts, or a node that took over the name has stopped. Peers
+    /// ignore this node's packets until its gossip state machine is restarted with a higher epoch.
     case staleEpoch(by: MemberIdentity)
     /// The result of ``GossipEvent/surveyConnectivity``.
     case surveyCompleted(ConnectivitySurveyResult)
     /// The result of ``GossipEvent/resolveName(_:)``, or nil if no member could resolve the name.
-    case resolved(PeerLookupResult.Question, PeerLookupResult?)
+    case resolved(PeerServiceDiscoveryResult.Query, PeerServiceDiscoveryResult?)
     /// Another member announces the hash of its certificates.
     case certificateDigest(UInt64, of: MemberIdentity)
     /// The result of a `requestCertificates` event, or nil if the member did not respond.
@@ -135,9 +136,9 @@ package enum GossipLogEvent: Sendable, Equatable {
     /// Members reply to this node's packets, but their unsolicited packets do not arrive at its advertised address.
     case unreachable(at: PeerAddress)
     /// One type of traffic is blocked between this node and a member, or all members if `isEverywhere` is set.
-    case blocked(LinkFailure, with: MemberIdentity, isEverywhere: Bool)
-    /// A fault reported by ``blocked(_:with:isEverywhere:)`` has ended.
-    case unblocked(LinkFailure, with: MemberIdentity)
+    case blocked(PartialConnectivityFailure, with: MemberIdentity, isEverywhere: Bool)
+    /// Traffic that was logged as blocked reaches the member again.
+    case unblocked(PartialConnectivityFailure, with: MemberIdentity)
     /// A member reports that its TCP connections to this node fail.
     case inboundTCPBlocked(to: MemberIdentity)
     /// This node and a member cannot reach each other, though other members reach both.
@@ -147,5 +148,7 @@ package enum GossipLogEvent: Sendable, Equatable {
     /// An authentic payload is invalid, because of a version mismatch or a bug in the sender.
     case malformed(sender: MemberIdentity)
     /// Data was dropped because a limit was reached.
-    case limitReached(String)
+    case limitReached(GossipProtocolLimit)
+    /// An override from the named member has a timestamp far ahead of this node's clock.
+    case clockSkew(member: String)
 }

@@ -20,16 +20,16 @@ package final class HTTPClient: @unchecked Sendable {
         /// Additional request headers.
         package var headers: [(name: String, value: String)]
         package var body: [UInt8]
-        /// How long the whole exchange may take.
+        /// The total timeout for sending the request and receiving the response.
         package var timeout: Duration
         /// The maximum size of the response body in bytes.
         package var maxSize: Int
         /// Whether to retry if a reused connection closes before the response starts.
         ///
-        /// The server may have processed the request.
+        /// Set it only for requests that are safe to repeat, since the server may have processed the first attempt.
         package var isRetryable: Bool
-        /// Streams the body of a 200 response, which is then returned with an empty body.
-        package var onChunk: (@Sendable ([UInt8]) -> Void)?
+        /// If set, receives the body of a 200 response in chunks; the returned response then has an empty body.
+        package var onBodyChunk: (@Sendable ([UInt8]) -> Void)?
 
         /// Creates a request.
         ///
@@ -42,7 +42,7 @@ package final class HTTPClient: @unchecked Sendable {
             timeout: Duration = .seconds(30),
             maxSize: Int = 1 << 20,
             isRetryable: Bool? = nil,
-            onChunk: (@Sendable ([UInt8]) -> Void)? = nil
+            onBodyChunk: (@Sendable ([UInt8]) -> Void)? = nil
         ) {
             self.method = method
             self.address = address
@@ -51,7 +51,7 @@ package final class HTTPClient: @unchecked Sendable {
             self.timeout = timeout
             self.maxSize = maxSize
             self.isRetryable = isRetryable ?? Self.isSafeMethod(method)
-            self.onChunk = onChunk
+            self.onBodyChunk = onBodyChunk
         }
 
         /// Whether an HTTP method is safe (read-only).
@@ -84,25 +84,23 @@ package final class HTTPClient: @unchecked Sendable {
     private static let idleTimeout = TimeAmount.seconds(10)
     /// The maximum number of idle connections.
     private static let maxIdleConnections = 16
-    /// How long a request waits for changed TLS files to load.
-    ///
-    /// A slower reload applies to later requests.
-    private static let fileReloadTimeout = TimeAmount.seconds(1)
+    /// How long a request waits for changed TLS certificate and key files to load before it proceeds with the old ones.
+    private static let tlsFileReloadTimeout = TimeAmount.seconds(1)
     /// The maximum number of redirects per request.
     private static let maxRedirects = 5
 
     private let eventLoop: any EventLoop
     private let tls: BackendTLS
-    private let refresh: @Sendable () -> FileChange
+    private let reloadTLSFiles: @Sendable () -> FileReloadResult
     private var idleConnections: [(origin: HTTPURL.Origin, connection: HTTPClientConnection)] = []
-    private let files = NIOLockedValueBox(FileReloadState())
+    private let tlsReloadState = NIOLockedValueBox(FileReloadState())
 
     /// The result of the last check of the certificate and key files.
     private struct FileReloadState {
         var isInProgress = false
         /// The error from reloading changed TLS files, or nil if they are valid.
         var reloadError: String?
-        /// Whether `takeReloadError()` has yet to return the error.
+        /// Whether `takeTLSReloadError()` has yet to return the reload error.
         var isErrorUnreported = false
     }
 
@@ -126,14 +124,14 @@ package final class HTTPClient: @unchecked Sendable {
         self.init(tls, eventLoop: eventLoop) { tls.reloadIfChanged() }
     }
 
-    /// Creates a client with a custom function for reloading changed files.
-    init(_ tls: BackendTLS, eventLoop: any EventLoop, refresh: @escaping @Sendable () -> FileChange) {
-        (self.tls, self.eventLoop, self.refresh) = (tls, eventLoop, refresh)
+    /// Creates a client with a custom function for reloading changed TLS files.
+    init(_ tls: BackendTLS, eventLoop: any EventLoop, reloadTLSFiles: @escaping @Sendable () -> FileReloadResult) {
+        (self.tls, self.eventLoop, self.reloadTLSFiles) = (tls, eventLoop, reloadTLSFiles)
     }
 
-    /// Returns, once, why changed certificate or key files could not be loaded.
-    package func takeReloadError() -> String? {
-        self.files.withLockedValue { files in
+    /// Returns the error from reloading changed certificate or key files, unless it was already returned.
+    package func takeTLSReloadError() -> String? {
+        self.tlsReloadState.withLockedValue { files in
             defer { files.isErrorUnreported = false }
             return files.isErrorUnreported ? files.reloadError : nil
         }
@@ -145,28 +143,30 @@ package final class HTTPClient: @unchecked Sendable {
     ///
     /// - Returns: The complete response, whatever its status.
     package func send(_ request: Request) async throws(Failure) -> Response {
-        await self.reloadChangedFiles()
+        await self.reloadChangedTLSFiles()
         do throws(Failure) {
             return try await self.sendFollowingRedirects(request)
         } catch {
-            guard error != .tooLarge, let reason = self.files.withLockedValue({ $0.reloadError }) else { throw error }
-            throw Failure(text: "\(error.text); changed certificates cannot be used: \(reason)")
+            guard error != .tooLarge, let reason = self.tlsReloadState.withLockedValue({ $0.reloadError }) else {
+                throw error
+            }
+            throw Failure(text: "\(error.text); reloading the changed TLS files also failed: \(reason)")
         }
     }
 
-    /// Reloads changed files on the thread pool.
+    /// Reloads changed TLS certificate and key files on the thread pool.
     ///
     /// A hung disk delays a request only briefly and blocks at most one thread.
-    private func reloadChangedFiles() async {
-        let isFree = self.files.withLockedValue { files in
+    private func reloadChangedTLSFiles() async {
+        let isFree = self.tlsReloadState.withLockedValue { files in
             defer { files.isInProgress = true }
             return !files.isInProgress
         }
         guard isFree else { return }
-        let files = self.files
+        let files = self.tlsReloadState
         let done = self.eventLoop.makePromise(of: Void.self)
-        let timer = self.eventLoop.scheduleTask(in: Self.fileReloadTimeout) { done.succeed() }
-        NIOThreadPool.singleton.runIfActive(eventLoop: self.eventLoop, self.refresh).whenComplete { result in
+        let timer = self.eventLoop.scheduleTask(in: Self.tlsFileReloadTimeout) { done.succeed() }
+        NIOThreadPool.singleton.runIfActive(eventLoop: self.eventLoop, self.reloadTLSFiles).whenComplete { result in
             files.withLockedValue { files in
                 files.isInProgress = false
                 switch result {
@@ -195,32 +195,32 @@ package final class HTTPClient: @unchecked Sendable {
 
     private func sendOnce(_ request: Request) async throws(Failure) -> Response {
         do {
-            return try await self.eventLoop.flatSubmit { self.begin(request) }.get()
+            return try await self.eventLoop.flatSubmit { self.startRequest(request) }.get()
         } catch {
             throw (error as? Failure) ?? Failure(text: "\(error)")
         }
     }
 
-    private func begin(_ request: Request) -> EventLoopFuture<Response> {
+    private func startRequest(_ request: Request) -> EventLoopFuture<Response> {
         let promise = self.eventLoop.makePromise(of: Response.self)
         let exchange = HTTPClientExchange(request, promise)
         let timer = self.eventLoop.scheduleTask(in: TimeAmount(request.timeout)) {
-            exchange.end(.failure(Failure(text: "response timeout")))
+            exchange.complete(.failure(Failure(text: "response timeout")))
         }
         promise.futureResult.whenComplete { _ in timer.cancel() }
         if request.isRetryable,
             let index = self.idleConnections.lastIndex(where: { $0.origin == request.address.origin })
         {
             let connection = self.idleConnections.remove(at: index).connection
-            // The server may be closing this connection, in which case retry on a new one.
-            connection.send(exchange) { self.open(for: exchange) }
+            // The server may be closing this idle connection; if so, retry the request on a new one.
+            connection.send(exchange) { self.openConnection(for: exchange) }
         } else {
-            self.open(for: exchange)
+            self.openConnection(for: exchange)
         }
         return promise.futureResult
     }
 
-    private func open(for exchange: HTTPClientExchange) {
+    private func openConnection(for exchange: HTTPClientExchange) {
         guard !exchange.isFinished else { return }
         let address = exchange.request.address
         let connection = HTTPClientConnection { [weak self] connection in
@@ -238,13 +238,14 @@ package final class HTTPClient: @unchecked Sendable {
             }
         let origin = address.origin
         let channel =
-            origin.isSocket
+            origin.isUnixSocket
             ? bootstrap.connect(unixDomainSocketPath: origin.host)
             : bootstrap.connect(host: origin.host, port: origin.port)
         channel.whenComplete { result in
             switch result {
-            case .success: bound.value.send(exchange, retry: nil)
-            case .failure(let error): exchange.end(.failure(Failure(connecting: error, isSocket: origin.isSocket)))
+            case .success: bound.value.send(exchange, retryOnEarlyClose: nil)
+            case .failure(let error):
+                exchange.complete(.failure(Failure(connecting: error, isUnixSocket: origin.isUnixSocket)))
             }
         }
     }
@@ -263,7 +264,7 @@ extension HTTPClient.Request {
     /// The headers kept on a cross-origin redirect.
     ///
     /// Any other could contain a secret.
-    private static let crossOriginHeaders: Set<String> = [
+    private static let headersKeptAcrossOrigins: Set<String> = [
         "accept", "accept-encoding", "if-modified-since", "if-none-match",
     ]
 
@@ -278,7 +279,7 @@ extension HTTPClient.Request {
         var request = self
         request.address = next
         if next.origin != self.address.origin {
-            request.headers.removeAll { !Self.crossOriginHeaders.contains($0.name.lowercased()) }
+            request.headers.removeAll { !Self.headersKeptAcrossOrigins.contains($0.name.lowercased()) }
         }
         return request
     }
@@ -287,9 +288,9 @@ extension HTTPClient.Request {
 extension HTTPClient.Failure {
     /// Describes a connect error.
     ///
-    /// For a Unix socket (`isSocket`), the system's message is used, since file permissions may be the cause.
-    fileprivate init(connecting error: any Error, isSocket: Bool) {
-        if isSocket, let error = error as? IOError {
+    /// For a Unix socket, the system's message is used, since file permissions may be the cause.
+    fileprivate init(connecting error: any Error, isUnixSocket: Bool) {
+        if isUnixSocket, let error = error as? IOError {
             self.init(text: String(cString: strerror(error.errnoCode)))
             return
         }

@@ -18,10 +18,10 @@ final class HTTPClientExchange: @unchecked Sendable {
 
     var isFinished: Bool { self.promise == nil }
 
-    /// Completes the request once.
+    /// Completes the request; later calls have no effect.
     ///
     /// A failure closes the connection.
-    func end(_ result: Result<HTTPClient.Response, any Error>) {
+    func complete(_ result: Result<HTTPClient.Response, any Error>) {
         let promise = self.promise
         self.promise = nil
         if case .failure = result { self.connection?.close() }
@@ -29,7 +29,7 @@ final class HTTPClientExchange: @unchecked Sendable {
     }
 
     /// The serialized request.
-    var bytes: ByteBuffer {
+    var serializedRequest: ByteBuffer {
         let request = self.request
         var head = "\(request.method) \(request.address.target) HTTP/1.1\r\nHost: \(request.address.hostHeader)\r\n"
         if !request.headers.contains(where: { $0.name.lowercased() == "user-agent" }) { head += "User-Agent: apus\r\n" }
@@ -52,10 +52,10 @@ final class HTTPClientConnection: ChannelInboundHandler {
     private var exchange: HTTPClientExchange?
     private var reader = BufferedResponseReader(isHeadRequest: false, maxBodySize: 0)
     /// Called if the connection closes before the first response byte.
-    private var retry: (() -> Void)?
+    private var retryOnEarlyClose: (() -> Void)?
     private var failureReason: String?
     /// Whether the connection closed without a TLS close_notify, so the response may be truncated.
-    private var isTruncated = false
+    private var closedWithoutCloseNotify = false
 
     init(onIdle: @escaping (HTTPClientConnection) -> Void) {
         self.onIdle = onIdle
@@ -67,34 +67,35 @@ final class HTTPClientConnection: ChannelInboundHandler {
 
     /// Sends a request.
     ///
-    /// `retry` is called if a reused connection closes before the first response byte. If it is nil, the request fails.
-    func send(_ exchange: HTTPClientExchange, retry: (() -> Void)?) {
+    /// `retryOnEarlyClose` is called if a reused connection closes before the first response byte. If it is nil, the
+    /// request fails.
+    func send(_ exchange: HTTPClientExchange, retryOnEarlyClose: (() -> Void)?) {
         guard !exchange.isFinished, let context = self.context, context.channel.isActive else {
             self.close()
-            if let retry {
-                retry()
+            if let retryOnEarlyClose {
+                retryOnEarlyClose()
             } else {
-                exchange.end(.failure(HTTPClient.Failure(text: self.failureReason ?? "invalid response")))
+                exchange.complete(.failure(HTTPClient.Failure(text: self.failureReason ?? "invalid response")))
             }
             return
         }
         self.exchange = exchange
-        self.retry = retry
+        self.retryOnEarlyClose = retryOnEarlyClose
         exchange.connection = self
         self.reader = BufferedResponseReader(
             isHeadRequest: exchange.request.method == "HEAD",
             maxBodySize: exchange.request.maxSize
         )
-        context.writeAndFlush(self.wrapOutboundOut(exchange.bytes), promise: nil)
+        context.writeAndFlush(self.wrapOutboundOut(exchange.serializedRequest), promise: nil)
     }
 
     func close() { self.context?.close(promise: nil) }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        // Unsolicited bytes would be mistaken for the next response.
+        // Close the connection on unsolicited bytes, which would be mistaken for the next response.
         guard let exchange = self.exchange else { return self.close() }
         let progress = self.reader.read(self.unwrapInboundIn(data))
-        if let onChunk = exchange.request.onChunk, self.reader.status == 200, progress != .tooLong {
+        if let onChunk = exchange.request.onBodyChunk, self.reader.status == 200, progress != .tooLong {
             let bytes = self.reader.takeBody()
             if !bytes.isEmpty { onChunk(bytes) }
         }
@@ -102,37 +103,37 @@ final class HTTPClientConnection: ChannelInboundHandler {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        self.failureReason = self.failureReason ?? BackendTLSError(error)?.text
-        if case NIOSSLError.uncleanShutdown = error { self.isTruncated = true }
+        self.failureReason = self.failureReason ?? BackendTLSError(error)?.logMessage
+        if case NIOSSLError.uncleanShutdown = error { self.closedWithoutCloseNotify = true }
         context.close(promise: nil)
     }
 
     func channelInactive(context: ChannelHandlerContext) {
         guard self.exchange != nil else { return }
-        if self.reader.isEmpty, let retry = self.retry {
+        if self.reader.hasReceivedNoBytes, let retry = self.retryOnEarlyClose {
             self.exchange = nil
             retry()
         } else {
-            self.handle(self.isTruncated ? .failed : self.reader.progressAtEOF())
+            self.handle(self.closedWithoutCloseNotify ? .failed : self.reader.progressAtEOF())
         }
     }
 
     private func handle(_ progress: BufferedResponseReader.Progress) {
         guard progress != .incomplete, let exchange = self.exchange else { return }
         self.exchange = nil
-        self.retry = nil
+        self.retryOnEarlyClose = nil
         switch progress {
         case .incomplete: break
         case .complete:
             let response = HTTPClient.Response(
                 status: self.reader.status ?? 0,
                 headers: self.reader.headers,
-                body: Array(self.reader.content.readableBytesView)
+                body: Array(self.reader.bodyBuffer.readableBytesView)
             )
             if self.reader.isKeepAlive { self.onIdle(self) } else { self.close() }
-            exchange.end(.success(response))
-        case .tooLong: exchange.end(.failure(HTTPClient.Failure.tooLarge))
-        case .failed: exchange.end(.failure(HTTPClient.Failure(text: self.failureReason ?? "invalid response")))
+            exchange.complete(.success(response))
+        case .tooLong: exchange.complete(.failure(HTTPClient.Failure.tooLarge))
+        case .failed: exchange.complete(.failure(HTTPClient.Failure(text: self.failureReason ?? "invalid response")))
         }
     }
 }

@@ -10,11 +10,11 @@ package struct HTTPURL: Sendable, Hashable {
         /// The TCP port, or 0 for a Unix socket.
         var port: Int
         /// Whether the origin is a Unix socket.
-        var isSocket = false
+        var isUnixSocket = false
     }
 
     let origin: Origin
-    /// Path and query.
+    /// The HTTP request target: the URL's path and query string.
     package let target: String
 
     /// Parses an http or https URL; returns nil for anything else, or if it has userinfo or a fragment.
@@ -46,7 +46,7 @@ package struct HTTPURL: Sendable, Hashable {
         self.origin =
             switch server {
             case .ip(let host, let port), .host(let host, let port): Origin(isSecure: false, host: host, port: port)
-            case .unix(let path): Origin(isSecure: false, host: path, port: 0, isSocket: true)
+            case .unix(let path): Origin(isSecure: false, host: path, port: 0, isUnixSocket: true)
             }
         self.target = path
     }
@@ -55,7 +55,7 @@ package struct HTTPURL: Sendable, Hashable {
     ///
     /// Returns nil if the result is invalid or the origin is a Unix socket.
     package func resolving(_ reference: String) -> HTTPURL? {
-        guard !self.origin.isSocket else { return nil }
+        guard !self.origin.isUnixSocket else { return nil }
         let text = String(reference.prefix { $0 != "#" })
         let scheme = self.isSecure ? "https:" : "http:"
         if text.hasPrefix("//") { return HTTPURL(scheme + text) }
@@ -63,17 +63,19 @@ package struct HTTPURL: Sendable, Hashable {
         let origin = "\(scheme)//\(self.hostHeader)"
         if text.hasPrefix("/") { return HTTPURL(origin + text) }
         if text.isEmpty || text.hasPrefix("?") { return HTTPURL(origin + path + text) }
-        // A colon before any slash ends a scheme.
+        // A colon before any slash means that the reference has a scheme and is an absolute URL.
         if text.prefix(while: { $0 != "/" && $0 != "?" }).contains(":") { return HTTPURL(text) }
         return HTTPURL(origin + path.prefix(through: path.lastIndex(of: "/") ?? path.startIndex) + text)
     }
 
     /// Whether the scheme is https.
     package var isSecure: Bool { self.origin.isSecure }
+    package var host: String { self.origin.host }
+    package var port: Int { self.origin.port }
 
-    /// The value of `Host`.
+    /// The value of the `Host` request header for this URL.
     package var hostHeader: String {
-        if self.origin.isSocket { return "localhost" }
+        if self.origin.isUnixSocket { return "localhost" }
         let host = self.origin.host.contains(":") ? "[\(self.origin.host)]" : self.origin.host
         return self.origin.port == (self.isSecure ? 443 : 80) ? host : "\(host):\(self.origin.port)"
     }

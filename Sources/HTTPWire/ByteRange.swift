@@ -2,7 +2,7 @@
 package struct ByteRange: Equatable, Sendable, BitwiseCopyable {
     /// Offset of the first byte.
     package var start: UInt32
-    /// Number of bytes.
+    /// The length of the range in bytes.
     package var length: UInt32
 
     /// A range of `length` bytes that begins at `start`.
@@ -20,10 +20,10 @@ package struct ByteRange: Equatable, Sendable, BitwiseCopyable {
     /// The empty range at offset 0.
     package static var empty: ByteRange { ByteRange(start: 0, length: 0) }
 
-    /// Offset of the first byte, as an index.
+    /// The offset of the range's first byte, as an `Int`.
     package var offset: Int { Int(start) }
 
-    /// Offset of the byte after the last.
+    /// The offset just past the range's last byte.
     package var end: Int { Int(start) &+ Int(length) }
 
     /// The range's length in bytes, as an `Int`.

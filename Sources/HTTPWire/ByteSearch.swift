@@ -1,6 +1,6 @@
 /// A 16-byte SIMD vector.
 ///
-/// Only compare vectors with vectors: Swift compares a vector with a scalar byte by byte.
+/// Compare it only with other vectors: Swift compiles a comparison with a scalar into slow byte-by-byte code.
 private typealias ByteVector = SIMD16<UInt8>
 
 /// SIMD byte searches in HTTP message heads.
@@ -11,15 +11,17 @@ extension UnsafeRawPointer {
     ///
     /// The caller must check for tab, which header values allow.
     @inline(__always)
-    func firstControlIndex(from start: Int, to end: Int) -> Int {
+    func firstControlCharacterIndex(from start: Int, to end: Int) -> Int {
         var offset = start
         while offset &+ 16 <= end {
-            if let index = self.loadVector(at: offset).firstControlIndex { return offset &+ index }
+            if let index = self.loadVector(at: offset).firstControlCharacterIndex { return offset &+ index }
             offset &+= 16
         }
         if offset &+ 8 <= end {
             // Fewer than 16 bytes remain, so load the first eight and the last eight as one overlapping vector.
-            guard let index = self.loadVector(at: offset, and: end &- 8).firstControlIndex else { return end }
+            guard let index = self.loadVector(lowHalfAt: offset, highHalfAt: end &- 8).firstControlCharacterIndex else {
+                return end
+            }
             return index < 8 ? offset &+ index : end &- 16 &+ index
         }
         while offset < end, !ByteClass.isControl(self[octet: offset]) { offset &+= 1 }
@@ -30,13 +32,13 @@ extension UnsafeRawPointer {
     @inline(__always)
     func tokenEnd(from start: Int, to end: Int) -> Int {
         var offset = start
-        // Most header names contain only letters and hyphens.
+        // Skip letters and hyphens 16 bytes at a time, since most header names contain nothing else.
         while offset &+ 16 <= end {
             let index = self.loadVector(at: offset).firstNonLetterOrHyphen
             offset &+= index ?? 16
             if index != nil { break }
         }
-        while offset < end, ByteClass.isToken(self[octet: offset]) { offset &+= 1 }
+        while offset < end, ByteClass.isTokenByte(self[octet: offset]) { offset &+= 1 }
         return offset
     }
 
@@ -45,17 +47,17 @@ extension UnsafeRawPointer {
         self.loadUnaligned(fromByteOffset: offset, as: ByteVector.self)
     }
 
-    /// Builds a SIMD vector from the eight bytes at `first` and the eight bytes at `second`.
+    /// Builds a SIMD vector from the eight bytes at `lowOffset` and the eight bytes at `highOffset`.
     @inline(__always)
-    private func loadVector(at first: Int, and second: Int) -> ByteVector {
-        let words = SIMD2<UInt64>(self.loadWord(at: first).littleEndian, self.loadWord(at: second).littleEndian)
+    private func loadVector(lowHalfAt lowOffset: Int, highHalfAt highOffset: Int) -> ByteVector {
+        let words = SIMD2<UInt64>(self.loadWord(at: lowOffset).littleEndian, self.loadWord(at: highOffset).littleEndian)
         return unsafeBitCast(words, to: ByteVector.self)
     }
 }
 
 extension ByteVector {
     @inline(__always)
-    fileprivate var firstControlIndex: Int? {
+    fileprivate var firstControlCharacterIndex: Int? {
         Self.firstTrueIndex(
             (self .< ByteVector(repeating: Octet.space)) .| (self .== ByteVector(repeating: Octet.delete))
         )

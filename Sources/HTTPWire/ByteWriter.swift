@@ -40,7 +40,7 @@ struct ByteWriter {
 
     @inline(__always)
     private func requireCapacity(for count: Int) {
-        precondition(count <= cursor.distance(to: end), "the buffer is too small for the head")
+        precondition(count <= cursor.distance(to: end), "the buffer is too small for the HTTP message head")
     }
 
     /// Writes a number in decimal: 1 to 20 digits.

@@ -15,7 +15,7 @@ enum Octet {
     static let colon: UInt8 = 0x3A
     static let semicolon: UInt8 = 0x3B
     static let equals: UInt8 = 0x3D
-    static let question: UInt8 = 0x3F
+    static let questionMark: UInt8 = 0x3F
     static let openBracket: UInt8 = 0x5B
     static let backslash: UInt8 = 0x5C
     static let closeBracket: UInt8 = 0x5D
@@ -40,19 +40,19 @@ extension UnsafeRawPointer {
     @inline(__always)
     subscript(octet offset: Int) -> UInt8 { load(fromByteOffset: offset, as: UInt8.self) }
 
-    /// The eight bytes at an offset, the first in the lowest bits.
+    /// Loads the eight bytes at an offset as a little-endian word.
     @inline(__always)
     func loadWord(at offset: Int) -> UInt64 {
         UInt64(littleEndian: loadUnaligned(fromByteOffset: offset, as: UInt64.self))
     }
 
-    /// Loads up to eight of `length` (at least 1) bytes, zero-extended.
+    /// Loads `min(length, 8)` bytes at `offset` as a little-endian word, padded with zeros.
     ///
-    /// Never reads at or beyond `end`.
+    /// `length` must be at least 1. Never reads at or beyond `bufferEnd`.
     @inline(__always)
-    func loadWord(at offset: Int, length: Int, end: Int) -> UInt64 {
+    func loadWord(at offset: Int, length: Int, bufferEnd: Int) -> UInt64 {
         if length >= 8 { return loadWord(at: offset) }
-        if offset &+ 8 <= end {
+        if offset &+ 8 <= bufferEnd {
             return loadWord(at: offset) & (~0 &>> (64 &- 8 &* UInt64(truncatingIfNeeded: length)))
         }
         var word: UInt64 = 0

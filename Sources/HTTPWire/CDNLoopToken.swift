@@ -3,36 +3,42 @@
 /// A request that already carries the token for the same node, listener and pool is in a forwarding loop.
 package struct CDNLoopToken {
     /// The start of the token, which names the node and listener: `apus-0123456789abcdef;listener=web;pool=`.
-    private let prefix: UnsafeRawBufferPointer
-    private let pool: UnsafeRawBufferPointer
+    private let nodeAndListenerPrefix: UnsafeRawBufferPointer
+    private let poolName: UnsafeRawBufferPointer
 
-    /// Creates a token.
+    /// Creates a CDN-Loop token.
     ///
-    /// Both parts must outlive it and contain no whitespace or commas.
+    /// Both buffers must outlive it and contain no whitespace or commas.
     package init(prefix: UnsafeRawBufferPointer, pool: UnsafeRawBufferPointer) {
-        self.prefix = prefix
-        self.pool = pool
+        self.nodeAndListenerPrefix = prefix
+        self.poolName = pool
     }
 
-    /// Builds the `prefix` for a node's listener.
-    package static func prefix(node: String, listener: String) -> String { "\(node);listener=\(listener);pool=" }
+    /// Builds the `nodeAndListenerPrefix` for a node's listener.
+    package static func makeNodeAndListenerPrefix(node: String, listener: String) -> String {
+        "\(node);listener=\(listener);pool="
+    }
 
-    var length: Int { prefix.count + pool.count }
+    var length: Int { nodeAndListenerPrefix.count + poolName.count }
 
     @inline(__always)
     func write(to writer: inout ByteWriter) {
         writer.write("CDN-Loop: ")
-        writer.write(prefix)
-        writer.write(pool)
+        writer.write(nodeAndListenerPrefix)
+        writer.write(poolName)
         writer.write("\r\n")
     }
 
-    /// Whether a list member equals this token, ignoring whitespace that other proxies may have added.
-    fileprivate func matches(_ member: Slice<UnsafeRawBufferPointer>) -> Bool {
+    /// Whether an item of the CDN-Loop header equals this token, ignoring whitespace that other proxies may have added.
+    fileprivate func matches(_ listItem: Slice<UnsafeRawBufferPointer>) -> Bool {
         var position = 0
-        for byte in member where !ByteClass.isSpaceOrTab(byte) {
+        for byte in listItem where !ByteClass.isSpaceOrTab(byte) {
             guard position < length else { return false }
-            guard byte == (position < prefix.count ? prefix[position] : pool[position - prefix.count]) else {
+            guard
+                byte
+                    == (position < nodeAndListenerPrefix.count
+                        ? nodeAndListenerPrefix[position] : poolName[position - nodeAndListenerPrefix.count])
+            else {
                 return false
             }
             position += 1
@@ -43,9 +49,9 @@ package struct CDNLoopToken {
 
 extension HeadParser {
     /// Whether the last parsed request has a CDN-Loop header.
-    package var hasCDNLoop: Bool { results.pointee.summary.hasCDNLoop }
+    package var hasCDNLoopHeader: Bool { lastParseResults.pointee.summary.hasCDNLoopHeader }
 
-    /// Whether the last parsed request already carries the token, which indicates a loop.
+    /// Whether the last parsed request's CDN-Loop header already contains the token, which indicates a forwarding loop.
     package func containsLoopToken(_ token: CDNLoopToken, in bytes: UnsafeRawBufferPointer) -> Bool {
         (0..<headerCount).contains { index in
             header(index).knownHeader == .cdnLoop

@@ -9,7 +9,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
     let length: Int
     /// Whether the line has no extensions, leading zeros or whitespace.
     let isCanonical: Bool
-    /// Whether invalid syntax was tolerated.
+    /// Whether the chunk-size line had invalid syntax that the parser tolerated.
     let usedLenientParsing: Bool
 
     /// Thrown when parsing cannot reach the end of the line.
@@ -33,27 +33,28 @@ package struct ChunkSizeLine: Equatable, Sendable {
         return digits + 2
     }
 
-    /// Parses the line at `base`; reads nothing at or beyond `end`.
-    static func parse(_ base: UnsafeRawPointer, to end: Int, from sender: MessageOrigin) throws(ParseInterruption)
+    /// Parses the line at `base`; reads nothing at or beyond `endOffset`.
+    static func parse(_ base: UnsafeRawPointer, endOffset: Int, sentBy sender: HTTPMessageSenderRole)
+        throws(ParseInterruption)
         -> ChunkSizeLine
     {
         var offset = 0
-        if sender == .backend { offset = try skipWhitespace(base, from: 0, to: end) }
+        if sender == .backend { offset = try skipWhitespace(base, from: 0, to: endOffset) }
         let start = offset
         var size: UInt64 = 0
-        while offset < end, ByteClass.isHexDigit(base[octet: offset]) {
+        while offset < endOffset, ByteClass.isHexDigit(base[octet: offset]) {
             guard size <= .max &>> 4, offset < start + 16 || sender == .backend else { throw .failed(.malformedSize) }
             let byte = base[octet: offset]
-            // A digit's low four bits are its value; for a letter, add nine.
+            // Decode the hex digit without branching: take its low four bits, and add 9 for a letter, which has bit 6 set.
             size = size &<< 4 | UInt64(byte & 0xF &+ (byte &>> 6) &* 9)
             offset &+= 1
         }
-        guard size <= HeaderSummary.maxContentLength else { throw .failed(.malformedSize) }
-        guard offset < end else { throw .incomplete }
+        guard size <= FramingHeaderSummary.maxContentLength else { throw .failed(.malformedSize) }
+        guard offset < endOffset else { throw .incomplete }
         guard offset > start else { throw .failed(.malformedSize) }
         let hasLeadingZeros = base[octet: start] == Octet.zero && offset > start + 1
         if base[octet: offset] == Octet.carriageReturn, start == 0 {
-            guard offset + 1 < end else { throw .incomplete }
+            guard offset + 1 < endOffset else { throw .incomplete }
             guard base[octet: offset + 1] == Octet.lineFeed else { throw .failed(.malformedSize) }
             return ChunkSizeLine(
                 size: size,
@@ -65,12 +66,12 @@ package struct ChunkSizeLine: Equatable, Sendable {
         let isPadded = start > 0 || ByteClass.isSpaceOrTab(base[octet: offset])
         switch sender {
         case .client:
-            offset = try extensionsEnd(base, from: offset, to: end)
-            guard offset + 1 < end else { throw .incomplete }
+            offset = try extensionsEnd(base, from: offset, to: endOffset)
+            guard offset + 1 < endOffset else { throw .incomplete }
             guard base[octet: offset + 1] == Octet.lineFeed else { throw .failed(.malformedSize) }
             return ChunkSizeLine(size: size, length: offset + 2, isCanonical: false, usedLenientParsing: false)
         case .backend:
-            let lineFeed = try lenientLineEnd(base, from: offset, to: end)
+            let lineFeed = try lenientLineEnd(base, from: offset, to: endOffset)
             let isBare = base[octet: lineFeed - 1] != Octet.carriageReturn
             return ChunkSizeLine(
                 size: size,
@@ -95,9 +96,10 @@ package struct ChunkSizeLine: Equatable, Sendable {
         return offset
     }
 
-    /// The offset of the CR after `*( BWS ";" BWS token [ BWS "=" BWS ( token / quoted-string ) ] )`.
+    /// Validates the chunk extensions (`;name=value`) after a chunk size and returns the offset of the CR that follows them.
     ///
-    /// Recipients must accept BWS (RFC 9110, section 5.6.3). Some senders also put it after a size without extensions.
+    /// Whitespace is allowed around `;` and `=` (RFC 9110, section 5.6.3), and after a size without extensions, where
+    /// some senders put it.
     private static func extensionsEnd(_ base: UnsafeRawPointer, from start: Int, to end: Int) throws(ParseInterruption)
         -> Int
     {
@@ -139,7 +141,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
         -> Int
     {
         var offset = start
-        while offset < end, ByteClass.isToken(base[octet: offset]) { offset += 1 }
+        while offset < end, ByteClass.isTokenByte(base[octet: offset]) { offset += 1 }
         guard offset < end else { throw .incomplete }
         guard offset > start else { throw .failed(.malformedExtension) }
         return offset

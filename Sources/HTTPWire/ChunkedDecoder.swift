@@ -2,13 +2,13 @@
 ///
 /// Each count is a number of bytes at the start of the input.
 package enum ChunkedEvent: Equatable, Sendable {
-    /// Canonical framing: forward it if the output is chunked, otherwise skip it.
+    /// Chunk framing that needs no rewriting: forward it if the output is chunked, otherwise skip it.
     case framing(Int)
     case data(Int)
     /// A chunk-size line with extensions or leading zeros: skip it, and write a `ChunkSizeLine` if the output is
     /// chunked.
     case nonCanonicalSizeLine(Int, size: UInt64)
-    /// A backend's malformed line ending or trailer: skip it, and write `line` if the output is chunked.
+    /// A backend's malformed line ending or trailer: skip it, and write the corrected `line` instead if the output is chunked.
     case repaired(Int, line: [UInt8])
     /// A trailer field that must not be forwarded: skip it.
     case drop(Int)
@@ -36,7 +36,7 @@ package enum ChunkedError: Error, Equatable, Sendable {
     /// The trailer section exceeds its size or count limit.
     case trailersTooLarge
 
-    /// A description for logs.
+    /// A description of the chunked encoding error, for logs.
     package var reason: StaticString {
         switch self {
         case .malformedSize: "a chunk size is malformed"
@@ -53,17 +53,18 @@ package enum ChunkedError: Error, Equatable, Sendable {
 package struct TrailerRules: Sendable, BitwiseCopyable {
     /// The size and count limits of the trailer section.
     package var limits = HeadLimits(headerSize: 8192, headerCount: 64)
-    /// Whether the receiver cannot mistake trailers for headers, as in HTTP/2, so that all can be forwarded.
-    package var staySeparateFromHeaders = false
+    /// Whether the receiver keeps trailers separate from headers, as HTTP/2 does, so that all trailers can be
+    /// forwarded.
+    package var receiverKeepsTrailersSeparate = false
 
-    /// Creates the default rules.
+    /// Creates the default trailer rules.
     package init() {}
 
-    /// The rules for trailers that the proxy has already processed and is sending over HTTP/2.
-    package static var http2Output: TrailerRules {
+    /// Permissive rules for converting the proxy's own chunked output to HTTP/2, whose trailers have already been checked.
+    package static var forSendingOverHTTP2: TrailerRules {
         var rules = TrailerRules()
         rules.limits = HeadLimits(headerSize: 1 << 20, headerCount: 1_000)
-        rules.staySeparateFromHeaders = true
+        rules.receiverKeepsTrailersSeparate = true
         return rules
     }
 }
@@ -98,16 +99,16 @@ package struct ChunkedDecoder: Sendable {
     }
 
     private var state = State.size
-    private let sender: MessageOrigin
+    private let sender: HTTPMessageSenderRole
     /// The trailer policy.
     ///
     /// Its limits count down as trailers arrive.
-    package var trailers = TrailerRules()
+    package var trailerRules = TrailerRules()
     /// Whether invalid framing was tolerated, so another parser might end the body elsewhere.
     package private(set) var usedLenientParsing = false
 
     /// A decoder at the start of a body.
-    package init(from sender: MessageOrigin = .client) {
+    package init(from sender: HTTPMessageSenderRole = .client) {
         self.sender = sender
     }
 
@@ -121,13 +122,13 @@ package struct ChunkedDecoder: Sendable {
     ///
     /// The caller consumes the event's byte count and calls again with the rest. `hopByHopNames` lists the trailers
     /// to drop, such as those named in the Connection header (RFC 9110, section 7.6.1).
-    package mutating func next(_ bytes: UnsafeRawBufferPointer, hopByHopNames: HeaderNameSet = HeaderNameSet())
+    package mutating func decodeNext(_ bytes: UnsafeRawBufferPointer, hopByHopNames: HeaderNameSet = HeaderNameSet())
         -> ChunkedEvent
     {
         if case .ended = state { return .end(0) }
         guard let base = bytes.baseAddress, bytes.count > 0 else { return .needMore }
         switch state {
-        case .size: return decodeSizeLine(base, bytes.count)
+        case .size: return decodeSizeLine(base, availableBytes: bytes.count)
         case .data(let left):
             let count = min(left, UInt64(bytes.count))
             state = left == count ? .dataEnd : .data(left - count)
@@ -136,26 +137,30 @@ package struct ChunkedDecoder: Sendable {
             guard base[octet: 0] == Octet.carriageReturn else {
                 guard sender == .backend, base[octet: 0] == Octet.lineFeed else { return .failed(.missingLineEnd) }
                 state = .size
-                return repaired(1, Self.lineEnd)
+                return makeRepairedLineEvent(consumedBytes: 1, repairedLine: Self.lineEnd)
             }
             guard bytes.count > 1 else { return .needMore }
             guard base[octet: 1] == Octet.lineFeed else { return .failed(.missingLineEnd) }
             state = .size
             return .framing(2)
-        case .trailers: return decodeTrailerLine(base, bytes.count, hopByHopNames)
+        case .trailers: return decodeTrailerLine(base, availableBytes: bytes.count, hopByHopNames)
         case .ended: return .end(0)
         }
     }
 
-    private mutating func decodeSizeLine(_ base: UnsafeRawPointer, _ count: Int) -> ChunkedEvent {
+    private mutating func decodeSizeLine(_ base: UnsafeRawPointer, availableBytes: Int) -> ChunkedEvent {
         do throws(ChunkSizeLine.ParseInterruption) {
-            let line = try ChunkSizeLine.parse(base, to: min(count, Self.maxSizeLineLength), from: sender)
+            let line = try ChunkSizeLine.parse(
+                base,
+                endOffset: min(availableBytes, Self.maxSizeLineLength),
+                sentBy: sender
+            )
             state = line.size == 0 ? .trailers : .data(line.size)
             if line.usedLenientParsing { usedLenientParsing = true }
             return line.isCanonical ? .framing(line.length) : .nonCanonicalSizeLine(line.length, size: line.size)
         } catch {
             switch error {
-            case .incomplete: return count >= Self.maxSizeLineLength ? .failed(.sizeLineTooLong) : .needMore
+            case .incomplete: return availableBytes >= Self.maxSizeLineLength ? .failed(.sizeLineTooLong) : .needMore
             case .failed(let error): return .failed(error)
             }
         }
@@ -163,24 +168,24 @@ package struct ChunkedDecoder: Sendable {
 
     private mutating func decodeTrailerLine(
         _ base: UnsafeRawPointer,
-        _ count: Int,
+        availableBytes: Int,
         _ hopByHopNames: HeaderNameSet
     ) -> ChunkedEvent {
-        let end = min(count, trailers.limits.headerSize)
+        let end = min(availableBytes, trailerRules.limits.headerSize)
         var scanner = HeadScanner(base, to: end)
-        do throws(HeadParseInterruption) {
+        do throws(IncompleteOrInvalidHeadError) {
             if try scanner.consumeEndOfHeaders() {
                 state = .ended
                 return .end(scanner.position)
             }
             let header = try scanner.parseHeaderLine()
-            // Check whether the backend folds the value onto the next line.
+            // A backend's trailer may continue on the next line (obs-fold). If it does, throw to fall back to lenient parsing.
             if sender == .backend {
                 guard scanner.position < end else { throw .incomplete }
                 if ByteClass.isSpaceOrTab(base[octet: scanner.position]) { throw .failed(.foldedLine) }
             }
-            guard trailers.limits.headerCount > 0 else { return .failed(.trailersTooLarge) }
-            countTrailerLineAgainstLimits(scanner.position)
+            guard trailerRules.limits.headerCount > 0 else { return .failed(.trailersTooLarge) }
+            countTrailerLineAgainstLimits(byteCount: scanner.position)
             let name = UnsafeRawBufferPointer(start: base, count: header.name.count)
             return mayForwardTrailer(name, hopByHopNames) ? .framing(scanner.position) : .drop(scanner.position)
         } catch {
@@ -188,26 +193,28 @@ package struct ChunkedDecoder: Sendable {
             case .failed(let error):
                 guard sender == .backend else { return .failed(.malformedTrailer(error)) }
                 let bytes = UnsafeRawBufferPointer(start: base, count: end)
-                return decodeLenientTrailerLine(bytes, hopByHopNames) ?? eventForIncompleteTrailer(count)
-            case .incomplete: return eventForIncompleteTrailer(count)
+                return decodeLenientTrailerLine(bytes, hopByHopNames)
+                    ?? eventForIncompleteTrailer(byteCount: availableBytes)
+            case .incomplete: return eventForIncompleteTrailer(byteCount: availableBytes)
             }
         }
     }
 
-    private func eventForIncompleteTrailer(_ count: Int) -> ChunkedEvent {
-        count >= trailers.limits.headerSize ? .failed(.trailersTooLarge) : .needMore
+    private func eventForIncompleteTrailer(byteCount: Int) -> ChunkedEvent {
+        byteCount >= trailerRules.limits.headerSize ? .failed(.trailersTooLarge) : .needMore
     }
 
-    /// Counts a trailer line against the limits.
-    private mutating func countTrailerLineAgainstLimits(_ count: Int) {
-        trailers.limits.headerCount -= 1
-        trailers.limits.headerSize -= count
+    /// Counts a trailer line of `byteCount` bytes against the trailer size and count limits.
+    private mutating func countTrailerLineAgainstLimits(byteCount: Int) {
+        trailerRules.limits.headerCount -= 1
+        trailerRules.limits.headerSize -= byteCount
     }
 
     /// Whether a trailer with this name may be forwarded.
     private func mayForwardTrailer(_ name: UnsafeRawBufferPointer, _ hopByHopNames: HeaderNameSet) -> Bool {
         if hopByHopNames.contains(name) { return false }
-        return trailers.staySeparateFromHeaders ? !TrailerFilter.isHopByHop(name) : TrailerFilter.mayBeForwarded(name)
+        return trailerRules.receiverKeepsTrailersSeparate
+            ? !TrailerFilter.isHopByHop(name) : TrailerFilter.mayBeForwarded(name)
     }
 
     /// Parses a backend's malformed trailer line; nil if it is incomplete.
@@ -219,23 +226,23 @@ package struct ChunkedDecoder: Sendable {
         guard let line = lines.next() else { return nil }
         if line.isEmpty {
             state = .ended
-            return repaired(lines.position, Self.lineEnd)
+            return makeRepairedLineEvent(consumedBytes: lines.position, repairedLine: Self.lineEnd)
         }
-        guard trailers.limits.headerCount > 0 else { return .failed(.trailersTooLarge) }
-        countTrailerLineAgainstLimits(lines.position)
-        guard let header = LenientHeader(line), mayForwardTrailer(header.name, hopByHopNames) else {
+        guard trailerRules.limits.headerCount > 0 else { return .failed(.trailersTooLarge) }
+        countTrailerLineAgainstLimits(byteCount: lines.position)
+        guard let header = LenientlyParsedHeader(line), mayForwardTrailer(header.name, hopByHopNames) else {
             usedLenientParsing = true
             return .drop(lines.position)
         }
         var text: [UInt8] = []
         header.write(to: &text)
-        return repaired(lines.position, text)
+        return makeRepairedLineEvent(consumedBytes: lines.position, repairedLine: text)
     }
 
     private static let lineEnd = [Octet.carriageReturn, Octet.lineFeed]
 
-    private mutating func repaired(_ count: Int, _ line: [UInt8]) -> ChunkedEvent {
+    private mutating func makeRepairedLineEvent(consumedBytes: Int, repairedLine: [UInt8]) -> ChunkedEvent {
         usedLenientParsing = true
-        return .repaired(count, line: line)
+        return .repaired(consumedBytes, line: repairedLine)
     }
 }

@@ -26,7 +26,7 @@ package enum DotSegments {
     ///   - path: A path that begins with a slash.
     ///   - target: A buffer at least as long as `path`.
     /// - Returns: The number of bytes written, or nil if the result would begin with an encoded second slash.
-    package static func resolve(
+    package static func writeResolvedPath(
         _ path: UnsafeRawBufferPointer,
         into target: UnsafeMutableRawBufferPointer
     ) -> Int? {
@@ -39,7 +39,9 @@ package enum DotSegments {
             let dots = self.dotCount(in: path, from: start, to: end)
             if dots == 0 {
                 let isFirstLeft = hasResolved && count == 0
-                if isFirstLeft, self.beginsWithSlashEquivalent(path, start, end) { return nil }
+                if isFirstLeft, self.beginsWithSlashEquivalent(path, segmentStart: start, segmentEnd: end) {
+                    return nil
+                }
                 if !isFirstLeft || end > start || isLast {
                     target[count] = Octet.slash
                     UnsafeMutableRawBufferPointer(rebasing: target[(count + 1)...])
@@ -85,11 +87,15 @@ package enum DotSegments {
     }
 
     /// Whether a segment begins with a backslash or an encoded slash or backslash.
-    private static func beginsWithSlashEquivalent(_ path: UnsafeRawBufferPointer, _ start: Int, _ end: Int) -> Bool {
-        guard start < end else { return false }
-        if path[start] == Octet.backslash { return true }
-        guard end - start >= 3, path[start] == Octet.percent else { return false }
-        let digits = (path[start + 1], path[start + 2] | 0x20)
+    private static func beginsWithSlashEquivalent(
+        _ path: UnsafeRawBufferPointer,
+        segmentStart: Int,
+        segmentEnd end: Int
+    ) -> Bool {
+        guard segmentStart < end else { return false }
+        if path[segmentStart] == Octet.backslash { return true }
+        guard end - segmentStart >= 3, path[segmentStart] == Octet.percent else { return false }
+        let digits = (path[segmentStart + 1], path[segmentStart + 2] | 0x20)
         return digits == (UInt8(ascii: "2"), UInt8(ascii: "f")) || digits == (UInt8(ascii: "5"), UInt8(ascii: "c"))
     }
 }

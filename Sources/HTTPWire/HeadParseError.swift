@@ -44,25 +44,25 @@ package enum HeadParseError: Error, Equatable, Sendable, CaseIterable {
         }
     }
 
-    /// A description for logs.
+    /// A description of the parse error, for logs.
     package var reason: StaticString {
         switch self {
         case .emptyLinesBeforeRequest: "more than two empty lines before the request line"
-        case .malformedMethod: "the method is not a token"
+        case .malformedMethod: "invalid request method (not an HTTP token)"
         case .malformedRequestLine: "the request line is not METHOD SP TARGET SP VERSION"
         case .malformedTarget: "the request target is malformed"
         case .malformedVersion: "the protocol version is malformed"
         case .malformedStatusLine: "the status line is malformed"
         case .bareLineFeed: "a line feed without a carriage return"
         case .bareCarriageReturn: "a carriage return without a line feed"
-        case .foldedLine: "a line begins with white space"
+        case .foldedLine: "header line begins with whitespace (obsolete line folding)"
         case .malformedHeaderName: "invalid header name"
         case .spaceBeforeColon: "whitespace between header name and colon"
         case .malformedHeaderValue: "control character in header value"
         case .missingHost: "missing Host header"
         case .duplicateHost: "duplicate Host header"
-        case .malformedHost: "the host is malformed"
-        case .malformedContentLength: "Content-Length is not a number in range"
+        case .malformedHost: "invalid host in the Host header or request target"
+        case .malformedContentLength: "Content-Length is not a number or is too large"
         case .differingContentLengths: "differing Content-Length values"
         case .contentLengthWithTransferEncoding: "both Content-Length and Transfer-Encoding"
         case .malformedTransferEncoding: "Transfer-Encoding must end with a single chunked coding"
@@ -74,7 +74,7 @@ package enum HeadParseError: Error, Equatable, Sendable, CaseIterable {
         case .tooManyHeaders: "too many headers"
         case .connectUnsupported: "the CONNECT method is not supported"
         case .transferCodingUnsupported: "a transfer coding other than chunked is not supported"
-        case .versionUnsupported: "the major protocol version is not 1"
+        case .versionUnsupported: "unsupported HTTP version (expected HTTP/1.x)"
         }
     }
 }
@@ -90,7 +90,7 @@ package enum HeadParseResult: Equatable, Sendable {
 }
 
 /// Thrown when the scanner cannot reach the end of a head.
-enum HeadParseInterruption: Error {
+enum IncompleteOrInvalidHeadError: Error {
     case incomplete
     case failed(HeadParseError)
 }

@@ -5,28 +5,33 @@ extension HeadParser {
     /// - Returns: The number of headers.
     @inline(__always)
     func scanHeaders(
-        _ caller: inout HeadScanner,
-        limit: Int,
+        _ headScanner: inout HeadScanner,
+        maxCount: Int,
         isRequest: Bool,
-        summary: inout HeaderSummary
-    ) throws(HeadParseInterruption) -> Int {
+        summary: inout FramingHeaderSummary
+    ) throws(IncompleteOrInvalidHeadError) -> Int {
         // Copy the scanner so that it stays in registers; the inout parameter would be written to memory at each step.
-        var scanner = caller
-        defer { caller = scanner }
-        let headers = results.pointee.headers
+        var scanner = headScanner
+        defer { headScanner = scanner }
+        let headers = lastParseResults.pointee.headers
         let base = scanner.base
         var count = 0
         while try !scanner.consumeEndOfHeaders() {
             var header = try scanner.parseHeaderLine()
-            guard count < limit else { throw .failed(.tooManyHeaders) }
-            header.knownHeader = .named(base, at: header.name.offset, length: header.name.count, end: scanner.end)
+            guard count < maxCount else { throw .failed(.tooManyHeaders) }
+            header.knownHeader = .lookUpName(
+                in: base,
+                at: header.name.offset,
+                length: header.name.count,
+                bufferEnd: scanner.end
+            )
             switch header.knownHeader {
             case .contentLength: try summary.parseContentLength(base, header.value)
             case .transferEncoding: try summary.parseTransferEncoding(base, header.value)
-            case .connection: try summary.parseConnection(base, header.value, options: connectionOptions)
+            case .connection: try summary.parseConnectionHeader(base, header.value, options: connectionOptions)
             case .upgrade: summary.hasUpgradeHeader = true
             case .date: summary.hasDate = true
-            case .cdnLoop: summary.hasCDNLoop = true
+            case .cdnLoop: summary.hasCDNLoopHeader = true
             case .maxForwards: summary.maxForwardsHeaderIndex = count
             case .host where isRequest:
                 if summary.hostHeaderIndex >= 0 { throw .failed(.duplicateHost) }
@@ -36,7 +41,7 @@ extension HeadParser {
                 if ASCII.equals(value, "100-continue") { summary.expectsContinue = true }
             case .authorization where isRequest:
                 let value = UnsafeRawBufferPointer(start: base + header.value.offset, count: header.value.count)
-                if ConnectionAuthScheme.isUsed(by: value) { summary.usesConnectionAuth = true }
+                if ConnectionAuthScheme.isNTLMOrNegotiate(value) { summary.usesNTLMOrNegotiateAuth = true }
             default: break
             }
             headers[count] = header
@@ -45,13 +50,15 @@ extension HeadParser {
         return count
     }
 
-    /// Converts a scanner interruption to a parse result.
+    /// Converts the reason why scanning a message head stopped early, missing bytes or a syntax error, to a parse result.
     @inline(__always)
-    func parseResult(of stop: HeadParseInterruption, available: Int, limits: HeadLimits) -> HeadParseResult {
-        switch stop {
+    func parseResult(for interruption: IncompleteOrInvalidHeadError, availableBytes: Int, limits: HeadLimits)
+        -> HeadParseResult
+    {
+        switch interruption {
         case .failed(let error): .failed(error)
         // Scanning stops at the size limit, so a head that is still incomplete there is too large.
-        case .incomplete: available >= limits.headerSize ? .failed(.headTooLarge) : .incomplete
+        case .incomplete: availableBytes >= limits.headerSize ? .failed(.headTooLarge) : .incomplete
         }
     }
 }

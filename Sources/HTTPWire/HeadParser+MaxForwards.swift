@@ -1,7 +1,7 @@
 extension HeadParser {
     /// The last parsed request's Max-Forwards (RFC 9110, section 7.6.2); nil if absent or not a number.
     package func maxForwards(in bytes: UnsafeRawBufferPointer) -> UInt64? {
-        let index = results.pointee.summary.maxForwardsHeaderIndex
+        let index = lastParseResults.pointee.summary.maxForwardsHeaderIndex
         guard index >= 0 else { return nil }
         let value = header(index).value.slice(of: bytes)
         guard !value.isEmpty, value.allSatisfy(ByteClass.isDigit) else { return nil }

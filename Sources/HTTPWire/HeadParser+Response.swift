@@ -14,22 +14,22 @@ extension HeadParser {
         guard let base = bytes.baseAddress else { return .incomplete }
         reserveHeaderCapacity(limits.headerCount)
         var scanner = HeadScanner(base, to: min(bytes.count, limits.headerSize))
-        do throws(HeadParseInterruption) {
+        do throws(IncompleteOrInvalidHeadError) {
             var head = ResponseHead()
-            var summary = HeaderSummary()
+            var summary = FramingHeaderSummary()
             try parseStatusLine(&scanner, &head)
             let firstHeader = scanner.position
-            let count = try scanHeaders(&scanner, limit: limits.headerCount, isRequest: false, summary: &summary)
+            let count = try scanHeaders(&scanner, maxCount: limits.headerCount, isRequest: false, summary: &summary)
             try applyHeaderSummary(&head, summary, requestMethod)
-            results.pointee.response = head
-            results.pointee.summary = summary
-            results.pointee.headerCount = count
-            results.pointee.headLength = scanner.position
-            results.pointee.startLineOffset = 0
-            results.pointee.firstHeaderOffset = firstHeader
+            lastParseResults.pointee.response = head
+            lastParseResults.pointee.summary = summary
+            lastParseResults.pointee.headerCount = count
+            lastParseResults.pointee.headLength = scanner.position
+            lastParseResults.pointee.startLineOffset = 0
+            lastParseResults.pointee.firstHeaderOffset = firstHeader
             return .complete(length: scanner.position)
         } catch {
-            return parseResult(of: error, available: bytes.count, limits: limits)
+            return parseResult(for: error, availableBytes: bytes.count, limits: limits)
         }
     }
 
@@ -37,7 +37,8 @@ extension HeadParser {
     ///
     /// The space before an empty reason is optional.
     @inline(__always)
-    private func parseStatusLine(_ scanner: inout HeadScanner, _ head: inout ResponseHead) throws(HeadParseInterruption)
+    private func parseStatusLine(_ scanner: inout HeadScanner, _ head: inout ResponseHead)
+        throws(IncompleteOrInvalidHeadError)
     {
         head.minorVersion = try scanner.parseVersion(orElse: .malformedStatusLine)
         let base = scanner.base
@@ -63,8 +64,8 @@ extension HeadParser {
 
     /// Derives the framing and keep-alive state from the parsed headers (RFC 9112, section 6.3).
     @inline(__always)
-    private func applyHeaderSummary(_ head: inout ResponseHead, _ summary: HeaderSummary, _ method: Method)
-        throws(HeadParseInterruption)
+    private func applyHeaderSummary(_ head: inout ResponseHead, _ summary: FramingHeaderSummary, _ method: Method)
+        throws(IncompleteOrInvalidHeadError)
     {
         let isHTTP11 = head.minorVersion != 0
         if summary.transferCodingCount > 0 { try checkTransferEncoding(summary, isHTTP11: isHTTP11) }
@@ -80,14 +81,16 @@ extension HeadParser {
         let wantsMore = !summary.hasConnectionClose && (isHTTP11 || summary.hasConnectionKeepAlive)
         head.keepAlive = wantsMore && head.framing != .untilClose
         head.hasUpgrade = summary.hasConnectionUpgrade && summary.hasUpgradeHeader
-        head.connectionListsHeaders = summary.connectionOptionCount > 0
+        head.listsHopByHopHeaders = summary.connectionOptionCount > 0
     }
 
-    /// Accepts only `chunked`.
+    /// Accepts only `chunked` as a response's transfer coding.
     ///
-    /// Other codings would require TE, which is never sent to backends.
+    /// Other codings would require the TE request header, which is never sent to backends.
     @inline(never)
-    private func checkTransferEncoding(_ summary: HeaderSummary, isHTTP11: Bool) throws(HeadParseInterruption) {
+    private func checkTransferEncoding(_ summary: FramingHeaderSummary, isHTTP11: Bool)
+        throws(IncompleteOrInvalidHeadError)
+    {
         guard isHTTP11 else { throw .failed(.transferEncodingInHTTP10) }
         guard !summary.hasContentLength else { throw .failed(.contentLengthWithTransferEncoding) }
         guard summary.lastCodingIsChunked, summary.chunkedCodingCount == 1, summary.transferCodingCount == 1 else {

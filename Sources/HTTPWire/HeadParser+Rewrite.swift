@@ -20,11 +20,13 @@ extension HeadParser {
         dropping dropped: KnownHeaderSet,
         changes: HeaderEdits? = nil
     ) {
-        let headers = results.pointee.headers
-        let needsSlowPath = results.pointee.summary.connectionOptionCount > 0 || changes != nil
+        let headers = lastParseResults.pointee.headers
+        let needsSlowPath = lastParseResults.pointee.summary.connectionOptionCount > 0 || changes != nil
         var runStart = start
-        for index in 0..<results.pointee.headerCount {
-            guard dropped.contains(headers[index].knownHeader) || (needsSlowPath && isDropped(index, base, changes))
+        for index in 0..<lastParseResults.pointee.headerCount {
+            guard
+                dropped.contains(headers[index].knownHeader)
+                    || (needsSlowPath && shouldDropHeader(index, base, changes))
             else {
                 continue
             }
@@ -32,21 +34,21 @@ extension HeadParser {
             writer.write(base + runStart, count: line.offset &- runStart)
             runStart = line.end
         }
-        writer.write(base + runStart, count: results.pointee.headLength &- 2 &- runStart)
-        if let changes { changes.lines.withUnsafeBytes { writer.write($0) } }
+        writer.write(base + runStart, count: lastParseResults.pointee.headLength &- 2 &- runStart)
+        if let changes { changes.appendedHeaderLines.withUnsafeBytes { writer.write($0) } }
     }
 
     /// Whether a header is listed in Connection or removed by the route.
     @inline(never)
-    private func isDropped(_ index: Int, _ base: UnsafeRawPointer, _ changes: HeaderEdits?) -> Bool {
-        if isNamedByConnection(index, base) { return true }
-        return changes?.dropsHeader(results.pointee.headers[index], of: base) ?? false
+    private func shouldDropHeader(_ index: Int, _ base: UnsafeRawPointer, _ changes: HeaderEdits?) -> Bool {
+        if isListedInConnectionHeader(index, base) { return true }
+        return changes?.dropsHeader(lastParseResults.pointee.headers[index], of: base) ?? false
     }
 
     /// The header names listed in the last parsed head's Connection headers.
-    package func connectionHeaderNames(in bytes: UnsafeRawBufferPointer) -> HeaderNameSet {
+    package func namesListedInConnectionHeader(in bytes: UnsafeRawBufferPointer) -> HeaderNameSet {
         HeaderNameSet(
-            (0..<results.pointee.summary.connectionOptionCount).map { connectionOptions[$0].slice(of: bytes) }
+            (0..<lastParseResults.pointee.summary.connectionOptionCount).map { connectionOptions[$0].slice(of: bytes) }
         )
     }
 
@@ -55,15 +57,15 @@ extension HeadParser {
     /// Framing, routing and Expect headers are exempt. So are forwarding headers: some proxies pass a client's
     /// Connection through, which must not strip the headers they add.
     @inline(never)
-    func isNamedByConnection(_ index: Int, _ base: UnsafeRawPointer) -> Bool {
-        let header = results.pointee.headers[index]
+    func isListedInConnectionHeader(_ index: Int, _ base: UnsafeRawPointer) -> Bool {
+        let header = lastParseResults.pointee.headers[index]
         switch header.knownHeader {
         case .host, .contentLength, .transferEncoding, .expect, .cdnLoop: return false
         case let known where KnownHeaderSet.forwardingHeaders.contains(known): return false
         default: break
         }
         let name = UnsafeRawBufferPointer(start: base + header.name.offset, count: header.name.count)
-        for option in 0..<results.pointee.summary.connectionOptionCount {
+        for option in 0..<lastParseResults.pointee.summary.connectionOptionCount {
             let range = connectionOptions[option]
             let text = UnsafeRawBufferPointer(start: base + range.offset, count: range.count)
             if ASCII.equalsIgnoringCase(name, text) { return true }

@@ -1,11 +1,11 @@
 /// Parameters for rewriting a request head for a backend.
 ///
 /// The buffers must outlive the call that uses them.
-package struct RequestRewrite {
+package struct RequestHeadRewriteOptions {
     /// The client that sent the request.
     ///
     /// Forwarding headers are replaced, unless they come from a trusted proxy; then this hop is appended.
-    package var client: RequestClient
+    package var client: EffectiveClientInfo
     /// The client's address: `203.0.113.7`, or IPv6 without brackets.
     package var clientAddress: UnsafeRawBufferPointer
     /// The address of the direct peer: the client or a trusted proxy.
@@ -13,10 +13,10 @@ package struct RequestRewrite {
     /// The host from a trusted proxy's Forwarded header; may be empty.
     package var forwardedHost = UnsafeRawBufferPointer(start: nil, count: 0)
     package var cookieEdit = CookieEdit.none
-    /// The name of an additional proxy-owned cookie to remove; may be empty.
-    package var internalCookie = UnsafeRawBufferPointer(start: nil, count: 0)
+    /// The name of a cookie that Apus set for traffic splitting and removes before forwarding; empty for none.
+    package var proxyCookieNameToRemove = UnsafeRawBufferPointer(start: nil, count: 0)
     /// The Via value to append, such as `1.1 apus`; may be empty.
-    package var via: UnsafeRawBufferPointer
+    package var viaHeaderValue: UnsafeRawBufferPointer
     /// The CDN-Loop token to append, if any.
     package var loopToken: CDNLoopToken?
     /// The new `traceparent` value; empty keeps the request's.
@@ -27,36 +27,36 @@ package struct RequestRewrite {
     package var maxForwards: UInt64?
     /// The Host value to send if an HTTP/1.0 request has no Host header.
     package var fallbackHost: UnsafeRawBufferPointer
-    /// Whether the backend is asked to close the connection afterwards.
-    package var closeUpstream: Bool
-    /// Whether Expect is removed, since the client was already told to send its body.
-    package var dropsExpect = false
+    /// Whether the backend is asked to close the connection after its response.
+    package var closesBackendConnection: Bool
+    /// Whether to remove the Expect header, because the proxy itself sends 100 Continue to the client.
+    package var dropsExpectHeader = false
     /// The edits that the matched route makes to the request, if any.
-    package var changes: RequestChanges?
+    package var changes: UpstreamRequestChanges?
     /// The value of X-Forwarded-Client-Cert; empty for none.
     package var clientCertificate: UnsafeRawBufferPointer
 
     package init(
-        client: RequestClient,
+        client: EffectiveClientInfo,
         clientAddress: UnsafeRawBufferPointer,
         via: UnsafeRawBufferPointer,
         fallbackHost: UnsafeRawBufferPointer,
-        closeUpstream: Bool = false,
+        closesBackendConnection: Bool = false,
         clientCertificate: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
     ) {
         self.client = client
         self.clientAddress = clientAddress
         self.peerAddress = clientAddress
-        self.via = via
+        self.viaHeaderValue = via
         self.fallbackHost = fallbackHost
-        self.closeUpstream = closeUpstream
+        self.closesBackendConnection = closesBackendConnection
         self.clientCertificate = clientCertificate
     }
 }
 
-extension RequestRewrite {
+extension RequestHeadRewriteOptions {
     fileprivate var editsCookies: Bool {
-        if case .none = self.cookieEdit { !self.internalCookie.isEmpty } else { true }
+        if case .none = self.cookieEdit { !self.proxyCookieNameToRemove.isEmpty } else { true }
     }
 
     /// The headers to remove when `traceparent` is replaced.
@@ -73,12 +73,13 @@ extension RequestRewrite {
 
 extension HeadParser {
     /// An upper bound, in bytes, of what `writeRequest` writes for the last request.
-    package func maxRewrittenRequestSize(_ rewrite: RequestRewrite) -> Int {
-        // 480 bytes cover the added header names, separators, numbers and trace context, which total less than 410.
+    package func maxRewrittenRequestSize(_ rewrite: RequestHeadRewriteOptions) -> Int {
+        // Editing cookies may add a space after each semicolon, so reserve the head's length a second time.
         let edited = rewrite.editsCookies ? headLength : 0
-        // An edited Cookie header may gain a space after each semicolon.
-        return headLength + edited + 2 * results.pointee.request.authority.count + 2 * rewrite.clientAddress.count
-            + 2 * rewrite.peerAddress.count + rewrite.forwardedHost.count + rewrite.via.count
+        // The 480 bytes cover the added header names, separators, numbers and trace context, which total less than 410 bytes.
+        return headLength + edited + 2 * lastParseResults.pointee.request.authority.count + 2
+            * rewrite.clientAddress.count
+            + 2 * rewrite.peerAddress.count + rewrite.forwardedHost.count + rewrite.viaHeaderValue.count
             + rewrite.fallbackHost.count + rewrite.clientCertificate.count + (rewrite.loopToken?.length ?? 0) + 480
             + (rewrite.changes?.maxAddedBytes ?? 0)
     }
@@ -90,14 +91,14 @@ extension HeadParser {
     ///
     /// - Precondition: `bytes` is the input of the last complete `parseRequest`, and `target` holds at least
     ///   `maxRewrittenRequestSize` bytes.
-    package func writeRequest(
+    package func writeRewrittenRequestHead(
         _ bytes: UnsafeRawBufferPointer,
-        _ rewrite: RequestRewrite,
+        _ rewrite: RequestHeadRewriteOptions,
         into target: UnsafeMutableRawBufferPointer
     ) -> Int {
         precondition(target.count >= maxRewrittenRequestSize(rewrite) && bytes.count >= headLength, "buffer too small")
         guard let base = bytes.baseAddress, let start = target.baseAddress else { return 0 }
-        let (head, summary) = (results.pointee.request, results.pointee.summary)
+        let (head, summary) = (lastParseResults.pointee.request, lastParseResults.pointee.summary)
         var writer = ByteWriter(start, capacity: target.count)
         let isPeerTrusted = !rewrite.client.trustedHeaders.isEmpty
         var dropped =
@@ -105,20 +106,20 @@ extension HeadParser {
         let editsCookies = rewrite.editsCookies
         if editsCookies { dropped.insert(.cookie) }
         let changes = rewrite.changes
-        let overridesHost = changes?.host.isEmpty == false
+        let overridesHost = changes?.replacementHost.isEmpty == false
         let replacesHost = head.targetForm == .absolute || !head.hasHost || overridesHost
         if replacesHost { dropped.insert(.host) }
         if !summary.contentLengthIsCanonical { dropped.insert(.contentLength) }
         // An HTTP/1.0 client cannot receive 100 Continue (RFC 9110, section 10.1.1), so do not request it.
-        if head.minorVersion == 0 || rewrite.dropsExpect { dropped.insert(.expect) }
+        if head.minorVersion == 0 || rewrite.dropsExpectHeader { dropped.insert(.expect) }
         if rewrite.maxForwards != nil { dropped.insert(.maxForwards) }
         let isTraced = !rewrite.traceParent.isEmpty
         if isTraced { dropped = dropped.union(rewrite.replacedTraceHeaders) }
-        let from = writeRequestLine(&writer, base, head, changes: changes, isCopied: !replacesHost)
+        let from = writeRequestLineIfChanged(&writer, base, head, changes: changes, mayCopyOriginal: !replacesHost)
         if replacesHost {
             writer.write("Host: ")
             if overridesHost {
-                changes?.host.withUnsafeBytes { writer.write($0) }
+                changes?.replacementHost.withUnsafeBytes { writer.write($0) }
             } else if head.targetForm == .absolute {
                 writer.write(head.authority, of: base)
             } else {
@@ -126,10 +127,10 @@ extension HeadParser {
             }
             writer.write("\r\n")
         }
-        copyHeaders(&writer, base, from: from, dropping: dropped, changes: changes?.headers)
-        let keepsCookies = changes?.headers?.droppedKnownHeaders.contains(.cookie) != true
+        copyHeaders(&writer, base, from: from, dropping: dropped, changes: changes?.headerEdits)
+        let keepsCookies = changes?.headerEdits?.droppedKnownHeaders.contains(.cookie) != true
         if editsCookies, keepsCookies {
-            writeCookies(&writer, base, rewrite.cookieEdit, removing: rewrite.internalCookie)
+            writeCookies(&writer, base, rewrite.cookieEdit, removing: rewrite.proxyCookieNameToRemove)
         }
         if head.framing == .chunked {
             writer.write("Transfer-Encoding: chunked\r\n")
@@ -143,41 +144,41 @@ extension HeadParser {
             writer.write(decimal: maxForwards)
             writer.write("\r\n")
         }
-        let without = changes?.headers?.droppedKnownHeaders
+        let without = changes?.headerEdits?.droppedKnownHeaders
         if changes != nil || isPeerTrusted {
-            writeForwarded(&writer, base, head, rewrite, without: without ?? KnownHeaderSet())
+            writeForwardingHeaders(&writer, base, head, rewrite, without: without ?? KnownHeaderSet())
         } else {
-            writeForwarded(&writer, base, head, rewrite)
+            writeForwardingHeaders(&writer, base, head, rewrite)
         }
         if without?.contains(.cdnLoop) != true { rewrite.loopToken?.write(to: &writer) }
         if isTraced, without?.contains(.traceParent) != true { rewrite.writeTraceParent(to: &writer) }
-        if !rewrite.via.isEmpty, without?.contains(.via) != true {
+        if !rewrite.viaHeaderValue.isEmpty, without?.contains(.via) != true {
             writer.write("Via: ")
-            writer.write(rewrite.via)
+            writer.write(rewrite.viaHeaderValue)
             writer.write("\r\n")
         }
-        writer.write(rewrite.closeUpstream ? "Connection: close\r\n\r\n" : "\r\n")
+        writer.write(rewrite.closesBackendConnection ? "Connection: close\r\n\r\n" : "\r\n")
         return writer.count
     }
 
-    /// Writes the request line unless it can be copied with the headers.
+    /// Writes the request line, unless it is unchanged and can be copied with the headers.
     ///
-    /// Returns the offset to copy from.
+    /// Returns the offset in the original head at which copying starts.
     @inline(__always)
-    private func writeRequestLine(
+    private func writeRequestLineIfChanged(
         _ writer: inout ByteWriter,
         _ base: UnsafeRawPointer,
         _ head: RequestHead,
-        changes: RequestChanges?,
-        isCopied: Bool
+        changes: UpstreamRequestChanges?,
+        mayCopyOriginal: Bool
     ) -> Int {
-        let firstHeader = results.pointee.firstHeaderOffset
-        if let changes, changes.path != nil || changes.query != nil, head.targetForm != .asterisk {
+        let firstHeader = lastParseResults.pointee.firstHeaderOffset
+        if let changes, changes.pathRewrite != nil || changes.query != nil, head.targetForm != .asterisk {
             writeRequestLine(&writer, base, head, changes)
             return firstHeader
         }
-        let canCopy = isCopied && base[octet: firstHeader &- 3] == Octet.zero &+ 1
-        guard !canCopy else { return results.pointee.startLineOffset }
+        let canCopy = mayCopyOriginal && base[octet: firstHeader &- 3] == Octet.zero &+ 1
+        guard !canCopy else { return lastParseResults.pointee.startLineOffset }
         writer.write(head.methodName, of: base)
         writer.write(" ")
         if head.path.isEmpty {
@@ -195,12 +196,12 @@ extension HeadParser {
         _ writer: inout ByteWriter,
         _ base: UnsafeRawPointer,
         _ head: RequestHead,
-        _ changes: RequestChanges
+        _ changes: UpstreamRequestChanges
     ) {
         writer.write(head.methodName, of: base)
         writer.write(" ")
-        if let path = changes.path {
-            path.forEachSlice(of: head.path.slice(of: base)) { writer.write($0) }
+        if let path = changes.pathRewrite {
+            path.forEachRewrittenSlice(of: head.path.slice(of: base)) { writer.write($0) }
         } else if head.path.isEmpty {
             writer.write("/")
         } else {
@@ -217,17 +218,18 @@ extension HeadParser {
 
     /// Writes the forwarding headers on the slow path: the route edits headers or the peer is a trusted proxy.
     @inline(never)
-    private func writeForwarded(
+    private func writeForwardingHeaders(
         _ writer: inout ByteWriter,
         _ base: UnsafeRawPointer,
         _ head: RequestHead,
-        _ rewrite: RequestRewrite,
+        _ rewrite: RequestHeadRewriteOptions,
         without dropped: KnownHeaderSet
     ) {
         if !dropped.contains(.xForwardedFor) {
             writer.write("X-Forwarded-For: ")
             let hasValues = writeTrustedHeaderValues(of: .xForwardedFor, &writer, base, rewrite)
-            // A proxy may report its client only in Forwarded or X-Real-IP.
+            // Add the client's address to X-Forwarded-For if a trusted proxy reported it only in Forwarded or
+            // X-Real-IP.
             if !hasValues, !rewrite.clientAddress.elementsEqual(rewrite.peerAddress) {
                 writer.write(rewrite.clientAddress)
                 writer.write(", ")
@@ -236,26 +238,26 @@ extension HeadParser {
             writer.write("\r\n")
         }
         if !rewrite.client.trustedHeaders.isEmpty, !dropped.contains(.forwarded) {
-            writeForwarded(&writer, base, rewrite)
+            writeForwardedHeader(&writer, base, rewrite)
         }
-        func isMissing(_ header: KnownHeader) -> Bool {
+        func shouldAddHeader(_ header: KnownHeader) -> Bool {
             !dropped.contains(header) && !(rewrite.client.trusts(header) && hasHeader(header))
         }
-        if isMissing(.xForwardedProto) {
+        if shouldAddHeader(.xForwardedProto) {
             writer.write(rewrite.client.isSecure ? "X-Forwarded-Proto: https\r\n" : "X-Forwarded-Proto: http\r\n")
         }
         let host = rewrite.forwardedHost.isEmpty ? head.authority.slice(of: base) : rewrite.forwardedHost
-        if isMissing(.xForwardedHost), !host.isEmpty {
+        if shouldAddHeader(.xForwardedHost), !host.isEmpty {
             writer.write("X-Forwarded-Host: ")
             writer.write(host)
             writer.write("\r\n")
         }
-        if isMissing(.xForwardedPort) {
+        if shouldAddHeader(.xForwardedPort) {
             writer.write("X-Forwarded-Port: ")
             writeForwardedPort(&writer, base, head, rewrite.client)
             writer.write("\r\n")
         }
-        if isMissing(.xRealIP) {
+        if shouldAddHeader(.xRealIP) {
             writer.write("X-Real-IP: ")
             writer.write(rewrite.clientAddress)
             writer.write("\r\n")
@@ -270,11 +272,11 @@ extension HeadParser {
 
     /// Writes the forwarding headers that describe the client and this hop.
     @inline(__always)
-    private func writeForwarded(
+    private func writeForwardingHeaders(
         _ writer: inout ByteWriter,
         _ base: UnsafeRawPointer,
         _ head: RequestHead,
-        _ rewrite: RequestRewrite
+        _ rewrite: RequestHeadRewriteOptions
     ) {
         writer.write("X-Forwarded-For: ")
         writer.write(rewrite.clientAddress)
@@ -300,11 +302,15 @@ extension HeadParser {
         _ writer: inout ByteWriter,
         _ base: UnsafeRawPointer,
         _ head: RequestHead,
-        _ client: RequestClient
+        _ client: EffectiveClientInfo
     ) {
-        let reportedPort = client.requestedPort | client.forwardedHostPort
+        let reportedPort = client.forwardedDestinationPort | client.forwardedHostPort
         if reportedPort != 0 {
-            writer.write(decimal: UInt64(client.requestedPort != 0 ? client.requestedPort : client.forwardedHostPort))
+            writer.write(
+                decimal: UInt64(
+                    client.forwardedDestinationPort != 0 ? client.forwardedDestinationPort : client.forwardedHostPort
+                )
+            )
         } else if head.port.count > 0 {
             writer.write(head.port, of: base)
         } else {

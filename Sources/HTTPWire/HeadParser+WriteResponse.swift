@@ -15,9 +15,9 @@ package enum DownstreamFraming: Sendable {
 /// The Connection header to send to the client.
 package enum DownstreamConnectionHeader: Sendable {
     case none
-    /// `Connection: close`
+    /// Sends `Connection: close`.
     case close
-    /// `Connection: keep-alive`, for HTTP/1.0 clients.
+    /// Sends `Connection: keep-alive`, for HTTP/1.0 clients.
     case keepAlive
 }
 
@@ -25,16 +25,16 @@ extension HeadParser {
     /// An upper bound, in bytes, of what `writeResponse` writes for the last response.
     package func maxRewrittenResponseSize(
         changes: HeaderEdits? = nil,
-        strictTransport: UnsafeRawBufferPointer? = nil
+        hstsHeader: UnsafeRawBufferPointer? = nil
     ) -> Int {
-        // 128 covers the headers that may be added, which total 115 bytes including the length value.
-        headLength + 128 + (changes?.lines.count ?? 0) + (strictTransport?.count ?? 0)
+        // Reserve 128 bytes for the headers that the proxy itself may add, which take at most 115 bytes.
+        headLength + 128 + (changes?.appendedHeaderLines.count ?? 0) + (hstsHeader?.count ?? 0)
     }
 
     /// Serializes the last parsed response as HTTP/1.1 for a client and returns its length.
     ///
     /// Removes hop-by-hop headers (RFC 9110, section 7.6.1) and applies the route's `changes`. 1xx and 204 never get
-    /// framing headers (RFC 9110, section 8.6; RFC 9112, section 6.1). A non-nil `strictTransport` replaces the
+    /// framing headers (RFC 9110, section 8.6; RFC 9112, section 6.1). A non-nil `hstsHeader` replaces the
     /// backend's Strict-Transport-Security value.
     ///
     /// - Precondition: `bytes` is the input of the last complete `parseResponse`, and `target` holds at least
@@ -44,14 +44,14 @@ extension HeadParser {
         framing: DownstreamFraming,
         connection: DownstreamConnectionHeader,
         changes: HeaderEdits? = nil,
-        strictTransport: UnsafeRawBufferPointer? = nil,
+        hstsHeader: UnsafeRawBufferPointer? = nil,
         into target: UnsafeMutableRawBufferPointer
     ) -> Int {
-        let bound = maxRewrittenResponseSize(changes: changes, strictTransport: strictTransport)
+        let bound = maxRewrittenResponseSize(changes: changes, hstsHeader: hstsHeader)
         precondition(target.count >= bound && bytes.count >= headLength, "response head buffer too small")
         guard let base = bytes.baseAddress, let start = target.baseAddress else { return 0 }
-        let head = results.pointee.response
-        let summary = results.pointee.summary
+        let head = lastParseResults.pointee.response
+        let summary = lastParseResults.pointee.summary
         let mayBeFramed = head.status >= 200 && head.status != 204
         let hasLength = summary.hasContentLength && mayBeFramed && (framing == .asIs || framing == .noBody)
         let isChunked = mayBeFramed && (framing == .chunked || (framing == .asIs && head.framing == .chunked))
@@ -59,11 +59,11 @@ extension HeadParser {
         var dropped = Self.hopByHopHeaders
         if !hasLength || !summary.contentLengthIsCanonical { dropped.insert(.contentLength) }
         if !isChunked { dropped.insert(.trailer) }
-        if strictTransport != nil { dropped.insert(.strictTransportSecurity) }
+        if hstsHeader != nil { dropped.insert(.strictTransportSecurity) }
         // A 426 must keep Upgrade to name the required protocol (RFC 9110, section 15.5.22).
         let requiresUpgrade = head.status == 426 && summary.hasUpgradeHeader
         if requiresUpgrade { dropped.remove(.upgrade) }
-        let from = writeStatusLine(&writer, base, head)
+        let from = writeStatusLineIfChanged(&writer, base, head)
         copyHeaders(&writer, base, from: from, dropping: dropped, changes: changes)
         if isChunked {
             writer.write("Transfer-Encoding: chunked\r\n")
@@ -72,9 +72,9 @@ extension HeadParser {
             writer.write(decimal: summary.contentLength)
             writer.write("\r\n")
         }
-        if let strictTransport {
+        if let hstsHeader {
             writer.write("Strict-Transport-Security: ")
-            writer.write(strictTransport)
+            writer.write(hstsHeader)
             writer.write("\r\n")
         }
         if requiresUpgrade { writer.write("Connection: Upgrade\r\n") }
@@ -86,11 +86,13 @@ extension HeadParser {
         return writer.count
     }
 
-    /// Writes the status line unless it can be copied with the headers.
+    /// Writes the status line, unless it is unchanged and can be copied with the headers.
     ///
-    /// Returns the offset to copy from.
+    /// Returns the offset in the original head at which copying starts.
     @inline(__always)
-    private func writeStatusLine(_ writer: inout ByteWriter, _ base: UnsafeRawPointer, _ head: ResponseHead) -> Int {
+    private func writeStatusLineIfChanged(_ writer: inout ByteWriter, _ base: UnsafeRawPointer, _ head: ResponseHead)
+        -> Int
+    {
         let versionLength = 8
         let canCopy = base[octet: versionLength &- 1] == Octet.zero &+ 1 && base[octet: 12] == Octet.space
         guard !canCopy else { return 0 }
@@ -99,6 +101,6 @@ extension HeadParser {
         writer.write(" ")
         writer.write(head.reason, of: base)
         writer.write("\r\n")
-        return results.pointee.firstHeaderOffset
+        return lastParseResults.pointee.firstHeaderOffset
     }
 }

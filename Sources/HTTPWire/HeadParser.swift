@@ -13,59 +13,59 @@ package final class HeadParser {
         var headLength = 0
         var headers: UnsafeMutablePointer<HeaderField>
         var headerCapacity = 0
-        var summary = HeaderSummary()
+        var summary = FramingHeaderSummary()
         /// The offsets of the start line (after any leading empty lines) and of the first header line.
         var startLineOffset = 0
         var firstHeaderOffset = 0
     }
 
-    let results: UnsafeMutablePointer<Results>
+    let lastParseResults: UnsafeMutablePointer<Results>
     /// The tokens in the Connection header that may name hop-by-hop headers.
     let connectionOptions: UnsafeMutablePointer<ByteRange>
 
     package init() {
-        results = .allocate(capacity: 1)
-        results.initialize(to: Results(headers: .allocate(capacity: 0)))
-        connectionOptions = .allocate(capacity: HeaderSummary.maxConnectionOptions)
+        lastParseResults = .allocate(capacity: 1)
+        lastParseResults.initialize(to: Results(headers: .allocate(capacity: 0)))
+        connectionOptions = .allocate(capacity: FramingHeaderSummary.maxConnectionOptions)
     }
 
     deinit {
-        results.pointee.headers.deallocate()
-        results.deallocate()
+        lastParseResults.pointee.headers.deallocate()
+        lastParseResults.deallocate()
         connectionOptions.deallocate()
     }
 
     /// The request head from the last `parseRequest` call that returned `.complete`.
-    package var request: RequestHead { results.pointee.request }
+    package var request: RequestHead { lastParseResults.pointee.request }
 
     /// The response head from the last `parseResponse` call that returned `.complete`.
-    package var response: ResponseHead { results.pointee.response }
+    package var response: ResponseHead { lastParseResults.pointee.response }
 
     /// The number of headers in the last parsed head.
-    package var headerCount: Int { results.pointee.headerCount }
+    package var headerCount: Int { lastParseResults.pointee.headerCount }
 
     /// The length of the last head, in bytes, its empty line included.
-    package var headLength: Int { results.pointee.headLength }
+    package var headLength: Int { lastParseResults.pointee.headLength }
 
     /// Whether the last parsed head has a Date header.
-    package var hasDate: Bool { results.pointee.summary.hasDate }
+    package var hasDate: Bool { lastParseResults.pointee.summary.hasDate }
 
     /// The header at `index`, in order of appearance.
     ///
     /// - Precondition: `index` is in `0..<headerCount`; checked in debug builds only.
     package func header(_ index: Int) -> HeaderField {
-        assert(index >= 0 && index < results.pointee.headerCount)
-        return results.pointee.headers[index]
+        assert(index >= 0 && index < lastParseResults.pointee.headerCount)
+        return lastParseResults.pointee.headers[index]
     }
 
     /// The index of the first header with this lowercase name at or after `start`, if any.
     package func firstHeaderIndex(
-        named lowercase: UnsafeRawBufferPointer,
+        named lowercaseName: UnsafeRawBufferPointer,
         in bytes: UnsafeRawBufferPointer,
         from start: Int = 0
     ) -> Int? {
-        for index in start..<max(start, headerCount) where header(index).name.count == lowercase.count {
-            if ASCII.equals(header(index).name.slice(of: bytes), lowercase: lowercase) { return index }
+        for index in start..<max(start, headerCount) where header(index).name.count == lowercaseName.count {
+            if ASCII.equals(header(index).name.slice(of: bytes), lowercase: lowercaseName) { return index }
         }
         return nil
     }
@@ -94,13 +94,13 @@ package final class HeadParser {
     /// Grows the header table to at least `capacity` entries.
     @inline(__always)
     func reserveHeaderCapacity(_ capacity: Int) {
-        if capacity > results.pointee.headerCapacity { growHeaderTable(capacity) }
+        if capacity > lastParseResults.pointee.headerCapacity { growHeaderTable(capacity) }
     }
 
     @inline(never)
     private func growHeaderTable(_ capacity: Int) {
-        results.pointee.headers.deallocate()
-        results.pointee.headers = .allocate(capacity: capacity)
-        results.pointee.headerCapacity = capacity
+        lastParseResults.pointee.headers.deallocate()
+        lastParseResults.pointee.headers = .allocate(capacity: capacity)
+        lastParseResults.pointee.headerCapacity = capacity
     }
 }

@@ -18,7 +18,7 @@ struct HeadScanner {
     ///
     /// The current byte must be a control character.
     @inline(__always)
-    mutating func consumeCRLF(orElse error: HeadParseError) throws(HeadParseInterruption) {
+    mutating func consumeCRLF(orElse error: HeadParseError) throws(IncompleteOrInvalidHeadError) {
         guard base[octet: position] == Octet.carriageReturn else {
             throw .failed(base[octet: position] == Octet.lineFeed ? .bareLineFeed : error)
         }
@@ -29,10 +29,10 @@ struct HeadScanner {
 
     /// Skips visible characters, spaces and tabs up to the next control character.
     @inline(__always)
-    mutating func skipToControlCharacter() throws(HeadParseInterruption) {
-        position = base.firstControlIndex(from: position, to: end)
+    mutating func skipToControlCharacter() throws(IncompleteOrInvalidHeadError) {
+        position = base.firstControlCharacterIndex(from: position, to: end)
         while position < end, base[octet: position] == Octet.tab {
-            position = base.firstControlIndex(from: position &+ 1, to: end)
+            position = base.firstControlCharacterIndex(from: position &+ 1, to: end)
         }
         guard position < end else { throw .incomplete }
     }
@@ -41,7 +41,7 @@ struct HeadScanner {
     ///
     /// Returns false if it is not next.
     @inline(__always)
-    mutating func consumeEndOfHeaders() throws(HeadParseInterruption) -> Bool {
+    mutating func consumeEndOfHeaders() throws(IncompleteOrInvalidHeadError) -> Bool {
         guard position < end else { throw .incomplete }
         guard base[octet: position] == Octet.carriageReturn else { return false }
         try consumeCRLF(orElse: .bareCarriageReturn)
@@ -52,12 +52,14 @@ struct HeadScanner {
     ///
     /// The caller fills in `knownHeader`.
     @inline(__always)
-    mutating func parseHeaderLine() throws(HeadParseInterruption) -> HeaderField {
+    mutating func parseHeaderLine() throws(IncompleteOrInvalidHeadError) -> HeaderField {
         let start = position
         position = base.tokenEnd(from: start, to: end)
         guard position < end else { throw .incomplete }
         let nameEnd = position
-        guard base[octet: nameEnd] == Octet.colon, nameEnd > start else { throw .failed(headerNameError(start)) }
+        guard base[octet: nameEnd] == Octet.colon, nameEnd > start else {
+            throw .failed(headerNameError(nameStart: start))
+        }
         position &+= 1
         while position < end, ByteClass.isSpaceOrTab(base[octet: position]) { position &+= 1 }
         let valueStart = position
@@ -75,21 +77,21 @@ struct HeadScanner {
 
     /// Classifies the error in a header name that ends at the current position.
     @inline(never)
-    private func headerNameError(_ start: Int) -> HeadParseError {
+    private func headerNameError(nameStart: Int) -> HeadParseError {
         let byte = base[octet: position]
         if byte == Octet.lineFeed { return .bareLineFeed }
-        if ByteClass.isSpaceOrTab(byte) { return position == start ? .foldedLine : .spaceBeforeColon }
+        if ByteClass.isSpaceOrTab(byte) { return position == nameStart ? .foldedLine : .spaceBeforeColon }
         return .malformedHeaderName
     }
 
     /// Parses `HTTP/1.x` and returns the minor version, 0 or 1.
     @inline(__always)
-    mutating func parseVersion(orElse error: HeadParseError) throws(HeadParseInterruption) -> UInt8 {
+    mutating func parseVersion(orElse error: HeadParseError) throws(IncompleteOrInvalidHeadError) -> UInt8 {
         guard position &+ 8 <= end else { throw classifyTruncatedVersion(orElse: error) }
         let word = base.loadWord(at: position)
         let minor = base[octet: position &+ 7]
         if word & 0x00FF_FFFF_FFFF_FFFF != asciiWord("HTTP/1.\0") || !ByteClass.isDigit(minor) {
-            throw .failed(versionError(word, minor, orElse: error))
+            throw .failed(versionError(versionBytes: word, minorDigit: minor, orElse: error))
         }
         position &+= 8
         return minor == Octet.zero ? 0 : 1
@@ -97,15 +99,15 @@ struct HeadScanner {
 
     /// Distinguishes an unsupported major version from a malformed one.
     @inline(never)
-    private func versionError(_ word: UInt64, _ minor: UInt8, orElse error: HeadParseError) -> HeadParseError {
-        let isVersion = word & 0x00FF_00FF_FFFF_FFFF == asciiWord("HTTP/\0.\0")
-        let major = UInt8(truncatingIfNeeded: word &>> 40)
-        return isVersion && ByteClass.isDigit(major) && ByteClass.isDigit(minor) ? .versionUnsupported : error
+    private func versionError(versionBytes: UInt64, minorDigit: UInt8, orElse error: HeadParseError) -> HeadParseError {
+        let isVersion = versionBytes & 0x00FF_00FF_FFFF_FFFF == asciiWord("HTTP/\0.\0")
+        let major = UInt8(truncatingIfNeeded: versionBytes &>> 40)
+        return isVersion && ByteClass.isDigit(major) && ByteClass.isDigit(minorDigit) ? .versionUnsupported : error
     }
 
     /// Classifies an HTTP version of fewer than eight bytes: incomplete if it is a valid prefix, otherwise an error.
     @inline(never)
-    private func classifyTruncatedVersion(orElse error: HeadParseError) -> HeadParseInterruption {
+    private func classifyTruncatedVersion(orElse error: HeadParseError) -> IncompleteOrInvalidHeadError {
         let template: StaticString = "HTTP/1.1"
         for index in 0..<(end - position) {
             let byte = base[octet: position + index]

@@ -4,69 +4,95 @@
 package final class HeaderEdits: Sendable {
     /// The lowercase names of headers to remove.
     private let droppedNames: [[UInt8]]
-    private let nameLengthFilter: NameLengthFilter
+    /// Spellings of the removed header names with `_` or `.` in place of `-`, which are removed too.
+    private let droppedNameVariants: HeaderNameSpellingMatcher?
+    private let nameLengthFilter: HeaderNameLengthBitmap
     /// Whether to remove all headers except framing headers.
     private let dropsAllHeaders: Bool
     /// The removed headers that the parser recognizes as a ``KnownHeader``.
     let droppedKnownHeaders: KnownHeaderSet
-    /// Whether the edits touch Strict-Transport-Security, in which case only the route controls it.
+    /// Whether the edits add, replace or remove Strict-Transport-Security, in which case only the route controls that
+    /// header.
     package let modifiesHSTS: Bool
     /// Whether the edits add, replace or remove the Date header.
     package let modifiesDate: Bool
     /// Serialized header lines to append.
-    let lines: [UInt8]
+    let appendedHeaderLines: [UInt8]
 
     /// Creates header edits.
     ///
     /// - Parameters:
     ///   - droppedNames: Header names to remove, case-insensitive; `*` removes all.
+    ///   - variants: Other spellings of those names to remove.
     ///   - lines: Headers to append. Names and values must not contain CR or LF.
-    package convenience init(droppedNames: [String], lines: [(name: String, value: String)]) {
-        self.init(droppedNames: droppedNames, lines: lines.map { ($0.name, Array($0.value.utf8)) }, after: nil)
+    package convenience init(
+        droppedNames: [String],
+        variants: HeaderNameSpellingMatcher? = nil,
+        lines: [(name: String, value: String)]
+    ) {
+        self.init(
+            droppedNames: droppedNames,
+            variants: variants,
+            lines: lines.map { ($0.name, Array($0.value.utf8)) },
+            after: nil
+        )
     }
 
-    /// Creates edits whose appended lines follow those of `first`.
-    private init(droppedNames: [String], lines: [(name: String, value: [UInt8])], after first: HeaderEdits?) {
+    /// Creates header edits that append their header lines after those of `first`.
+    private init(
+        droppedNames: [String],
+        variants: HeaderNameSpellingMatcher?,
+        lines: [(name: String, value: [UInt8])],
+        after first: HeaderEdits?
+    ) {
         self.droppedNames = droppedNames.map { Array($0.lowercased().utf8) }
+        self.droppedNameVariants = variants
         var known = KnownHeaderSet()
         for name in self.droppedNames where !name.isEmpty {
             let header = name.withUnsafeBytes { bytes in
-                bytes.baseAddress.map { KnownHeader.named($0, at: 0, length: bytes.count, end: bytes.count) } ?? .other
+                bytes.baseAddress.map {
+                    KnownHeader.lookUpName(in: $0, at: 0, length: bytes.count, bufferEnd: bytes.count)
+                } ?? .other
             }
             if header != .other { known.insert(header) }
         }
-        self.nameLengthFilter = NameLengthFilter(self.droppedNames)
+        self.nameLengthFilter = HeaderNameLengthBitmap(self.droppedNames)
         self.dropsAllHeaders = self.droppedNames.contains([UInt8(ascii: "*")])
-        // Cookie is rewritten separately when the proxy uses a cookie of its own.
+        // When all headers are removed (`*`), list Cookie explicitly, because it is written separately if Apus strips
+        // its own cookie from it.
         if self.dropsAllHeaders { known.insert(.cookie) }
         self.droppedKnownHeaders = known
         let names = droppedNames + lines.map(\.name)
         self.modifiesHSTS =
             first?.modifiesHSTS == true || names.contains { $0.lowercased() == "strict-transport-security" }
         self.modifiesDate = first?.modifiesDate == true || names.contains { $0.lowercased() == "date" }
-        self.lines = (first?.lines ?? []) + lines.flatMap { Array("\($0.name): ".utf8) + $0.value + Array("\r\n".utf8) }
+        self.appendedHeaderLines =
+            (first?.appendedHeaderLines ?? [])
+            + lines.flatMap { Array("\($0.name): ".utf8) + $0.value + Array("\r\n".utf8) }
     }
 
-    /// Copies `changes`, replacing its appended lines.
+    /// Copies the header edits in `changes`, with `lines` as the header lines to append.
     package init(_ changes: HeaderEdits, lines: [UInt8]) {
         self.droppedNames = changes.droppedNames
+        self.droppedNameVariants = changes.droppedNameVariants
         self.nameLengthFilter = changes.nameLengthFilter
         self.dropsAllHeaders = changes.dropsAllHeaders
         self.droppedKnownHeaders = changes.droppedKnownHeaders
         self.modifiesHSTS = changes.modifiesHSTS
         self.modifiesDate = changes.modifiesDate
-        self.lines = lines
+        self.appendedHeaderLines = lines
     }
 
     /// Concatenates two sets of edits.
     fileprivate init(_ first: HeaderEdits, _ second: HeaderEdits) {
         self.droppedNames = first.droppedNames + second.droppedNames
-        self.nameLengthFilter = NameLengthFilter(self.droppedNames)
+        self.droppedNameVariants = first.droppedNameVariants ?? second.droppedNameVariants
+        self.nameLengthFilter = HeaderNameLengthBitmap(self.droppedNames)
         self.dropsAllHeaders = first.dropsAllHeaders || second.dropsAllHeaders
         self.droppedKnownHeaders = first.droppedKnownHeaders.union(second.droppedKnownHeaders)
         self.modifiesHSTS = first.modifiesHSTS || second.modifiesHSTS
         self.modifiesDate = first.modifiesDate || second.modifiesDate
-        self.lines = first.lines + second.lines
+        self.appendedHeaderLines = first.appendedHeaderLines + second.appendedHeaderLines
     }
 
     /// Extends existing edits.
@@ -81,34 +107,26 @@ package final class HeaderEdits: Sendable {
         adding lines: [(name: String, value: [UInt8])]
     ) {
         let before = (changes?.droppedNames ?? []).map { String(decoding: $0, as: UTF8.self) }
-        self.init(droppedNames: before + dropped, lines: lines, after: changes)
-    }
-
-    /// Returns a copy that does not append the headers with the given lowercase names.
-    package func omittingLines(named names: [String]) -> HeaderEdits {
-        let remaining = self.lines.split(separator: Octet.lineFeed).filter { line in
-            !names.contains(String(decoding: line.prefix { $0 != Octet.colon }, as: UTF8.self).lowercased())
-        }
-        return HeaderEdits(self, lines: remaining.flatMap { Array($0) + [Octet.lineFeed] })
+        self.init(droppedNames: before + dropped, variants: changes?.droppedNameVariants, lines: lines, after: changes)
     }
 
     /// Whether these edits remove the given header from the message.
     func dropsHeader(_ header: HeaderField, of base: UnsafeRawPointer) -> Bool {
         let name = header.name
         if self.dropsAllHeaders { return ![.host, .contentLength, .expect, .cdnLoop].contains(header.knownHeader) }
-        guard self.nameLengthFilter.mayContain(name.count) else { return false }
+        guard self.nameLengthFilter.mayContain(nameLength: name.count) else { return false }
         let text = UnsafeRawBufferPointer(start: base + name.offset, count: name.count)
         for wanted in self.droppedNames where wanted.count == text.count {
             if wanted.withUnsafeBytes({ ASCII.equals(text, lowercase: $0) }) { return true }
         }
-        return false
+        return self.droppedNameVariants?.contains(text) == true
     }
 
     /// Whether the edits both remove and add the named header (case-insensitive).
     func replacesHeader(_ name: String) -> Bool {
         let name = Array(name.lowercased().utf8)
         guard self.droppedNames.contains(name) else { return false }
-        return self.lines.split(separator: Octet.lineFeed).contains { line in
+        return self.appendedHeaderLines.split(separator: Octet.lineFeed).contains { line in
             line.prefix { $0 != Octet.colon }.elementsEqual(name) { ASCII.lowercased($0) == $1 }
         }
     }
@@ -129,28 +147,30 @@ package struct PathRewrite: Sendable {
     /// Replaces one prefix with another.
     ///
     /// Both begin with `/` and, except for `/` itself, have no trailing slash.
-    package init(prefix: String, replacing matched: String) {
-        self.replacement = prefix == "/" ? [] : Array(prefix.utf8)
+    package init(replacementPrefix: String, replacing matched: String) {
+        self.replacement = replacementPrefix == "/" ? [] : Array(replacementPrefix.utf8)
         self.matchedPrefixLength = RequestPath.normalizedPrefix(matched).count
     }
 
     /// The new prefix without a trailing slash; nil if the whole path is replaced.
-    var prefix: [UInt8]? { self.matchedPrefixLength == nil ? nil : self.replacement }
+    var replacementPrefix: [UInt8]? { self.matchedPrefixLength == nil ? nil : self.replacement }
 
-    /// The maximum number of bytes added to a path.
+    /// The maximum number of bytes by which this rewrite lengthens a request path.
     var maxAddedBytes: Int { self.replacement.count + 1 }
 
     /// Calls `write` with each slice of the new path, in order.
     ///
     /// An empty `path` is treated as `/`.
-    package func forEachSlice(of path: UnsafeRawBufferPointer, _ write: (UnsafeRawBufferPointer) -> Void) {
+    package func forEachRewrittenSlice(of path: UnsafeRawBufferPointer, _ write: (UnsafeRawBufferPointer) -> Void) {
         self.replacement.withUnsafeBytes { if !$0.isEmpty { write($0) } }
         guard let matched = self.matchedPrefixLength else { return }
-        // The raw prefix may contain percent-encoding or repeated slashes.
+        // Skip the matched prefix by counting normalized bytes, since the raw path may contain percent escapes or
+        // repeated slashes.
         var reader = RequestPath(path)
         for _ in 0..<matched { _ = reader.next() }
         var rest = UnsafeRawBufferPointer(rebasing: path[reader.position...])
-        // Some parsers treat a backslash as a slash, and read a leading `//` as the start of a host.
+        // Collapse the leading slashes and backslashes of the remaining path where needed, so that the new path cannot
+        // start with `//` or `/\`, which some parsers read as the start of a host.
         let isBackslashed = rest.first == Octet.backslash
         if self.replacement.isEmpty || isBackslashed {
             rest = UnsafeRawBufferPointer(rebasing: rest.drop(while: RequestPath.isSlash))
@@ -164,13 +184,11 @@ package struct PathRewrite: Sendable {
 }
 
 /// The changes that a route makes to a request before forwarding it.
-package final class RequestChanges: Sendable {
-    /// The header edits, if any.
-    let headers: HeaderEdits?
+package final class UpstreamRequestChanges: Sendable {
+    let headerEdits: HeaderEdits?
     /// The new Host value; empty keeps the client's.
-    let host: [UInt8]
-    /// The path rewrite, if any.
-    let path: PathRewrite?
+    let replacementHost: [UInt8]
+    let pathRewrite: PathRewrite?
     /// The stripped path prefix, for X-Forwarded-Prefix; may be empty.
     let strippedPrefix: [UInt8]
     /// The new query.
@@ -188,39 +206,41 @@ package final class RequestChanges: Sendable {
         strippedPrefix: String = "",
         query: [UInt8]? = nil
     ) {
-        self.headers = headers
-        self.host = host.map { Array($0.utf8) } ?? []
-        self.path = path
+        self.headerEdits = headers
+        self.replacementHost = host.map { Array($0.utf8) } ?? []
+        self.pathRewrite = path
         self.strippedPrefix = Array(strippedPrefix.utf8)
         self.query = query
     }
 
     /// Appends header edits to existing changes.
-    package init(_ changes: RequestChanges?, followedBy headers: HeaderEdits) {
-        self.headers = changes?.headers.map { HeaderEdits($0, headers) } ?? headers
-        self.host = changes?.host ?? []
-        self.path = changes?.path
+    package init(_ changes: UpstreamRequestChanges?, followedBy headers: HeaderEdits) {
+        self.headerEdits = changes?.headerEdits.map { HeaderEdits($0, headers) } ?? headers
+        self.replacementHost = changes?.replacementHost ?? []
+        self.pathRewrite = changes?.pathRewrite
         self.strippedPrefix = changes?.strippedPrefix ?? []
         self.query = changes?.query
     }
 
     /// Whether the named header (case-insensitive) is replaced.
-    package func replacesHeader(_ name: String) -> Bool { self.headers?.replacesHeader(name) == true }
+    package func replacesHeader(_ name: String) -> Bool { self.headerEdits?.replacesHeader(name) == true }
 
     /// Applies the path rewrite to get a static file path.
     ///
     /// The result is empty if the root directory was requested without a trailing slash.
-    package func filePath(for path: UnsafeRawBufferPointer) -> [UInt8] {
-        guard let rewrite = self.path else { return Array(path) }
+    package func staticFilePath(forRequestPath path: UnsafeRawBufferPointer) -> [UInt8] {
+        guard let rewrite = self.pathRewrite else { return Array(path) }
         var changed: [UInt8] = []
-        rewrite.forEachSlice(of: path) { changed += $0 }
-        let isWhole = rewrite.prefix?.isEmpty == true && changed.count == 1
+        rewrite.forEachRewrittenSlice(of: path) { changed += $0 }
+        let isWhole = rewrite.replacementPrefix?.isEmpty == true && changed.count == 1
         return isWhole && path.last.map(RequestPath.isSlash) == false ? [] : changed
     }
 
-    /// The maximum number of bytes added to a head.
+    /// The maximum number of bytes that these changes add to a request head.
     var maxAddedBytes: Int {
-        (self.headers?.lines.count ?? 0) + self.host.count + (self.path?.maxAddedBytes ?? 0) + self.strippedPrefix.count
+        (self.headerEdits?.appendedHeaderLines.count ?? 0) + self.replacementHost.count
+            + (self.pathRewrite?.maxAddedBytes ?? 0)
+            + self.strippedPrefix.count
             + (self.query?.count ?? 0) + 16
     }
 }

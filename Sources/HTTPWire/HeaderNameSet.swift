@@ -2,28 +2,30 @@
 package struct HeaderNameSet: Sendable {
     /// The normalized names: lowercase, with `_` and `.` replaced by `-`.
     private let names: [[UInt8]]
-    private let nameLengthFilter: NameLengthFilter
+    private let nameLengthFilter: HeaderNameLengthBitmap
 
     /// Creates a set, normalizing the names.
     package init(_ names: some Sequence<some Sequence<UInt8>>) {
-        self.names = names.map { $0.map(Self.normalized) }
-        self.nameLengthFilter = NameLengthFilter(self.names)
+        self.names = names.map { $0.map(Self.foldingCaseAndSeparators) }
+        self.nameLengthFilter = HeaderNameLengthBitmap(self.names)
     }
 
     package init(_ names: some Sequence<String>) { self.init(names.map(\.utf8)) }
 
     package init() {
         self.names = []
-        self.nameLengthFilter = NameLengthFilter()
+        self.nameLengthFilter = HeaderNameLengthBitmap()
     }
 
     package var isEmpty: Bool { self.names.isEmpty }
 
     package func contains(_ name: UnsafeRawBufferPointer) -> Bool {
-        guard self.nameLengthFilter.mayContain(name.count) else { return false }
+        guard self.nameLengthFilter.mayContain(nameLength: name.count) else { return false }
         return self.names.contains { wanted in
             guard wanted.count == name.count else { return false }
-            for index in 0..<name.count where Self.normalized(name[index]) != wanted[index] { return false }
+            for index in 0..<name.count where Self.foldingCaseAndSeparators(name[index]) != wanted[index] {
+                return false
+            }
             return true
         }
     }
@@ -33,13 +35,13 @@ package struct HeaderNameSet: Sendable {
         return self.isEmpty ? others : Self(self.names + others.names)
     }
 
-    static func normalized(_ byte: UInt8) -> UInt8 {
+    static func foldingCaseAndSeparators(_ byte: UInt8) -> UInt8 {
         byte == UInt8(ascii: "_") || byte == UInt8(ascii: ".") ? UInt8(ascii: "-") : ASCII.lowercased(byte)
     }
 }
 
 /// A bitmap of name lengths that rules out most non-members without comparing bytes.
-struct NameLengthFilter: Sendable {
+struct HeaderNameLengthBitmap: Sendable {
     /// Bit n is set if a header name has length n.
     ///
     /// Bit 63 also covers all longer names.
@@ -49,8 +51,8 @@ struct NameLengthFilter: Sendable {
         for name in names where !name.isEmpty { self.bits |= Self.bitForLength(name.count) }
     }
 
-    /// Returns false if no name has this length.
-    func mayContain(_ count: Int) -> Bool { self.bits & Self.bitForLength(count) != 0 }
+    /// Returns false if no header name in the set is `nameLength` bytes long.
+    func mayContain(nameLength: Int) -> Bool { self.bits & Self.bitForLength(nameLength) != 0 }
 
     private static func bitForLength(_ length: Int) -> UInt64 { 1 &<< UInt64(truncatingIfNeeded: min(length, 63)) }
 }

@@ -4,47 +4,47 @@
 package enum HeaderSyntax {
     /// Whether a header name is a lowercase token.
     package static func isValidName(_ name: UnsafeRawBufferPointer) -> Bool {
-        !name.isEmpty && name.allSatisfy { ByteClass.isToken($0) && $0 &- 0x41 >= 26 }
+        !name.isEmpty && name.allSatisfy { ByteClass.isTokenByte($0) && $0 &- 0x41 >= 26 }
     }
 
     /// Whether a value has no control characters but tabs, and no whitespace around it.
     package static func isValidValue(_ value: UnsafeRawBufferPointer) -> Bool {
         guard let base = value.baseAddress, let first = value.first, let last = value.last else { return true }
         guard !ByteClass.isSpaceOrTab(first), !ByteClass.isSpaceOrTab(last) else { return false }
-        var position = base.firstControlIndex(from: 0, to: value.count)
+        var position = base.firstControlCharacterIndex(from: 0, to: value.count)
         while position < value.count, base[octet: position] == Octet.tab {
-            position = base.firstControlIndex(from: position &+ 1, to: value.count)
+            position = base.firstControlCharacterIndex(from: position &+ 1, to: value.count)
         }
         return position == value.count
     }
 
     /// The offset of the first CR at or after `start`, or `text.count`.
     package static func lineEnd(in text: UnsafeRawBufferPointer, from start: Int) -> Int {
-        self.firstIndex(Octet.carriageReturn, in: text, from: start)
+        self.firstIndex(ofControlByte: Octet.carriageReturn, in: text, from: start)
     }
 
-    /// The offset of the first `control` byte at or after `start`, or `text.count`.
-    static func firstIndex(_ control: UInt8, in text: UnsafeRawBufferPointer, from start: Int) -> Int {
+    /// The offset of the first `controlByte` byte at or after `start`, or `text.count`.
+    static func firstIndex(ofControlByte controlByte: UInt8, in text: UnsafeRawBufferPointer, from start: Int) -> Int {
         guard let base = text.baseAddress else { return text.count }
-        var position = base.firstControlIndex(from: start, to: text.count)
-        while position < text.count, base[octet: position] != control {
-            position = base.firstControlIndex(from: position &+ 1, to: text.count)
+        var position = base.firstControlCharacterIndex(from: start, to: text.count)
+        while position < text.count, base[octet: position] != controlByte {
+            position = base.firstControlCharacterIndex(from: position &+ 1, to: text.count)
         }
         return position
     }
 
     package static func isToken(_ text: UnsafeRawBufferPointer) -> Bool {
-        !text.isEmpty && text.allSatisfy { ByteClass.isToken($0) }
+        !text.isEmpty && text.allSatisfy { ByteClass.isTokenByte($0) }
     }
 
     /// Whether `text` is a valid Host value: a host with an optional port.
     package static func isValidHost(_ text: UnsafeRawBufferPointer) -> Bool {
-        text.baseAddress.map { HostAndPort.hostEnd($0, from: 0, to: text.count) > 0 } ?? false
+        text.baseAddress.map { HostAndPortValidator.hostEnd($0, from: 0, to: text.count) > 0 } ?? false
     }
 
     /// Whether `text` is a valid request target: UTF-8 without control characters, spaces or `#`.
     package static func isValidTarget(_ text: UnsafeRawBufferPointer) -> Bool {
-        !text.isEmpty && text.allSatisfy { ByteClass.isTarget($0) || $0 >= 0x80 } && isUTF8(text)
+        !text.isEmpty && text.allSatisfy { ByteClass.isRequestTargetByte($0) || $0 >= 0x80 } && isUTF8(text)
     }
 
     static func isUTF8(_ text: UnsafeRawBufferPointer) -> Bool {

@@ -43,36 +43,44 @@ package enum KnownHeader: UInt8, Sendable, BitwiseCopyable, CaseIterable {
             self = .other
             return
         }
-        self = .named(base, at: 0, length: name.count, end: name.count)
+        self = .lookUpName(in: base, at: 0, length: name.count, bufferEnd: name.count)
     }
 
-    /// Looks up the `length` (at least 1) bytes at `start`, ignoring case.
+    /// Identifies the header name in the `length` (at least 1) bytes at `start`, ignoring case.
     ///
-    /// The bytes must form a token, so that setting bit 0x20 maps only letters to letters. Names over eight bytes are
-    /// compared by their first and last eight.
+    /// The name must be a valid HTTP token, because it is lowercased by setting bit 0x20 of every byte. It is compared
+    /// eight bytes at a time.
     @inline(__always)
-    static func named(_ base: UnsafeRawPointer, at start: Int, length: Int, end: Int) -> KnownHeader {
+    static func lookUpName(in base: UnsafeRawPointer, at start: Int, length: Int, bufferEnd: Int) -> KnownHeader {
         let fold: UInt64 = 0x2020_2020_2020_2020
         if length <= 8 {
-            let word = base.loadWord(at: start, length: length, end: end)
+            let word = base.loadWord(at: start, length: length, bufferEnd: bufferEnd)
             return matchShortName(word | fold, length: length)
         }
         let first = base.loadWord(at: start) | fold
         if length <= 17 {
             let last = base.loadWord(at: start &+ length &- 8) | fold
-            let known = matchMediumName(first, last, ninth: base[octet: start &+ 8] | 0x20, length: length)
+            let known = matchMediumName(
+                firstWord: first,
+                lastWord: last,
+                ninthByte: base[octet: start &+ 8] | 0x20,
+                length: length
+            )
             if known != .other || length < 13 { return known }
         } else if length == 23 || length == 25 {
             let known = matchLongName(base, at: start, length: length)
             if known != .other { return known }
         }
-        // Lowercasing by setting bit 0x20 turns an underscore into 0x7F.
+        // Compare the first eight bytes of `X-Forwarded-*`, also when spelled with `_` or `.`. Lowercasing by setting
+        // bit 0x20 has turned `_` into 0x7F.
         guard first == asciiWord("x-forwar") || first == asciiWord("x\u{7F}forwar") || first == asciiWord("x.forwar")
         else { return .other }
         return matchXForwarded(base, at: start, length: length)
     }
 
-    /// Classifies an otherwise unknown name of 13 or more bytes that begins with `X-Forwar`.
+    /// Classifies the remaining `X-Forwarded-*` header names, of which only the first eight bytes have been matched so far.
+    ///
+    /// The name must have at least 13 bytes.
     @inline(never)
     private static func matchXForwarded(_ base: UnsafeRawPointer, at start: Int, length: Int) -> KnownHeader {
         let word = base.loadWord(at: start &+ 4) | 0x2020_2020_2020_2020
@@ -83,7 +91,7 @@ package enum KnownHeader: UInt8, Sendable, BitwiseCopyable, CaseIterable {
         return ASCII.equals(name, "x-forwarded-prefix") ? .xForwardedPrefix : .xForwardedOther
     }
 
-    /// Matches a name of 23 or 25 bytes, comparing every eight-byte word.
+    /// Recognizes `X-Forwarded-Client-Cert` (23 bytes) and `Strict-Transport-Security` (25 bytes), eight bytes at a time.
     @inline(never)
     private static func matchLongName(_ base: UnsafeRawPointer, at start: Int, length: Int) -> KnownHeader {
         let fold: UInt64 = 0x2020_2020_2020_2020
@@ -100,49 +108,52 @@ package enum KnownHeader: UInt8, Sendable, BitwiseCopyable, CaseIterable {
         }
     }
 
-    /// Matches a name of up to eight bytes, padded with spaces.
+    /// Looks up a header name of up to eight bytes, packed into one word and padded with spaces.
     @inline(__always)
-    private static func matchShortName(_ word: UInt64, length: Int) -> KnownHeader {
+    private static func matchShortName(_ packedName: UInt64, length: Int) -> KnownHeader {
         switch length {
-        case 2: word == asciiWord("te      ") ? .te : .other
-        case 3: word == asciiWord("via     ") ? .via : .other
-        case 4: word == asciiWord("host    ") ? .host : word == asciiWord("date    ") ? .date : .other
+        case 2: packedName == asciiWord("te      ") ? .te : .other
+        case 3: packedName == asciiWord("via     ") ? .via : .other
+        case 4: packedName == asciiWord("host    ") ? .host : packedName == asciiWord("date    ") ? .date : .other
         case 6:
-            word == asciiWord("cookie  ")
+            packedName == asciiWord("cookie  ")
                 ? .cookie
-                : word == asciiWord("expect  ") ? .expect : word == asciiWord("server  ") ? .server : .other
-        case 7: word == asciiWord("upgrade ") ? .upgrade : word == asciiWord("trailer ") ? .trailer : .other
-        case 8: word == asciiWord("cdn-loop") ? .cdnLoop : .other
+                : packedName == asciiWord("expect  ") ? .expect : packedName == asciiWord("server  ") ? .server : .other
+        case 7: packedName == asciiWord("upgrade ") ? .upgrade : packedName == asciiWord("trailer ") ? .trailer : .other
+        case 8: packedName == asciiWord("cdn-loop") ? .cdnLoop : .other
         default: .other
         }
     }
 
-    /// Matches a name of 9 to 17 bytes by its first eight, last eight and ninth byte.
+    /// Looks up a header name of 9 to 17 bytes by comparing its first eight bytes, its ninth byte and its last eight.
     @inline(__always)
-    private static func matchMediumName(_ first: UInt64, _ last: UInt64, ninth: UInt8, length: Int) -> KnownHeader {
-        switch (length, first) {
-        case (9, asciiWord("forwarde")): last == asciiWord("orwarded") ? .forwarded : .other
-        case (9, asciiWord("x-real-i")): ninth == 0x70 ? .xRealIP : .other
+    private static func matchMediumName(firstWord: UInt64, lastWord: UInt64, ninthByte: UInt8, length: Int)
+        -> KnownHeader
+    {
+        switch (length, firstWord) {
+        case (9, asciiWord("forwarde")): lastWord == asciiWord("orwarded") ? .forwarded : .other
+        case (9, asciiWord("x-real-i")): ninthByte == 0x70 ? .xRealIP : .other
         case (9, asciiWord("x-real\u{7F}i")), (9, asciiWord("x\u{7F}real-i")), (9, asciiWord("x\u{7F}real\u{7F}i")),
             (9, asciiWord("x-real.i")), (9, asciiWord("x.real-i")), (9, asciiWord("x.real.i")),
             (9, asciiWord("x.real\u{7F}i")), (9, asciiWord("x\u{7F}real.i")):
-            ninth == 0x70 ? .xForwardedUnderscored : .other
-        case (10, asciiWord("connecti")): last == asciiWord("nnection") ? .connection : .other
-        case (10, asciiWord("keep-ali")): last == asciiWord("ep-alive") ? .keepAlive : .other
-        case (10, asciiWord("set-cook")): last == asciiWord("t-cookie") ? .setCookie : .other
-        case (10, asciiWord("tracesta")): last == asciiWord("acestate") ? .traceState : .other
-        case (11, asciiWord("tracepar")): last == asciiWord("ceparent") ? .traceParent : .other
-        case (12, asciiWord("max-forw")): last == asciiWord("forwards") ? .maxForwards : .other
-        case (13, asciiWord("authoriz")): last == asciiWord("rization") ? .authorization : .other
-        case (14, asciiWord("content-")): last == asciiWord("t-length") ? .contentLength : .other
-        case (15, asciiWord("x-forwar")): last == asciiWord("rded-for") ? .xForwardedFor : .other
+            ninthByte == 0x70 ? .xForwardedUnderscored : .other
+        case (10, asciiWord("connecti")): lastWord == asciiWord("nnection") ? .connection : .other
+        case (10, asciiWord("keep-ali")): lastWord == asciiWord("ep-alive") ? .keepAlive : .other
+        case (10, asciiWord("set-cook")): lastWord == asciiWord("t-cookie") ? .setCookie : .other
+        case (10, asciiWord("tracesta")): lastWord == asciiWord("acestate") ? .traceState : .other
+        case (11, asciiWord("tracepar")): lastWord == asciiWord("ceparent") ? .traceParent : .other
+        case (12, asciiWord("max-forw")): lastWord == asciiWord("forwards") ? .maxForwards : .other
+        case (13, asciiWord("authoriz")): lastWord == asciiWord("rization") ? .authorization : .other
+        case (14, asciiWord("content-")): lastWord == asciiWord("t-length") ? .contentLength : .other
+        case (15, asciiWord("x-forwar")): lastWord == asciiWord("rded-for") ? .xForwardedFor : .other
         case (16, asciiWord("x-forwar")):
-            last == asciiWord("ded-host") ? .xForwardedHost : last == asciiWord("ded-port") ? .xForwardedPort : .other
-        case (16, asciiWord("proxy-co")): last == asciiWord("nnection") ? .proxyConnection : .other
+            lastWord == asciiWord("ded-host")
+                ? .xForwardedHost : lastWord == asciiWord("ded-port") ? .xForwardedPort : .other
+        case (16, asciiWord("proxy-co")): lastWord == asciiWord("nnection") ? .proxyConnection : .other
         case (17, asciiWord("transfer")):
-            last == asciiWord("encoding") && ninth == 0x2D ? .transferEncoding : .other
+            lastWord == asciiWord("encoding") && ninthByte == 0x2D ? .transferEncoding : .other
         case (17, asciiWord("x-forwar")):
-            last == asciiWord("ed-proto") && ninth == 0x64 ? .xForwardedProto : .other
+            lastWord == asciiWord("ed-proto") && ninthByte == 0x64 ? .xForwardedProto : .other
         default: .other
         }
     }
@@ -151,9 +162,9 @@ package enum KnownHeader: UInt8, Sendable, BitwiseCopyable, CaseIterable {
 /// The byte ranges of one parsed header line.
 package struct HeaderField: Equatable, Sendable, BitwiseCopyable {
     package var name: ByteRange
-    /// The value, without the whitespace around it.
+    /// The range of the header value, without surrounding whitespace.
     package var value: ByteRange
-    /// The whole line, its CRLF included.
+    /// The range of the whole header line, including its CRLF.
     package var line: ByteRange
     package var knownHeader: KnownHeader
 }
@@ -164,7 +175,7 @@ struct KnownHeaderSet {
 
     init(_ headers: KnownHeader...) { for header in headers { insert(header) } }
 
-    /// The headers that describe the client.
+    /// The forwarding headers, such as X-Forwarded-For, that describe the client.
     ///
     /// They are never trusted when the client itself sends them.
     @inline(__always)

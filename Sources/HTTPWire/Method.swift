@@ -21,11 +21,11 @@ package enum Method: UInt8, Sendable, BitwiseCopyable, CaseIterable {
         }
     }
 
-    /// The method whose name is the `length` bytes at `start`; no byte at or beyond `end` is read.
+    /// The method whose name is the `length` bytes at `start`; no byte at or beyond `bufferEnd` is read.
     @inline(__always)
-    static func named(_ base: UnsafeRawPointer, at start: Int, length: Int, end: Int) -> Method {
+    static func lookUpName(in base: UnsafeRawPointer, at start: Int, length: Int, bufferEnd: Int) -> Method {
         guard length <= 7 else { return .other }
-        let word = base.loadWord(at: start, length: length, end: end)
+        let word = base.loadWord(at: start, length: length, bufferEnd: bufferEnd)
         return switch length {
         case 3: word == asciiWord("GET\0\0\0\0\0") ? .get : word == asciiWord("PUT\0\0\0\0\0") ? .put : .other
         case 4: word == asciiWord("POST\0\0\0\0") ? .post : word == asciiWord("HEAD\0\0\0\0") ? .head : .other

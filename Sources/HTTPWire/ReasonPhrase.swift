@@ -1,7 +1,7 @@
 /// The standard HTTP reason phrases.
 package enum ReasonPhrase {
     /// The reason phrase for a status; empty if unknown, as RFC 9112 section 4 allows.
-    package static func of(_ status: Int) -> StaticString {
+    package static func forStatus(_ status: Int) -> StaticString {
         switch status {
         case 200: "OK"
         case 201: "Created"

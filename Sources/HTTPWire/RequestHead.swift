@@ -2,11 +2,11 @@
 ///
 /// The authority form is omitted because CONNECT is rejected.
 package enum RequestTargetForm: Sendable, BitwiseCopyable {
-    /// `/path?query`
+    /// The origin form of a request target: `/path?query`.
     case origin
-    /// `http://authority/path?query`
+    /// The absolute form of a request target: `http://authority/path?query`.
     case absolute
-    /// `*`, with OPTIONS only.
+    /// The asterisk form of a request target, `*`, valid only with OPTIONS.
     case asterisk
 }
 
@@ -48,14 +48,14 @@ package struct RequestHead: Sendable, BitwiseCopyable {
     package var keepAlive = false
     /// Whether the client waits for 100 (Continue) before it sends the body; never with HTTP/1.0.
     package var expectsContinue = false
-    /// Whether Connection holds options other than close, keep-alive and upgrade.
-    package var connectionListsHeaders = false
+    /// Whether the Connection header names hop-by-hop headers: any option other than close, keep-alive and upgrade.
+    package var listsHopByHopHeaders = false
     /// Whether the request has Upgrade and lists it in Connection.
     ///
     /// Always false for HTTP/1.0.
     package var hasUpgrade = false
     /// Whether Authorization uses a connection-oriented scheme such as NTLM.
-    package var usesConnectionAuth = false
+    package var usesNTLMOrNegotiateAuth = false
 
     /// The authority's port, without its colon; empty for none.
     package var port: ByteRange {

@@ -4,23 +4,25 @@
 /// removed. This stops a client from bypassing a path rule with another spelling that the backend decodes to the same
 /// path.
 package struct RequestPath {
-    private let raw: UnsafeRawBufferPointer
-    /// The number of raw bytes consumed.
+    private let rawPathBytes: UnsafeRawBufferPointer
+    /// The number of bytes of the raw path that have been read.
     private(set) var position = 0
-    private let keepsParameters: Bool
+    private let keepsPathParameters: Bool
     private var isAfterSlash = false
-    /// Whether a removed parameter contains an encoded slash, which backends that ignore `;` would see.
+    /// Whether a removed `;` path parameter contains an encoded slash, as in `/a;x%2Fb`.
+    ///
+    /// A backend that does not strip such parameters could see an extra path segment.
     private var hasEncodedSlashInParameters = false
 
     /// Creates a reader at the start of a raw path.
-    private init(_ raw: UnsafeRawBufferPointer, keepsParameters: Bool) {
-        self.raw = raw
-        self.keepsParameters = keepsParameters
+    private init(_ raw: UnsafeRawBufferPointer, keepsPathParameters: Bool) {
+        self.rawPathBytes = raw
+        self.keepsPathParameters = keepsPathParameters
     }
 
     /// Creates a reader that yields the normalized path.
     init(_ raw: UnsafeRawBufferPointer) {
-        self.init(raw, keepsParameters: false)
+        self.init(raw, keepsPathParameters: false)
     }
 
     /// A fast check that a path is already normalized and unambiguous, as most are.
@@ -48,17 +50,17 @@ package struct RequestPath {
         -> Int?
     {
         // Check the path both with and without its `;` parameters: backends differ, and either form may contain `..`.
-        var reader = Self(path, keepsParameters: true)
-        let whole = reader.read(into: target)
-        guard !self.hasDotSegment(target[..<whole]), !target[..<whole].contains(0), !self.hasUnicodeEscape(path),
+        var reader = Self(path, keepsPathParameters: true)
+        let whole = reader.readNormalized(into: target)
+        guard !self.hasDotSegment(target[..<whole]), !target[..<whole].contains(0), !self.hasIISUnicodeEscape(path),
             !self.hasOverlongDotSegment(target[..<whole])
         else { return nil }
         reader = Self(path)
-        let count = reader.read(into: target)
+        let count = reader.readNormalized(into: target)
         return reader.hasEncodedSlashInParameters ? nil : count
     }
 
-    private mutating func read(into target: UnsafeMutableRawBufferPointer) -> Int {
+    private mutating func readNormalized(into target: UnsafeMutableRawBufferPointer) -> Int {
         var count = 0
         while let byte = self.next() {
             target[count] = byte
@@ -69,8 +71,8 @@ package struct RequestPath {
 
     /// Returns the next normalized byte, or nil at the end.
     mutating func next() -> UInt8? {
-        while self.position < self.raw.count {
-            if self.raw[self.position] == Octet.semicolon, !self.keepsParameters {
+        while self.position < self.rawPathBytes.count {
+            if self.rawPathBytes[self.position] == Octet.semicolon, !self.keepsPathParameters {
                 self.skipPathParameters()
                 continue
             }
@@ -84,7 +86,7 @@ package struct RequestPath {
     }
 
     private mutating func skipPathParameters() {
-        while self.position < self.raw.count, !Self.isSlash(self.raw[self.position]) {
+        while self.position < self.rawPathBytes.count, !Self.isSlash(self.rawPathBytes[self.position]) {
             if self.decodeNextByte() == Octet.slash { self.hasEncodedSlashInParameters = true }
         }
     }
@@ -93,10 +95,11 @@ package struct RequestPath {
     ///
     /// An invalid escape is taken literally.
     private mutating func decodeNextByte() -> UInt8 {
-        var byte = self.raw[self.position]
+        var byte = self.rawPathBytes[self.position]
         self.position += 1
-        if byte == Octet.percent, self.position + 2 <= self.raw.count,
-            let high = Self.hexValue(self.raw[self.position]), let low = Self.hexValue(self.raw[self.position + 1])
+        if byte == Octet.percent, self.position + 2 <= self.rawPathBytes.count,
+            let high = Self.hexValue(self.rawPathBytes[self.position]),
+            let low = Self.hexValue(self.rawPathBytes[self.position + 1])
         {
             self.position += 2
             byte = high << 4 | low
@@ -145,7 +148,7 @@ package struct RequestPath {
         return self.hasDotSegment(target[..<count])
     }
 
-    private static func hasUnicodeEscape(_ path: UnsafeRawBufferPointer) -> Bool {
+    private static func hasIISUnicodeEscape(_ path: UnsafeRawBufferPointer) -> Bool {
         path.indices.dropLast(5).contains { index in
             path[index] == Octet.percent && path[index + 1] | 0x20 == UInt8(ascii: "u")
                 && path[(index + 2)..<(index + 6)].allSatisfy { self.hexValue($0) != nil }
@@ -160,30 +163,30 @@ package struct RequestPath {
         }
     }
 
-    /// Returns the normalized path and, for each of its bytes, the end offset in the raw path.
+    /// Returns the normalized path and, for each of its bytes, the offset at which its source ends in the raw path.
     ///
-    /// Parameters are attributed to their segment, and repeated slashes to the first slash.
+    /// Removed `;` parameters and repeated slashes count as part of the byte before them.
     package static func normalizedWithOffsets(_ path: UnsafeRawBufferPointer) -> (path: [UInt8], ends: [Int]) {
         var reader = Self(path)
         var (normalized, ends): ([UInt8], [Int]) = ([], [])
         while let byte = reader.next() {
             normalized.append(byte)
-            ends.append(reader.rawEndOffset)
+            ends.append(reader.consumedRawPathLength)
         }
         return (normalized, ends)
     }
 
-    /// The raw end offset of the last byte read, including any skipped bytes after it.
-    private var rawEndOffset: Int {
+    /// The offset in the raw path just past the last byte read and any repeated slashes or `;` parameters after it.
+    private var consumedRawPathLength: Int {
         var ahead = self
         guard self.isAfterSlash else {
-            if self.position < self.raw.count, self.raw[self.position] == Octet.semicolon {
+            if self.position < self.rawPathBytes.count, self.rawPathBytes[self.position] == Octet.semicolon {
                 ahead.skipPathParameters()
             }
             return ahead.position
         }
         var end = self.position
-        while ahead.position < self.raw.count, ahead.decodeNextByte() == Octet.slash { end = ahead.position }
+        while ahead.position < self.rawPathBytes.count, ahead.decodeNextByte() == Octet.slash { end = ahead.position }
         return end
     }
 

@@ -27,8 +27,8 @@ package struct ResponseHead: Sendable, BitwiseCopyable {
     ///
     /// Always false for a close-delimited body.
     package var keepAlive = false
-    /// Whether Connection holds options other than close, keep-alive and upgrade.
-    package var connectionListsHeaders = false
+    /// Whether the Connection header names hop-by-hop headers: any option other than close, keep-alive and upgrade.
+    package var listsHopByHopHeaders = false
     /// Whether the response has Upgrade and lists it in Connection.
     package var hasUpgrade = false
 }

@@ -84,6 +84,6 @@ enum TrailerFilter {
         let text: StaticString = "x-forwarded-"
         let prefix = UnsafeRawBufferPointer(text)
         guard name.count > prefix.count else { return false }
-        return zip(name, prefix).allSatisfy { HeaderNameSet.normalized($0) == $1 }
+        return zip(name, prefix).allSatisfy { HeaderNameSet.foldingCaseAndSeparators($0) == $1 }
     }
 }

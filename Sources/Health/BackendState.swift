@@ -18,9 +18,9 @@ package enum BackendState: String, Sendable, Equatable, CaseIterable {
 }
 
 /// The inputs that determine a backend's state.
-package struct BackendCondition: Sendable, Equatable {
+package struct BackendHealthInputs: Sendable, Equatable {
     /// The active health check state, or nil if no check is configured.
-    package var healthCheckState: CheckHistory.State?
+    package var healthCheckState: HealthCheckHistory.State?
     /// Whether passive health checking has ejected the backend.
     package var isEjected: Bool
     package var isDraining: Bool
@@ -28,7 +28,7 @@ package struct BackendCondition: Sendable, Equatable {
     package var isUnresolved: Bool
 
     package init(
-        healthCheckState: CheckHistory.State? = nil,
+        healthCheckState: HealthCheckHistory.State? = nil,
         isEjected: Bool = false,
         isDraining: Bool = false,
         isUnresolved: Bool = false

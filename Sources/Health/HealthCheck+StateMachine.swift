@@ -8,7 +8,7 @@ package struct HealthCheckStateMachine: Sendable {
         case tcp
         /// Succeeds if the response status is in one of the ranges.
         case http(expectedStatuses: [ClosedRange<Int>])
-        /// Sends a payload and lets the runner validate the response.
+        /// A health check that sends a custom payload; the caller decides whether the response passes.
         case exchange
     }
 
@@ -24,15 +24,15 @@ package struct HealthCheckStateMachine: Sendable {
 
     package enum Action: Sendable, Equatable {
         case none
-        /// Call ``tick()`` after this time.
+        /// Call ``startDueCheck()`` after this time.
         case schedule(after: Duration)
-        /// Open a connection for this check; call ``timedOut(check:using:)`` unless it ends within `timeout`.
+        /// Open a connection for this check; call ``timedOut(checkID:using:)`` unless it ends within `timeout`.
         case connect(check: UInt64, timeout: Duration)
         /// Send the request on the connection just opened.
         case sendRequest(check: UInt64)
         /// The health check has finished.
         ///
-        /// Close its connection, cancel its timeout, apply the result and call ``tick()`` after the result's delay.
+        /// Close its connection, cancel its timeout, apply the result and call ``startDueCheck()`` after the result's delay.
         case conclude(CheckOutcome)
         /// Close the connection of this check and stop its timeout; no event is awaited any more.
         case abandon(check: UInt64)
@@ -45,26 +45,26 @@ package struct HealthCheckStateMachine: Sendable {
         /// The failure, or nil if the check passed.
         package var failure: Failure?
         /// The resulting change in the backend's state.
-        package var transition: CheckHistory.Transition
+        package var transition: HealthCheckHistory.Transition
         /// The time until the next check is due.
         package var nextCheckDelay: Duration
     }
 
     private enum State: Sendable, Equatable {
-        /// Waits for the next check to be due. Can become connecting or stopped.
+        /// Waiting until the next health check is due; the next state is `connecting` or `stopped`.
         case idle
-        /// A connection is being opened. Can become awaiting a response, idle or stopped.
+        /// The health check is connecting; the next state is `awaitingResponse`, `idle` or `stopped`.
         case connecting
-        /// The request was sent. Can become connecting, idle or stopped.
+        /// The health check request was sent; the next state is `connecting`, `idle` or `stopped`.
         case awaitingResponse
         /// Health checking has stopped permanently, and all events are ignored.
         case stopped
     }
 
     /// The health state derived from the results so far.
-    package private(set) var history: CheckHistory
+    package private(set) var history: HealthCheckHistory
     private let kind: Kind
-    private let schedule: CheckSchedule
+    private let schedule: HealthCheckSchedule
     private let timeout: Duration
     private var state = State.idle
     private var currentCheckID: UInt64 = 0
@@ -72,7 +72,7 @@ package struct HealthCheckStateMachine: Sendable {
     /// Creates an idle machine, on which ``start(using:)`` must be called first.
     ///
     /// `timeout` includes the connect. `history` has results if the backend was checked before a reload.
-    package init(kind: Kind, schedule: CheckSchedule, timeout: Duration, history: CheckHistory) {
+    package init(kind: Kind, schedule: HealthCheckSchedule, timeout: Duration, history: HealthCheckHistory) {
         self.kind = kind
         self.schedule = schedule
         self.timeout = timeout
@@ -85,65 +85,67 @@ package struct HealthCheckStateMachine: Sendable {
     }
 
     /// Starts the check that is due.
-    package mutating func tick() -> Action {
+    package mutating func startDueCheck() -> Action {
         guard state == .idle else { return .none }
         state = .connecting
         currentCheckID += 1
         return .connect(check: currentCheckID, timeout: timeout)
     }
 
-    /// The fast recheck delay for when peers report the backend down but the local threshold is not reached.
+    /// Returns the shortened delay before the next check, used while peers report the backend down but the local
+    /// failure threshold is not reached.
     ///
-    /// Nil unless idle.
+    /// Nil unless the state machine is between checks.
     package func fastRecheckDelay(using random: inout some RandomNumberGenerator) -> Duration? {
         guard state == .idle else { return nil }
-        return schedule.fastRecheckDelay(threshold: history.unhealthyThreshold, using: &random)
+        return schedule.fastRecheckDelay(unhealthyThreshold: history.unhealthyThreshold, using: &random)
     }
 
     /// Handles an established connection.
-    package mutating func connected(currentCheckID: UInt64, using random: inout some RandomNumberGenerator) -> Action {
-        guard state == .connecting, currentCheckID == self.currentCheckID else { return .none }
+    package mutating func handleConnected(checkID: UInt64, using random: inout some RandomNumberGenerator)
+        -> Action
+    {
+        guard state == .connecting, checkID == self.currentCheckID else { return .none }
         switch kind {
         case .tcp:
             return finishCheck(nil, using: &random)
         case .http, .exchange:
             state = .awaitingResponse
-            return .sendRequest(check: currentCheckID)
+            return .sendRequest(check: checkID)
         }
     }
 
     /// Returns to connecting, because the request could not be delivered and another backend address is being tried.
-    package mutating func reconnecting(currentCheckID: UInt64) {
-        if state == .awaitingResponse, currentCheckID == self.currentCheckID { state = .connecting }
+    package mutating func handleRetryAtNextAddress(checkID: UInt64) {
+        if state == .awaitingResponse, checkID == self.currentCheckID { state = .connecting }
     }
 
     /// Handles the final response head of an HTTP check.
     package mutating func receivedResponse(
-        currentCheckID: UInt64,
+        checkID: UInt64,
         status: Int,
         using random: inout some RandomNumberGenerator
     ) -> Action {
-        guard state == .awaitingResponse, currentCheckID == self.currentCheckID, case .http(let expected) = kind else {
+        guard state == .awaitingResponse, checkID == self.currentCheckID, case .http(let expected) = kind else {
             return .none
         }
         let isExpected = expected.contains { $0.contains(status) }
         return finishCheck(isExpected ? nil : .status(status), using: &random)
     }
 
-    /// Handles the response to a ``Kind/exchange`` check.
+    /// Handles the response to a health check that sends a custom payload.
     package mutating func receivedResponse(
-        currentCheckID: UInt64,
+        checkID: UInt64,
         isExpected: Bool,
         using random: inout some RandomNumberGenerator
     ) -> Action {
-        guard state == .awaitingResponse, currentCheckID == self.currentCheckID, kind == .exchange else { return .none }
+        guard state == .awaitingResponse, checkID == self.currentCheckID, kind == .exchange else { return .none }
         return finishCheck(isExpected ? nil : .invalidResponse, using: &random)
     }
 
     /// Handles a failed connect, a broken connection or an invalid response.
-    package mutating func checkFailed(currentCheckID: UInt64, using random: inout some RandomNumberGenerator) -> Action
-    {
-        guard currentCheckID == self.currentCheckID else { return .none }
+    package mutating func checkFailed(checkID: UInt64, using random: inout some RandomNumberGenerator) -> Action {
+        guard checkID == self.currentCheckID else { return .none }
         switch state {
         case .connecting: return finishCheck(.connect, using: &random)
         case .awaitingResponse: return finishCheck(.invalidResponse, using: &random)
@@ -152,15 +154,15 @@ package struct HealthCheckStateMachine: Sendable {
     }
 
     /// Schedules the next check without recording a result, after a failure that was not the backend's.
-    package mutating func skipCheck(currentCheckID: UInt64, using random: inout some RandomNumberGenerator) -> Action {
-        guard state == .connecting, currentCheckID == self.currentCheckID else { return .none }
+    package mutating func skipCheck(checkID: UInt64, using random: inout some RandomNumberGenerator) -> Action {
+        guard state == .connecting, checkID == self.currentCheckID else { return .none }
         state = .idle
         return .schedule(after: schedule.nextDelay(using: &random))
     }
 
     /// Handles a check's timeout.
-    package mutating func timedOut(currentCheckID: UInt64, using random: inout some RandomNumberGenerator) -> Action {
-        guard currentCheckID == self.currentCheckID, state == .connecting || state == .awaitingResponse else {
+    package mutating func timedOut(checkID: UInt64, using random: inout some RandomNumberGenerator) -> Action {
+        guard checkID == self.currentCheckID, state == .connecting || state == .awaitingResponse else {
             return .none
         }
         return finishCheck(.timeout, using: &random)

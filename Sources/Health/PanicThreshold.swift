@@ -5,10 +5,10 @@
 /// may all fail for a reason that does not affect requests, or whose load a few backends cannot carry.
 package struct PanicThreshold: Sendable, Equatable {
     /// The percentage of down backends (0 to 100) above which all backends get traffic, or nil to disable panic mode.
-    package var threshold: Int?
+    package var maxDownPercent: Int?
 
-    package init(threshold: Int? = nil) {
-        self.threshold = threshold
+    package init(maxDownPercent: Int? = nil) {
+        self.maxDownPercent = maxDownPercent
     }
 
     /// Whether the share of down backends exceeds the threshold.
@@ -17,16 +17,16 @@ package struct PanicThreshold: Sendable, Equatable {
     ///
     /// Draining backends are excluded from the total. Unchecked ones do not count as down, since they have no result to
     /// ignore.
-    package func isPanicMode(to states: [BackendState]) -> Bool {
-        guard let threshold else { return false }
+    package func isPanicMode(for states: [BackendState]) -> Bool {
+        guard let maxDownPercent else { return false }
         let total = states.count { $0 != .draining }
         let down = states.count { $0 == .down || $0 == .ejected }
-        return down * 100 > min(100, max(0, threshold)) * total
+        return down * 100 > min(100, max(0, maxDownPercent)) * total
     }
 
     /// Whether each backend is usable: if it is up or, in panic mode, if it is not draining.
-    package func usableFlags(_ states: [BackendState]) -> [Bool] {
-        let isPanic = isPanicMode(to: states)
+    package func usabilityOfBackends(in states: [BackendState]) -> [Bool] {
+        let isPanic = isPanicMode(for: states)
         return states.map { $0 == .up || (isPanic && $0 != .draining) }
     }
 }

@@ -11,19 +11,19 @@ package struct PassiveEjection: Sendable, Equatable {
         /// The maximum ejection duration, at least the base duration.
         package var maxDuration: Duration
         /// The maximum percentage of the pool that may be ejected at once.
-        package var maxPercent: Int
+        package var maxEjectedPercent: Int
 
-        package init(baseDuration: Duration, maxDuration: Duration, maxPercent: Int) {
+        package init(baseDuration: Duration, maxDuration: Duration, maxEjectedPercent: Int) {
             self.baseDuration = baseDuration
             self.maxDuration = maxDuration
-            self.maxPercent = maxPercent
+            self.maxEjectedPercent = maxEjectedPercent
         }
 
-        /// The maximum number of ejected backends: `maxPercent` of the pool but at least one, or none if it is 0 or the
-        /// pool has one backend.
+        /// The maximum number of ejected backends: `maxEjectedPercent` of the pool but at least one, or none if that is
+        /// 0 or the pool has one backend.
         package func maxEjected(of count: Int) -> Int {
-            guard maxPercent > 0, count > 1 else { return 0 }
-            return max(1, count * min(100, maxPercent) / 100)
+            guard maxEjectedPercent > 0, count > 1 else { return 0 }
+            return max(1, count * min(100, maxEjectedPercent) / 100)
         }
     }
 
@@ -33,9 +33,9 @@ package struct PassiveEjection: Sendable, Equatable {
         ///
         /// A passing health check proves recovery.
         case connections
-        /// Other failures, such as an error status or a timeout.
+        /// Failures other than connection errors, such as an error status or a timeout.
         ///
-        /// A passing health check proves nothing.
+        /// A passing health check does not prove that the backend has recovered from them.
         case responses
     }
 
@@ -51,74 +51,78 @@ package struct PassiveEjection: Sendable, Equatable {
 
     /// When the ejection ends; nil while the backend is in use.
     package private(set) var ejectedUntil: Duration?
-    /// The number of ejections that determines the length of the next one.
+    /// The backend's ejection count, which determines how long its next ejection lasts.
     private var ejectionCount = 0
     /// The start of the current period without ejections.
     private var lastEjectionEndedAt = Duration.zero
     /// Whether a passing active health check ends the current ejection early.
-    private var endsOnPassingCheck = false
+    private var endsWhenHealthCheckPasses = false
     /// When a passing active health check last ended an ejection.
-    private var restoredByCheckAt: Duration?
+    private var lastEndedByHealthCheckAt: Duration?
 
     package init() {}
 
-    package var isActive: Bool { ejectedUntil != nil }
+    package var isEjected: Bool { ejectedUntil != nil }
 
     /// Handles the backend reaching its consecutive failure threshold.
     ///
     /// - Parameters:
     ///   - limits: The pool's limits.
-    ///   - isAllowed: Whether fewer than ``Limits/maxEjected(of:)`` backends are ejected.
+    ///   - mayEject: Whether fewer than ``Limits/maxEjected(of:)`` backends are ejected.
     ///   - cause: The type of the failures.
-    ///   - servedAt: When a request last succeeded, if ever.
+    ///   - lastSuccessAt: When a request last succeeded, if ever.
     ///   - now: The monotonic time.
     /// - Returns: Whether the backend was ejected.
     package mutating func handleFailureThreshold(
         _ limits: Limits,
-        isAllowed: Bool,
+        mayEject: Bool,
         cause: Cause = .responses,
-        servedAt: Duration? = nil,
+        lastSuccessAt: Duration? = nil,
         now: Duration
     ) -> Outcome {
-        guard !isActive else { return .alreadyEjected }
-        guard isAllowed else { return .limitReached }
-        ejectionCount = max(0, ejectionCount - intervalsSinceLastEjection(of: limits.baseDuration, now: now)) + 1
+        guard !isEjected else { return .alreadyEjected }
+        guard mayEject else { return .limitReached }
+        ejectionCount =
+            max(0, ejectionCount - intervalsSinceLastEjection(intervalLength: limits.baseDuration, now: now)) + 1
         let duration = min(limits.baseDuration * ejectionCount, limits.maxDuration)
-        // Cap the count at the maximum duration, since a higher one would only take longer to decay.
+        // Stop raising the ejection count once it yields the maximum duration; a higher count would only take longer to
+        // decay.
         if duration == limits.maxDuration {
             ejectionCount = Int((limits.maxDuration / limits.baseDuration).rounded(.up))
         }
         ejectedUntil = now + duration
-        // If no request has succeeded since a check ended an ejection, the checks are missing the problem.
-        let isHealthCheckReliable = restoredByCheckAt.map { back in servedAt.map { $0 > back } ?? false } ?? true
-        endsOnPassingCheck = cause == .connections && isHealthCheckReliable
+        // Do not let a passing health check end this ejection early if one ended an earlier ejection and no request has
+        // succeeded since. The check evidently misses this failure.
+        let isHealthCheckReliable =
+            lastEndedByHealthCheckAt.map { back in lastSuccessAt.map { $0 > back } ?? false } ?? true
+        endsWhenHealthCheckPasses = cause == .connections && isHealthCheckReliable
         return .ejected(until: now + duration)
     }
 
     /// Handles a passing active health check and returns whether it ended an ejection.
-    package mutating func checkSucceeded(now: Duration) -> Bool {
-        guard isActive, endsOnPassingCheck else { return false }
-        restoredByCheckAt = now
-        return end(now: now)
+    package mutating func endEjectionOnPassingCheck(now: Duration) -> Bool {
+        guard isEjected, endsWhenHealthCheckPasses else { return false }
+        lastEndedByHealthCheckAt = now
+        return endEjection(now: now)
     }
 
     /// Ends an expired ejection and returns whether it did.
     package mutating func endIfExpired(now: Duration) -> Bool {
         guard let ejectedUntil, ejectedUntil <= now else { return false }
-        return end(now: ejectedUntil)
+        return endEjection(now: ejectedUntil)
     }
 
-    /// Ends the ejection, even before its time; returns whether there was one.
-    package mutating func end(now: Duration) -> Bool {
-        guard isActive else { return false }
+    /// Ends the backend's ejection, even if it has not expired; returns whether the backend was ejected.
+    package mutating func endEjection(now: Duration) -> Bool {
+        guard isEjected else { return false }
         ejectedUntil = nil
         lastEjectionEndedAt = now
         return true
     }
 
-    /// The number of whole base intervals since the last ejection ended, at most the number of counted ejections.
-    private func intervalsSinceLastEjection(of base: Duration, now: Duration) -> Int {
-        guard ejectionCount > 0, base > .zero else { return 0 }
-        return Int(min(Double(ejectionCount), max(0, (now - lastEjectionEndedAt) / base)))
+    /// The number of whole `intervalLength` durations since the last ejection ended, capped at the ejection count.
+    private func intervalsSinceLastEjection(intervalLength: Duration, now: Duration) -> Int {
+        guard ejectionCount > 0, intervalLength > .zero else { return 0 }
+        return Int(min(Double(ejectionCount), max(0, (now - lastEjectionEndedAt) / intervalLength)))
     }
 }

@@ -1,101 +1,114 @@
 package import ApusConfiguration
+import FoundationEssentials
 import Synchronization
 
 /// Watches Ingresses and Gateways, applies their configuration to the node, and writes their status.
 package final class IngressController: Sendable {
     /// Callbacks through which the controller reads and updates the running Apus node.
     package struct NodeCallbacks: Sendable {
-        /// Returns the active configuration from the file.
+        /// Returns the node's active configuration as loaded from its configuration file.
         package var fileConfiguration: @Sendable () -> Configuration
-        /// Replaces backend lists by name.
+        /// Passes Kubernetes endpoints to service discovery as named backend lists.
         ///
-        /// A nil value removes the list.
+        /// Each list replaces the previous one of that name, and a nil value removes it.
         package var supplyBackendLists: @Sendable ([String: [BackendListEntry]?]) -> Void
         /// Applies routes, pools and certificates.
         ///
         /// Returns false if the call must be retried.
-        package var apply: @Sendable (SourceState) async -> Bool
+        package var applySourceState: @Sendable (DynamicConfigSourceState) async -> Bool
         /// Returns the errors in the active configuration fragments.
-        package var diagnostics: @Sendable () -> [FragmentError]
-        /// Queries one cluster member, or all, and returns responses by member name.
+        package var diagnostics: @Sendable () -> [DynamicConfigDiagnostic]
+        /// Sends a query to one Apus cluster member, or to all, and returns the responses by member name.
         ///
-        /// Nil if queries are not allowed.
-        package var queryMembers: (@Sendable (_ question: [UInt8], _ member: String?) async -> [String: [UInt8]])?
-        /// This node's member name.
+        /// Nil unless cluster traffic is encrypted, because responses may contain Kubernetes Secrets.
+        package var queryMembers: (@Sendable (_ query: [UInt8], _ member: String?) async -> [String: [UInt8]])?
+        /// This node's name in the Apus cluster.
         package var memberName: String
 
         package init(
             memberName: String,
             fileConfiguration: @escaping @Sendable () -> Configuration,
             supplyBackendLists: @escaping @Sendable ([String: [BackendListEntry]?]) -> Void,
-            apply: @escaping @Sendable (SourceState) async -> Bool,
-            diagnostics: @escaping @Sendable () -> [FragmentError]
+            applySourceState: @escaping @Sendable (DynamicConfigSourceState) async -> Bool,
+            diagnostics: @escaping @Sendable () -> [DynamicConfigDiagnostic]
         ) {
-            (self.memberName, self.fileConfiguration, self.supplyBackendLists, self.apply, self.diagnostics) = (
-                memberName, fileConfiguration, supplyBackendLists, apply, diagnostics
+            (
+                self.memberName, self.fileConfiguration, self.supplyBackendLists, self.applySourceState,
+                self.diagnostics
+            ) = (
+                memberName, fileConfiguration, supplyBackendLists, applySourceState, diagnostics
             )
         }
     }
 
-    /// Validation functions from modules that this one does not depend on.
+    /// Regex and certificate validators, injected because this module does not depend on the modules that implement
+    /// them.
     package struct Validators: Sendable {
         /// Returns the error in a PCRE2 regex, if any.
         var checkRegex: @Sendable (String) -> String?
         /// Returns the names that a certificate covers, or nil if it is unusable.
-        var certificateNames: @Sendable (SuppliedCertificate) -> [String]?
+        var certificateHostnames: @Sendable (InMemoryCertificate) -> [String]?
         var isCABundleUsable: @Sendable (_ pem: [UInt8]) -> Bool
+        /// Returns the time in Unix seconds at which the next CRL of a client certificate policy expires, if any.
+        var nextCRLExpiry: @Sendable (ClientCertificatePolicy) -> Int?
+        /// Returns the last Unix second before a certificate becomes valid or expires, if any.
+        var nextValidityChange: @Sendable (InMemoryCertificate) -> Int?
 
         package init(
             checkRegex: @escaping @Sendable (String) -> String?,
-            certificateNames: @escaping @Sendable (SuppliedCertificate) -> [String]?,
-            isCABundleUsable: @escaping @Sendable ([UInt8]) -> Bool
+            certificateHostnames: @escaping @Sendable (InMemoryCertificate) -> [String]?,
+            isCABundleUsable: @escaping @Sendable ([UInt8]) -> Bool,
+            nextCRLExpiry: @escaping @Sendable (ClientCertificatePolicy) -> Int?,
+            nextValidityChange: @escaping @Sendable (InMemoryCertificate) -> Int?
         ) {
-            (self.checkRegex, self.certificateNames) = (checkRegex, certificateNames)
-            self.isCABundleUsable = isCABundleUsable
+            (self.checkRegex, self.certificateHostnames) = (checkRegex, certificateHostnames)
+            (self.isCABundleUsable, self.nextCRLExpiry) = (isCABundleUsable, nextCRLExpiry)
+            self.nextValidityChange = nextValidityChange
         }
     }
 
     private struct State {
         /// The Service ports in use, by the `namespace/name` of each Service that they depend on.
         var portsByService: [String: Set<ServicePort>] = [:]
-        /// The Service ports that the latest translation uses.
+        /// The Service ports that the latest Kubernetes configuration uses.
         ///
         /// `obsoletePorts` has those that only older pools use.
-        var requiredPorts = ShardedTable<KubernetesTranslation.RefCountedServicePort>()
+        var requiredServicePorts = CopyOnWriteShardedTable<TranslatedKubernetesConfig.RefCountedServicePort>()
         var obsoletePorts: Set<ServicePort> = []
         /// The `namespace/name` of each served Ingress.
         ///
         /// Nil until the first configuration is applied.
-        var servedIngressKeys: ShardedTable<String>?
+        var servedIngressKeys: CopyOnWriteShardedTable<String>?
         /// Pending API writes for the active Gateways and routes.
-        var writes: [any PendingWrite] = []
-        /// The last failure to write a status or event, and how long to report it.
+        var pendingAPIWrites: [any PendingAPIWrite] = []
+        /// The error from the last failed Kubernetes status or event write, and the time until which it is reported.
         var lastWriteFailure: (text: String, until: ContinuousClock.Instant)?
     }
 
-    /// How often the object store is polled for changes.
-    private static let pollInterval = Duration.milliseconds(50)
-    /// After applying routes, wait this multiple of the time taken, to batch further changes.
-    private static let batchDelayFactor = 16
-    private static let maxBatchDelay = Duration.seconds(5)
+    /// How often the cache of Kubernetes objects is polled for changes.
+    private static let objectCachePollInterval = Duration.milliseconds(50)
+    /// After a configuration update, the controller waits this many times as long as the update took, to batch further
+    /// changes.
+    private static let batchDelayToUpdateTimeRatio = 16
+    private static let maxUpdateBatchDelay = Duration.seconds(5)
 
-    private let source: KubernetesSource
+    private let sourceSettings: KubernetesSourceSettings
     private let apiClient: KubernetesClient
     private let validators: Validators
-    private let store = ObjectStore()
+    private let objectCache = KubernetesObjectCache()
     private let watches: [any ResourceWatch]
     private let watchedKinds: [String]
     private let state = Mutex(State())
 
-    package init(_ source: KubernetesSource, apiClient: KubernetesClient, validators: Validators) {
-        (self.source, self.apiClient, self.validators) = (source, apiClient, validators)
-        watches = source.watches(into: store)
-        watchedKinds = watches.map(\.name)
+    package init(_ source: KubernetesSourceSettings, apiClient: KubernetesClient, validators: Validators) {
+        (self.sourceSettings, self.apiClient, self.validators) = (source, apiClient, validators)
+        watches = source.makeResourceWatches(updating: objectCache)
+        watchedKinds = watches.map(\.kindCacheName)
     }
 
     /// Whether the initial Kubernetes configuration has been applied, with a description of the sync state.
     package var readiness: (isReady: Bool, detail: String) {
-        let problem = store.watchError.map { "the API server \($0)" }
+        let problem = objectCache.watchError.map { "the API server \($0)" }
         guard state.withLock({ $0.servedIngressKeys != nil }) else {
             return (false, problem ?? "waiting for the initial sync with the API server")
         }
@@ -103,119 +116,136 @@ package final class IngressController: Sendable {
     }
 
     /// Lists and translates all objects once, for a configuration check.
-    package func fetchOnce(for fileConfiguration: Configuration) async -> SourceState {
-        do throws(APIFailure) {
-            for watch in watches { _ = try await watch.list(from: apiClient) }
+    package func fetchOnce(for fileConfiguration: Configuration) async -> DynamicConfigSourceState {
+        do throws(KubernetesAPIError) {
+            for watch in watches { _ = try await watch.listReturningResourceVersion(using: apiClient) }
         } catch {
-            return SourceState(watchError: "the API server \(error.message)")
+            return DynamicConfigSourceState(watchError: "the API server \(error.message)")
         }
-        var translator = ObjectTranslator(source, checks: validators)
-        let listeners = IngressRouteBuilder.Listener.all(of: fileConfiguration)
-        var state = translator.translate(store.objects, after: ObjectChanges(), for: listeners).state
-        state.watchError = problem
+        var translator = KubernetesObjectTranslator(sourceSettings, checks: validators)
+        let listeners = IngressRouteBuilder.Listener.ingressListeners(in: fileConfiguration)
+        var state = translator.translate(objectCache.objects, after: KubernetesObjectChanges(), for: listeners)
+            .fragmentsAndDiagnostics
+        state.watchError = apiServerErrorMessage
         return state
     }
 
     /// Runs the controller until the task is cancelled.
     package func run(for node: NodeCallbacks) async {
-        // API requests end only by timeout, so use unstructured tasks that shutdown does not wait for.
+        // An in-flight Kubernetes API request cannot be cancelled, so use unstructured tasks that shutdown does not wait for.
         let requests =
-            watches.map { watch in Task { await watch.run(self.apiClient) } } + [Task { await runStatusReporter(node) }]
+            watches.map { watch in Task { await watch.run(using: self.apiClient) } } + [
+                Task { await runStatusReporter(node) }
+            ]
         defer { for task in requests { task.cancel() } }
         await withTaskGroup(of: Void.self) { group in
-            group.addTask { await self.translate(for: node) }
+            group.addTask { await self.runTranslationLoop(for: node) }
             group.addTask { await self.copyObjectsFromMembers(node) }
-            while await Self.sleep(Self.pollInterval) { self.supplyChangedBackends(to: node) }
+            while await Self.sleepUnlessCancelled(for: Self.objectCachePollInterval) {
+                self.publishChangedBackends(to: node)
+            }
         }
     }
 
     /// Sleeps, and returns false if the task is cancelled.
-    private static func sleep(_ time: Duration) async -> Bool { (try? await Task.sleep(for: time)) != nil }
+    private static func sleepUnlessCancelled(for duration: Duration) async -> Bool {
+        (try? await Task.sleep(for: duration)) != nil
+    }
 
     // MARK: Routes
 
-    private func translate(for node: NodeCallbacks) async {
-        var translator = ObjectTranslator(source, checks: validators)
-        var applied: (state: SourceState, listeners: [IngressRouteBuilder.Listener], mayWrite: Bool)?
-        var delay = Self.pollInterval
-        while await Self.sleep(delay) {
-            delay = Self.pollInterval
-            guard store.hasSynced(watchedKinds) else { continue }
-            let (listeners, problem) = (IngressRouteBuilder.Listener.all(of: node.fileConfiguration()), self.problem)
-            let mayWrite = hasAllGatewayKinds
-            let changes = store.update { $0.takeChanges() }
+    private func runTranslationLoop(for node: NodeCallbacks) async {
+        var translator = KubernetesObjectTranslator(sourceSettings, checks: validators)
+        var applied: (state: DynamicConfigSourceState, listeners: [IngressRouteBuilder.Listener], mayWrite: Bool)?
+        var delay = Self.objectCachePollInterval
+        while await Self.sleepUnlessCancelled(for: delay) {
+            delay = Self.objectCachePollInterval
+            guard objectCache.hasSynced(watchedKinds) else { continue }
+            let (listeners, problem) = (
+                IngressRouteBuilder.Listener.ingressListeners(in: node.fileConfiguration()), self.apiServerErrorMessage
+            )
+            let mayWrite = areGatewayKindsInSync
+            var changes = objectCache.update { $0.takeChanges() }
+            translator.addCertificateValidityChanges(at: Int(Date().timeIntervalSince1970), to: &changes)
             let isSame =
                 applied?.listeners == listeners && applied?.state.watchError == problem && applied?.mayWrite == mayWrite
             guard !changes.isEmpty || !isSame else { continue }
             let began = ContinuousClock.now
-            let outcome = translator.translate(store.objects, after: changes, for: listeners)
-            var added = outcome.state
+            let outcome = translator.translate(objectCache.objects, after: changes, for: listeners)
+            var added = outcome.fragmentsAndDiagnostics
             added.watchError = problem
-            // Supply backends before new pools appear. Old pools keep theirs until they are removed.
-            supplyBackendsForNewPorts(outcome.ports, node)
-            if added == applied?.state ? true : await node.apply(added) {
+            // Give service discovery the endpoints before the new pools are applied. Old pools keep their backends
+            // until they are removed.
+            publishBackendsForNewPorts(outcome.servicePorts, to: node)
+            if added == applied?.state ? true : await node.applySourceState(added) {
                 let isFirst = state.withLock { state in
                     defer {
-                        (state.servedIngressKeys, state.writes) = (
-                            outcome.servedIngressKeys, mayWrite ? outcome.writes : []
+                        (state.servedIngressKeys, state.pendingAPIWrites) = (
+                            outcome.servedIngressKeys, mayWrite ? outcome.pendingAPIWrites : []
                         )
                     }
                     return state.servedIngressKeys == nil
                 }
                 removeUnusedBackendLists(node)
                 applied = (added, listeners, mayWrite)
-                if !isFirst { delay = min(max(delay, (.now - began) * Self.batchDelayFactor), Self.maxBatchDelay) }
+                if !isFirst {
+                    delay = min(max(delay, (.now - began) * Self.batchDelayToUpdateTimeRatio), Self.maxUpdateBatchDelay)
+                }
             } else {
                 (applied, delay) = (nil, .seconds(1))
             }
         }
     }
 
-    private var problem: String? {
-        if let problem = store.watchError { return "the API server \(problem); using the last known state" }
+    private var apiServerErrorMessage: String? {
+        if let problem = objectCache.watchError { return "the API server \(problem); using the last known state" }
         if let (text, until) = state.withLock({ $0.lastWriteFailure }), until > .now {
-            return "the API server \(text); statuses or events are not written"
+            return "the API server \(text); Apus cannot update resource statuses or record Events"
         }
         // A cluster without Gateway API is normal, but missing RBAC permissions are an error.
-        let forbidden = coreKindErrors.filter { $0.value.status == 403 }.min { $0.key < $1.key }
+        let forbidden = listErrorsByRequiredGatewayKind.filter { $0.value.status == 403 }.min { $0.key < $1.key }
         return forbidden.map { "the API server \($0.value.message); Gateways are not kept up to date" }
     }
 
-    /// The errors of unavailable kinds, except supplementary kinds, which each Gateway reports instead.
-    private var coreKindErrors: [String: APIFailure] {
-        store.unavailableKindErrors.filter { !GatewayAPI.supplementaryKinds.contains($0.key) }
+    /// The list errors of the Gateway API resource kinds that HTTP routing depends on, such as Gateway and HTTPRoute.
+    ///
+    /// Errors for the other kinds, such as TCPRoute, appear in each Gateway's status instead.
+    private var listErrorsByRequiredGatewayKind: [String: KubernetesAPIError] {
+        objectCache.errorsByUnavailableKind.filter { !GatewayAPI.kindsNotRequiredForHTTP.contains($0.key) }
     }
 
-    /// Whether all core Gateway API kinds are in sync.
+    /// Whether the Gateway API resource kinds that HTTP routing depends on are in sync with the API server.
     ///
-    /// With partial data, statuses would be wrong and Services deleted.
-    private var hasAllGatewayKinds: Bool {
+    /// With an incomplete cache, Apus would write wrong statuses and delete the Services of existing Gateways.
+    private var areGatewayKindsInSync: Bool {
         // Releases of Gateway API before 1.1 have no GRPCRoute.
-        source.gateways != nil && store.hasLiveWatches(watchedKinds)
-            && coreKindErrors.allSatisfy { $0.key == GRPCRoute.resource.name && $0.value.status == 404 }
+        sourceSettings.gateways != nil && objectCache.hasLiveWatches(watchedKinds)
+            && listErrorsByRequiredGatewayKind.allSatisfy {
+                $0.key == GRPCRoute.resource.name && $0.value.status == 404
+            }
     }
 
     // MARK: Backends
 
-    /// Supplies the backend lists of newly used ports.
-    private func supplyBackendsForNewPorts(
-        _ ports: ShardedTable<KubernetesTranslation.RefCountedServicePort>,
-        _ node: NodeCallbacks
+    /// Passes the endpoints of newly referenced Service ports to service discovery as backend lists.
+    private func publishBackendsForNewPorts(
+        _ ports: CopyOnWriteShardedTable<TranslatedKubernetesConfig.RefCountedServicePort>,
+        to node: NodeCallbacks
     ) {
         state.withLock { state in
             var lists: [String: [BackendListEntry]?] = [:]
-            let objects = store.objects
-            for name in ports.names(differingFrom: state.requiredPorts) {
+            let objects = objectCache.objects
+            for name in ports.names(differingFrom: state.requiredServicePorts) {
                 guard let port = ports[name]?.port else {
-                    if let former = state.requiredPorts[name] { state.obsoletePorts.insert(former.port) }
+                    if let former = state.requiredServicePorts[name] { state.obsoletePorts.insert(former.port) }
                     continue
                 }
                 state.obsoletePorts.remove(port)
-                guard state.portsByService[port.service]?.contains(port) != true else { continue }
-                for service in port.services { state.portsByService[service, default: []].insert(port) }
-                lists[name] = port.backends(in: objects, by: source)
+                guard state.portsByService[port.serviceKey]?.contains(port) != true else { continue }
+                for service in port.referencedServiceKeys { state.portsByService[service, default: []].insert(port) }
+                lists[name] = port.backends(in: objects, using: sourceSettings)
             }
-            state.requiredPorts = ports
+            state.requiredServicePorts = ports
             if !lists.isEmpty { node.supplyBackendLists(lists) }
         }
     }
@@ -225,7 +255,7 @@ package final class IngressController: Sendable {
         state.withLock { state in
             var lists: [String: [BackendListEntry]?] = [:]
             for port in state.obsoletePorts {
-                for service in port.services {
+                for service in port.referencedServiceKeys {
                     state.portsByService[service]?.remove(port)
                     if state.portsByService[service]?.isEmpty == true { state.portsByService[service] = nil }
                 }
@@ -236,14 +266,14 @@ package final class IngressController: Sendable {
         }
     }
 
-    /// Supplies backend lists for only the Services whose endpoints changed.
-    private func supplyChangedBackends(to node: NodeCallbacks) {
+    /// Sends updated backend lists to service discovery, only for the Services whose endpoints changed.
+    private func publishChangedBackends(to node: NodeCallbacks) {
         // Publish while holding the lock, so that an older backend list cannot replace a newer one.
         state.withLock { state in
-            let lists = store.update { [ports = state.portsByService] objects in
-                defer { objects.changedServices = [] }
-                let changed = objects.changedServices.flatMap { ports[$0] ?? [] }
-                return changed.map { ($0.backendListName, Optional($0.backends(in: objects, by: source))) }
+            let lists = objectCache.update { [ports = state.portsByService] objects in
+                defer { objects.servicesWithBackendChanges = [] }
+                let changed = objects.servicesWithBackendChanges.flatMap { ports[$0] ?? [] }
+                return changed.map { ($0.backendListName, Optional($0.backends(in: objects, using: sourceSettings))) }
             }
             if !lists.isEmpty { node.supplyBackendLists(Dictionary(lists) { $1 }) }
         }
@@ -252,34 +282,39 @@ package final class IngressController: Sendable {
     // MARK: Reports
 
     private func runStatusReporter(_ node: NodeCallbacks) async {
-        var reporter = IngressReporter(source)
-        while await Self.sleep(.seconds(1)) {
-            guard store.hasLiveWatches(watchedKinds),
-                case (let served?, let writes) = state.withLock({ ($0.servedIngressKeys, $0.writes) })
+        var reporter = IngressStatusReporter(sourceSettings)
+        while await Self.sleepUnlessCancelled(for: .seconds(1)) {
+            guard objectCache.hasLiveWatches(watchedKinds),
+                case (let served?, let writes) = state.withLock({ ($0.servedIngressKeys, $0.pendingAPIWrites) })
             else { continue }
             let due = reporter.dueWrites(
-                served: Array(served),
-                writes: writes,
+                ingressKeys: Array(served),
+                pendingWrites: writes,
                 diagnostics: node.diagnostics(),
-                in: store.objects
+                in: objectCache.objects
             )
             guard !due.isEmpty else { continue }
-            // Only the in-sync member with the lowest name writes statuses. Two writers during a partition are
-            // harmless.
-            guard await !queryMemberFreshness(node).contains(where: { $0.value == .live && $0.key < node.memberName })
+            // Of the Apus cluster members that are in sync with the API server, only the one whose name sorts first
+            // writes statuses. Two writers during a network partition are harmless.
+            guard await !queryMemberSyncStates(node).contains(where: { $0.value == .live && $0.key < node.memberName })
             else {
-                _ = await Self.sleep(.seconds(4))
+                _ = await Self.sleepUnlessCancelled(for: .seconds(4))
                 continue
             }
             for report in due.prefix(500) where !Task.isCancelled {
-                let failure = await reporter.send(report, to: apiClient)
+                let failure = await reporter.send(report, using: apiClient)
                 if let failure {
-                    state.withLock { $0.lastWriteFailure = (failure.message, .now + IngressReporter.retryInterval * 2) }
-                    // Only a failure of the whole server delays the other writes.
+                    state.withLock {
+                        $0.lastWriteFailure = (
+                            failure.message, .now + IngressStatusReporter.failedWriteRetryInterval * 2
+                        )
+                    }
+                    // Skip the remaining writes only if the API server as a whole is failing, not if it rejected one
+                    // object.
                     if [nil, 401, 429, 503].contains(failure.status) { break }
                 }
                 if let gateway = report.owningGateway {
-                    store.update { $0.recordServiceWrite(of: gateway, error: failure?.message) }
+                    objectCache.update { $0.recordServiceWrite(forGateway: gateway, error: failure?.message) }
                 }
             }
         }
@@ -290,30 +325,36 @@ package final class IngressController: Sendable {
 
 extension IngressController {
     /// Whether a cluster member's Kubernetes objects are in sync with the API server.
-    private enum Freshness: UInt8 {
-        /// The member has only its last known state.
+    private enum MemberSyncState: UInt8 {
+        /// The Apus cluster member has only the Kubernetes objects from its last successful sync.
         case stale = 1
         case live = 2
     }
 
-    /// The prefix of queries to members, optionally followed by a kind and the last key received.
-    private static let queryPrefix = "kubernetes 1"
-
-    /// Responds to a member's query.
+    /// The prefix that marks a query to another Apus cluster member for its Kubernetes objects.
     ///
-    /// Returns nil for unrelated queries, or before the first sync.
-    package func respond(_ query: [UInt8]) -> [UInt8]? {
-        guard query.starts(with: Self.queryPrefix.utf8), store.hasSynced(watchedKinds) else { return nil }
-        let words = String(decoding: query.dropFirst(Self.queryPrefix.utf8.count), as: UTF8.self).split(separator: " ")
-        guard let kind = words.first else {
-            return [(store.hasLiveWatches(watchedKinds) ? Freshness.live : .stale).rawValue]
+    /// It may be followed by a resource kind and, for pagination, the last object key received.
+    private static let clusterMemberQueryPrefix = "kubernetes 1"
+
+    /// Responds to another Apus cluster member's query for cached Kubernetes objects.
+    ///
+    /// Returns nil for unrelated queries, or before the first sync with the API server.
+    package func respondToMemberQuery(_ query: [UInt8]) -> [UInt8]? {
+        guard query.starts(with: Self.clusterMemberQueryPrefix.utf8), objectCache.hasSynced(watchedKinds) else {
+            return nil
         }
-        return watches.first { $0.name == kind }?.encodePage(after: words.dropFirst().joined())
+        let words = String(decoding: query.dropFirst(Self.clusterMemberQueryPrefix.utf8.count), as: UTF8.self).split(
+            separator: " "
+        )
+        guard let kind = words.first else {
+            return [(objectCache.hasLiveWatches(watchedKinds) ? MemberSyncState.live : .stale).rawValue]
+        }
+        return watches.first { $0.kindCacheName == kind }?.encodeClusterSyncPage(afterKey: words.dropFirst().joined())
     }
 
-    private func queryMemberFreshness(_ node: NodeCallbacks) async -> [String: Freshness] {
-        await node.queryMembers?(Array(Self.queryPrefix.utf8), nil).compactMapValues {
-            $0.first.flatMap(Freshness.init)
+    private func queryMemberSyncStates(_ node: NodeCallbacks) async -> [String: MemberSyncState] {
+        await node.queryMembers?(Array(Self.clusterMemberQueryPrefix.utf8), nil).compactMapValues {
+            $0.first.flatMap(MemberSyncState.init)
         } ?? [:]
     }
 
@@ -322,23 +363,28 @@ extension IngressController {
         guard let queryMembers = node.queryMembers else { return }
         // Give an unresponsive API server a few seconds at startup.
         let deadline = ContinuousClock.now + .seconds(3)
-        while await Self.sleep(store.hasSynced(watchedKinds) ? .seconds(10) : .milliseconds(500)) {
-            let isKnown = store.hasSynced(watchedKinds)
-            guard !store.hasLiveWatches(watchedKinds), store.watchError != nil || !isKnown && .now > deadline else {
+        while await Self.sleepUnlessCancelled(
+            for: objectCache.hasSynced(watchedKinds) ? .seconds(10) : .milliseconds(500)
+        ) {
+            let isKnown = objectCache.hasSynced(watchedKinds)
+            guard !objectCache.hasLiveWatches(watchedKinds),
+                objectCache.watchError != nil || !isKnown && .now > deadline
+            else {
                 continue
             }
-            let useful = await queryMemberFreshness(node).filter { !isKnown || $0.value == .live }
+            let useful = await queryMemberSyncStates(node).filter { !isKnown || $0.value == .live }
             guard let member = useful.shuffled().max(by: { $0.value.rawValue < $1.value.rawValue })?.key else {
                 continue
             }
             for watch in watches {
-                let isCopied = await watch.copyFromMember { key in
-                    let query = Array("\(Self.queryPrefix) \(watch.name) \(key)".utf8)
+                let isCopied = await watch.copyObjectsFromClusterMember { key in
+                    let query = Array("\(Self.clusterMemberQueryPrefix) \(watch.kindCacheName) \(key)".utf8)
                     if let page = await queryMembers(query, member)[member] { return page }
-                    // A reachable member that twice ignores a supplementary kind runs an older release, and has none.
-                    guard key.isEmpty, GatewayAPI.supplementaryKinds.contains(watch.name),
-                        !store.hasSynced([watch.name]),
-                        await queryMemberFreshness(node)[member] != nil
+                    // Older Apus releases ignore queries for resource kinds that they do not watch, such as TCPRoute.
+                    // If the member is reachable but ignores a second query too, treat the list as empty.
+                    guard key.isEmpty, GatewayAPI.kindsNotRequiredForHTTP.contains(watch.kindCacheName),
+                        !objectCache.hasSynced([watch.kindCacheName]),
+                        await queryMemberSyncStates(node)[member] != nil
                     else { return nil }
                     return await queryMembers(query, member)[member] ?? Array("[]".utf8)
                 }

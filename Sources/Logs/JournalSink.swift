@@ -5,7 +5,7 @@ import Glibc
 ///
 /// Unlike libsystemd, this sink does not block when the journal's socket is full.
 final class JournalSink: LogSink {
-    static let standardPath = "/run/systemd/journal/socket"
+    static let defaultSocketPath = "/run/systemd/journal/socket"
 
     /// The journal's socket address; nil if the path is too long for a Unix socket.
     private let address: SocketAddressBytes?
@@ -15,12 +15,16 @@ final class JournalSink: LogSink {
         self.address = SocketAddressBytes(unixPath: path)
     }
 
-    func open() throws(LogFailure) {
+    func open() throws(LogDestinationError) {
         guard self.socket < 0 else { return }
-        guard self.address != nil else { throw LogFailure(subject: "cannot reach the journal", errno: ENAMETOOLONG) }
+        guard self.address != nil else {
+            throw LogDestinationError(failedOperation: "cannot reach the journal", errno: ENAMETOOLONG)
+        }
         let type = CInt(SOCK_DGRAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue) | CInt(SOCK_NONBLOCK.rawValue)
         self.socket = Glibc.socket(AF_UNIX, type, 0)
-        guard self.socket >= 0 else { throw LogFailure(subject: "cannot reach the journal", errno: errno) }
+        guard self.socket >= 0 else {
+            throw LogDestinationError(failedOperation: "cannot reach the journal", errno: errno)
+        }
     }
 
     func reopen() {}
@@ -45,6 +49,6 @@ final class JournalSink: LogSink {
         }
     }
 
-    /// A datagram is sent whole or not at all.
+    /// Always resends the whole line after a failure, since a datagram is never partly sent.
     func partialLineRecovery() -> PartialLineRecovery { .rewrite }
 }

@@ -5,15 +5,15 @@ import Synchronization
 /// A `LogOutput` and its replacement may share an instance, which preserves the totals.
 package final class LogLossCounters: Sendable {
     package struct Losses: Sendable, Equatable {
-        /// The number of dropped chunks, each of one or more lines.
-        package var chunks: UInt64 = 0
-        package var bytes: UInt64 = 0
-        package var failures: UInt64 = 0
+        /// The number of dropped log writes, each holding one or more lines.
+        package var droppedChunks: UInt64 = 0
+        package var droppedBytes: UInt64 = 0
+        package var writeFailures: UInt64 = 0
 
-        package init(chunks: UInt64 = 0, bytes: UInt64 = 0, failures: UInt64 = 0) {
-            self.chunks = chunks
-            self.bytes = bytes
-            self.failures = failures
+        package init(droppedChunks: UInt64 = 0, droppedBytes: UInt64 = 0, writeFailures: UInt64 = 0) {
+            self.droppedChunks = droppedChunks
+            self.droppedBytes = droppedBytes
+            self.writeFailures = writeFailures
         }
     }
 
@@ -21,18 +21,18 @@ package final class LogLossCounters: Sendable {
 
     package init() {}
 
-    /// The totals so far.
-    package var current: Losses { self.losses.withLock { $0 } }
+    /// The total dropped log output and write failures so far.
+    package var totals: Losses { self.losses.withLock { $0 } }
 
     func recordDropped(chunks: Int, bytes: Int) {
         guard chunks > 0 else { return }
         self.losses.withLock { losses in
-            losses.chunks &+= UInt64(chunks)
-            losses.bytes &+= UInt64(bytes)
+            losses.droppedChunks &+= UInt64(chunks)
+            losses.droppedBytes &+= UInt64(bytes)
         }
     }
 
     func recordFailure() {
-        self.losses.withLock { $0.failures &+= 1 }
+        self.losses.withLock { $0.writeFailures &+= 1 }
     }
 }

@@ -7,37 +7,38 @@ extension LogOutput.Destination {
     private enum SizeLimits {
         /// The default `maxMessageSize` of rsyslog, excluding the length prefix.
         static let syslog = 8_096
-        /// The maximum UDP payload over IPv4.
+        /// The maximum UDP payload over IPv4, in bytes.
         static let datagram = 65_507
         /// The atomic write size of a pipe with several writers (PIPE_BUF in pipe(7)).
         static let sharedPipe = 4_096
-        /// Container engines split longer lines on standard output.
+        /// The line length limit for standard output, in bytes; container engines split longer lines.
         static let standardOutput = 16_384
-        /// Fluent Bit stops reading a file that has a longer line.
+        /// The line length limit for log files, in bytes; Fluent Bit stops reading a file with a longer line.
         static let file = 32_767
     }
 
     /// Returns the maximum line length for this destination, including the line feed.
     ///
-    /// - Parameter maxMessage: The configured message size limit, or nil for the consumer's default.
+    /// - Parameter maxMessageBytes: The configured message size limit, or nil for the consumer's default.
     /// - Returns: The length in bytes that keeps a message and its header within the limit.
-    package func maxLineLength(_ maxMessage: Int?) -> Int {
+    package func maxLineLength(maxMessageBytes: Int?) -> Int {
         switch self {
         case .syslog(let server, _):
-            let size = maxMessage ?? SizeLimits.syslog
+            let size = maxMessageBytes ?? SizeLimits.syslog
             let isDatagram = if case .tcp = server.address { false } else { true }
-            let header = SyslogFormatter(server, hasSeverities: false).headerSize
-            // The line feed is not sent.
+            let header = SyslogFormatter(server, hasSeverities: false).maxHeaderBytes
+            // Add 1 because the line's trailing line feed is not sent to syslog.
             return (isDatagram ? min(size, SizeLimits.datagram) : size) - header + 1
-        case .file(let path): return maxMessage ?? (Self.isPipe(path) ? SizeLimits.sharedPipe : SizeLimits.file)
+        case .file(let path): return maxMessageBytes ?? (Self.isPipe(path) ? SizeLimits.sharedPipe : SizeLimits.file)
         case .descriptor(let descriptor):
-            return maxMessage ?? (Self.isSharedPipe(descriptor) ? SizeLimits.sharedPipe : SizeLimits.standardOutput)
-        // The journal limits each field separately.
+            return maxMessageBytes
+                ?? (Self.isSharedPipe(descriptor) ? SizeLimits.sharedPipe : SizeLimits.standardOutput)
+        // No line length limit applies, since journald limits each field separately.
         case .journal: return .max
         }
     }
 
-    /// Whether a path is a named pipe, which all nodes of a host may open.
+    /// Whether a log path is a named pipe, to which several Apus processes may write at once.
     private static func isPipe(_ path: String) -> Bool {
         var status = stat()
         return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFIFO

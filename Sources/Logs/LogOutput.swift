@@ -5,12 +5,13 @@ package final class LogOutput: Sendable {
         case file(String)
         /// A descriptor that the process was started with, such as standard output.
         case descriptor(CInt)
-        /// The journal's socket.
+        /// The path of the systemd journal's socket.
         ///
-        /// Each write must be one message.
+        /// Each write must be one log message.
         case journal(String)
-        /// A syslog server, which receives a message for each line; `hasSeverities`: whether lines begin with a severity such as
-        /// `<4>`.
+        /// A syslog server, which receives one message per line.
+        ///
+        /// If `hasSeverities` is true, each line starts with a severity prefix such as `<4>`.
         case syslog(SyslogServer, hasSeverities: Bool = false)
     }
 
@@ -20,7 +21,7 @@ package final class LogOutput: Sendable {
     ///
     /// It is long enough for journald to restart.
     private static let flushTimeoutAfterError = Duration.milliseconds(500)
-    /// The longest time to wait for the last lines, or for the destination to open.
+    /// The longest wait for queued log lines to be written at shutdown, or for the log destination to open.
     private static let closeTimeout = Duration.seconds(5)
 
     private let queue: LogQueue
@@ -39,12 +40,12 @@ package final class LogOutput: Sendable {
         counts: LogLossCounters,
         droppedLinesNotice: (@Sendable (Int) -> [UInt8])? = nil
     ) {
-        self.queue = LogQueue(maxBytes: maxBytes, reportsDroppedLines: droppedLinesNotice != nil, counts: counts)
+        self.queue = LogQueue(maxBytes: maxBytes, reportsDroppedLines: droppedLinesNotice != nil, lossCounters: counts)
         self.thread = .shared
         let sink: any LogSink =
             switch destination {
-            case .file(let path): FileDescriptorSink(path: path)
-            case .descriptor(let descriptor): FileDescriptorSink(inherited: descriptor)
+            case .file(let path): FileDescriptorLogSink(path: path)
+            case .descriptor(let descriptor): FileDescriptorLogSink(inherited: descriptor)
             case .journal(let path): JournalSink(path: path)
             case .syslog(let server, let hasSeverities): SyslogSink(server, hasSeverities: hasSeverities)
             }
@@ -52,8 +53,8 @@ package final class LogOutput: Sendable {
     }
 
     deinit {
-        // Queued lines are still written.
-        self.queue.end(dropsRest: false)
+        // Close the queue, but let the log thread write the lines that it still holds.
+        self.queue.close(discardingPending: false)
         self.thread.wake()
     }
 
@@ -63,22 +64,22 @@ package final class LogOutput: Sendable {
         self.thread.wake()
     }
 
-    /// Bytes that are still to be written.
+    /// The number of queued log bytes that have not been written yet.
     var unwrittenBytes: Int { self.queue.unwrittenBytes }
 
-    /// A description of the present problem with the destination; nil when there is none.
+    /// The current error from opening or writing the log destination, if any.
     package var errorMessage: String? { self.queue.errorMessage ?? self.queue.reopenError }
 
     /// Asynchronously reopens the log file at its original path after log rotation.
     package func reopen() {
-        self.queue.reopen()
+        self.queue.requestReopen()
         self.thread.wake()
     }
 
     /// Waits until the destination opens or fails to.
     ///
     /// - Returns: An error message, or nil on success.
-    package func waitUntilOpen() async -> String? {
+    package func waitForOpenReturningError() async -> String? {
         let end = ContinuousClock.now + Self.closeTimeout
         while true {
             if self.queue.isOpen { return nil }
@@ -109,7 +110,7 @@ package final class LogOutput: Sendable {
     /// Writes the queued lines and closes the destination; later lines are dropped and counted.
     package func close() async {
         await self.flush()
-        self.queue.end(dropsRest: true)
+        self.queue.close(discardingPending: true)
         self.thread.wake()
     }
 

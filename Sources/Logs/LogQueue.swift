@@ -4,18 +4,19 @@ import Synchronization
 ///
 /// When it is full, the oldest lines are dropped, since the newest show the node's current state or why it exited.
 final class LogQueue: Sendable {
-    /// The queue's size limit while writes fail; a disk may stay full for a long time, and memory is needed for
-    /// traffic.
-    static let maxBytesWhileFailing = 1 << 20
+    /// The queue's size limit in bytes while writes fail.
+    ///
+    /// It is small because a disk may stay full for a long time, and the memory is needed for traffic.
+    static let maxBytesWhileWritesFail = 1 << 20
 
-    /// The next step for the writing thread.
+    /// The log thread's next action for this queue.
     enum NextStep {
         case write([UInt8])
-        /// Write a notice that this many chunks were dropped.
+        /// Write a notice that this many chunks of log lines were dropped.
         case reportGap(Int)
-        /// Close the destination, since no more text follows.
+        /// Close the log destination, since no more lines will be queued.
         case close
-        /// The queue is empty; wait for more log lines.
+        /// No log lines are queued, so the log writer has nothing to do until more arrive.
         case idle
     }
 
@@ -23,9 +24,9 @@ final class LogQueue: Sendable {
 
     private struct State {
         var pendingChunks = LogChunkQueue()
-        /// The unwritten bytes of the current chunk.
+        /// The unwritten bytes of the chunk of log lines that is being written.
         var inProgressBytes = 0
-        /// The number of chunks dropped since the last notice.
+        /// The number of log chunks dropped since the last dropped-lines notice.
         var unreportedDropCount = 0
         var isOpen = false
         /// The current error from opening or writing the destination, if any.
@@ -38,23 +39,23 @@ final class LogQueue: Sendable {
 
     private let maxBytes: Int
     private let reportsDroppedLines: Bool
-    private let counts: LogLossCounters
+    private let lossCounters: LogLossCounters
     private let state = Mutex(State())
 
     /// Creates an empty queue.
     ///
     /// If `reportsDroppedLines`, a notice is logged where lines were dropped.
-    init(maxBytes: Int, reportsDroppedLines: Bool, counts: LogLossCounters) {
+    init(maxBytes: Int, reportsDroppedLines: Bool, lossCounters: LogLossCounters) {
         self.maxBytes = maxBytes
         self.reportsDroppedLines = reportsDroppedLines
-        self.counts = counts
+        self.lossCounters = lossCounters
     }
 
     // MARK: For the threads that log
 
     /// Appends whole lines; if there is no room, the oldest are dropped.
     func append(_ chunk: [UInt8]) {
-        // Dropped text is freed after the lock was released, because event loops may wait for the lock.
+        // Free dropped log lines after releasing the lock, because event loops may be waiting for it.
         let dropped = self.state.withLock { state -> [[UInt8]] in
             guard state.closeMode == .no else { return [chunk] }
             state.pendingChunks.append(chunk)
@@ -63,7 +64,7 @@ final class LogQueue: Sendable {
         self.countDropped(dropped)
     }
 
-    /// Bytes that are still to be written.
+    /// The number of queued log bytes that have not been written yet.
     var unwrittenBytes: Int { self.state.withLock { $0.pendingChunks.byteCount + $0.inProgressBytes } }
 
     /// The current error from opening or writing the destination, if any.
@@ -74,30 +75,30 @@ final class LogQueue: Sendable {
 
     var isOpen: Bool { self.state.withLock { $0.isOpen } }
 
-    /// Requests that the file is opened again.
-    func reopen() {
+    /// Asks the log thread to reopen the log file, as needed after rotation.
+    func requestReopen() {
         self.state.withLock { $0.isReopenWanted = true }
     }
 
-    /// Closes the queue; pending lines are discarded if `dropsRest` is set, and otherwise still written.
-    func end(dropsRest: Bool) {
+    /// Closes the queue; pending lines are discarded if `discardingPending` is set, and otherwise still written.
+    func close(discardingPending: Bool) {
         let (dropped, inProgressBytes) = self.state.withLock { state -> ([[UInt8]], Int) in
             guard state.closeMode != .now else { return ([], 0) }
-            state.closeMode = dropsRest ? .now : .whenWritten
-            guard dropsRest else { return ([], 0) }
+            state.closeMode = discardingPending ? .now : .whenWritten
+            guard discardingPending else { return ([], 0) }
             defer { state.inProgressBytes = 0 }
             return (state.pendingChunks.removeAll(), state.inProgressBytes)
         }
         self.countDropped(dropped)
-        if inProgressBytes > 0 { self.counts.recordDropped(chunks: 1, bytes: inProgressBytes) }
+        if inProgressBytes > 0 { self.lossCounters.recordDropped(chunks: 1, bytes: inProgressBytes) }
     }
 
     // MARK: For the thread that writes
 
-    /// Returns the next step.
+    /// Returns what the log thread should do next.
     ///
-    /// Call this when the previous chunk is finished.
-    func next() -> NextStep {
+    /// Call this once the previous chunk of log lines is written.
+    func nextWriterStep() -> NextStep {
         self.state.withLock { state in
             if self.reportsDroppedLines, state.unreportedDropCount > 0, state.closeMode != .now {
                 defer { state.unreportedDropCount = 0 }
@@ -114,7 +115,7 @@ final class LogQueue: Sendable {
         }
     }
 
-    /// Whether the file must be opened again; true once for each request.
+    /// Returns whether reopening the log file was requested, and clears the request.
     func takeReopenRequest() -> Bool {
         self.state.withLock { state in
             defer { state.isReopenWanted = false }
@@ -126,7 +127,7 @@ final class LogQueue: Sendable {
     var isClosing: Bool { self.state.withLock { $0.closeMode != .no } }
 
     /// Whether the queue was closed without flushing.
-    var isAborted: Bool { self.state.withLock { $0.closeMode == .now } }
+    var wasClosedWithoutFlushing: Bool { self.state.withLock { $0.closeMode == .now } }
 
     /// Records that the destination is open and clears any error.
     func recordOpened() {
@@ -138,38 +139,38 @@ final class LogQueue: Sendable {
     }
 
     /// Records a successful write, which also clears any error.
-    func recordProgress(unwritten: Int) {
+    func recordProgress(unwrittenBytes: Int) {
         self.state.withLock { state in
-            state.inProgressBytes = unwritten
+            state.inProgressBytes = unwrittenBytes
             state.errorMessage = nil
         }
     }
 
-    /// Records a failure to open or write.
-    func recordFailure(_ errorMessage: String, unwritten: Int) {
-        self.counts.recordFailure()
+    /// Records a failure to open or write to the log destination.
+    func recordFailure(_ errorMessage: String, unwrittenBytes: Int) {
+        self.lossCounters.recordFailure()
         let dropped = self.state.withLock { state -> [[UInt8]] in
-            state.inProgressBytes = unwritten
+            state.inProgressBytes = unwrittenBytes
             state.errorMessage = errorMessage
             return self.dropOldestOverLimit(&state)
         }
         self.countDropped(dropped)
     }
 
-    /// Records that reopening failed and the old file stays in use.
-    func reopenFailed(_ errorMessage: String) {
-        self.counts.recordFailure()
+    /// Records that the log file could not be reopened, so the old file stays in use.
+    func recordReopenFailure(_ errorMessage: String) {
+        self.lossCounters.recordFailure()
         self.state.withLock { $0.reopenError = errorMessage }
     }
 
     /// Records that the rest of the current chunk was dropped.
-    func recordDroppedChunk(unwritten: Int) {
-        self.counts.recordDropped(chunks: 1, bytes: unwritten)
+    func recordDroppedChunk(unwrittenBytes: Int) {
+        self.lossCounters.recordDropped(chunks: 1, bytes: unwrittenBytes)
         self.state.withLock { $0.inProgressBytes = 0 }
     }
 
     private func dropOldestOverLimit(_ state: inout State) -> [[UInt8]] {
-        let max = state.errorMessage == nil ? self.maxBytes : min(self.maxBytes, Self.maxBytesWhileFailing)
+        let max = state.errorMessage == nil ? self.maxBytes : min(self.maxBytes, Self.maxBytesWhileWritesFail)
         var dropped: [[UInt8]] = []
         while state.pendingChunks.byteCount + state.inProgressBytes > max, let oldest = state.pendingChunks.takeFirst()
         {
@@ -180,7 +181,7 @@ final class LogQueue: Sendable {
     }
 
     private func countDropped(_ dropped: [[UInt8]]) {
-        self.counts.recordDropped(chunks: dropped.count, bytes: dropped.reduce(0) { $0 + $1.count })
+        self.lossCounters.recordDropped(chunks: dropped.count, bytes: dropped.reduce(0) { $0 + $1.count })
     }
 }
 
@@ -201,7 +202,7 @@ struct LogChunkQueue {
         self.chunks[self.headIndex] = []
         self.headIndex += 1
         self.byteCount -= chunk.count
-        // Compact only once half of the entries are consumed. Usually there is just one.
+        // Compact the array only once half of its chunks are consumed, which keeps removal amortized O(1).
         if self.headIndex * 2 >= self.chunks.count {
             self.chunks.removeFirst(self.headIndex)
             self.headIndex = 0

@@ -7,13 +7,13 @@ protocol LogSink: AnyObject {
 
     /// Opens the destination if it is not open.
     ///
-    /// Throws ``LogFailure`` when that fails.
-    func open() throws(LogFailure)
+    /// Throws ``LogDestinationError`` when that fails.
+    func open() throws(LogDestinationError)
 
-    /// Opens the file of the same name again, after it was renamed; destinations without a file stay open.
+    /// Reopens the log file at its original path after rotation; destinations without a file stay open.
     ///
-    /// Throws ``LogFailure`` when that fails; then the former file stays in use.
-    func reopen() throws(LogFailure)
+    /// Throws ``LogDestinationError`` if that fails; the previous file then stays in use.
+    func reopen() throws(LogDestinationError)
 
     /// How to continue a line of which only the beginning was written before a failure.
     func partialLineRecovery() -> PartialLineRecovery
@@ -42,7 +42,7 @@ enum LogWriteResult: Equatable {
     case rejected
 }
 
-/// How to continue a line of which only the beginning was written before a failure.
+/// How to recover a log line that was only partly written before a failure.
 enum PartialLineRecovery: Equatable {
     case rest
     /// Write the whole line again.
@@ -52,14 +52,14 @@ enum PartialLineRecovery: Equatable {
 }
 
 /// Why a log cannot be written.
-package struct LogFailure: Error, CustomStringConvertible, Equatable {
-    /// A description of what cannot be opened or written.
-    package var subject: String
+package struct LogDestinationError: Error, CustomStringConvertible, Equatable {
+    /// What failed, such as `cannot open /var/log/access.log`.
+    package var failedOperation: String
     /// The errno value; 0 if the failure has no system error.
     package var errno: CInt
 
-    /// For operators: the subject and the system's error message.
+    /// The log message: what failed, followed by the system's error message.
     package var description: String {
-        self.errno == 0 ? self.subject : "\(self.subject): \(String(cString: strerror(self.errno)))"
+        self.errno == 0 ? self.failedOperation : "\(self.failedOperation): \(String(cString: strerror(self.errno)))"
     }
 }

@@ -27,14 +27,14 @@ final class LogThread: Sendable {
         precondition(status == 0, "cannot start log thread: \(String(cString: strerror(status)))")
     }
 
-    /// Adds a destination to the thread.
+    /// Hands a log writer over to the log thread.
     func add(_ writer: sending LogWriter) {
         let pending = PendingWriter(writer: writer)
         self.pendingWriters.withLock { $0.append(pending) }
         self.wake()
     }
 
-    /// Wakes the thread, since there is something to do.
+    /// Wakes the log thread, so that it checks its queues.
     func wake() {
         guard self.isAsleep.exchange(false, ordering: .sequentiallyConsistent) else { return }
         var one: UInt64 = 1
@@ -46,18 +46,18 @@ final class LogThread: Sendable {
     private func run() {
         var writers: [LogWriter] = []
         while true {
-            // Set before the queues are checked, so that text which is added after the check wakes the thread.
+            // Set the flag before checking the queues, so that a line queued after the check wakes the thread.
             self.isAsleep.store(true, ordering: .sequentiallyConsistent)
             writers += self.pendingWriters.withLock { pendingWriters in
                 defer { pendingWriters = [] }
                 return pendingWriters
             }.map(\.writer)
-            let now = Self.now
+            let now = Self.monotonicNanoseconds
             var waits = [pollfd(fd: self.wakeupFD, events: Int16(POLLIN), revents: 0)]
             var retryAt: UInt64?
             var hasMore = false
             writers.removeAll { writer in
-                switch writer.advance(now: now) {
+                switch writer.writePending(now: now) {
                 case .idle: break
                 case .ready: hasMore = true
                 case .blocked(let descriptor):
@@ -76,8 +76,8 @@ final class LogThread: Sendable {
         }
     }
 
-    /// Nanoseconds of the monotonic clock.
-    private static var now: UInt64 {
+    /// The current monotonic time in nanoseconds.
+    private static var monotonicNanoseconds: UInt64 {
         var time = timespec()
         clock_gettime(CLOCK_MONOTONIC, &time)
         return UInt64(time.tv_sec) * 1_000_000_000 + UInt64(time.tv_nsec)

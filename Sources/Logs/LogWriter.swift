@@ -2,156 +2,160 @@
 final class LogWriter {
     /// The result of a write step, which tells the log thread when to run this writer again.
     enum Step {
-        /// Wait for new log lines.
+        /// The log writer has nothing to write and waits for new lines.
         case idle
-        /// Continue after the other writers have run.
+        /// This log writer has more to write, and continues after the other writers have run.
         case ready
         /// Wait until this descriptor is writable.
         case blocked(CInt)
-        /// Retry at this time, in nanoseconds.
+        /// Retry writing at this monotonic time, in nanoseconds.
         case backingOff(UInt64)
         /// The writer has closed its destination.
         case finished
     }
 
-    /// The most bytes written in one step, before the other writers have their turn.
-    private static let bytesPerStep = 1 << 20
+    /// The maximum bytes that one log writer writes before yielding to the other writers.
+    private static let maxBytesBeforeYielding = 1 << 20
     /// Nanoseconds until writing is tried again after a failure.
-    private static let failureRetryDelay: UInt64 = 250_000_000
+    private static let failureRetryNanoseconds: UInt64 = 250_000_000
     /// The retry delay in nanoseconds for a full destination that cannot be polled for writability.
-    private static let busyRetryDelay: UInt64 = 10_000_000
+    private static let busyRetryNanoseconds: UInt64 = 10_000_000
 
     private let queue: LogQueue
     private let sink: any LogSink
     private let droppedLinesNotice: @Sendable (Int) -> [UInt8]
-    /// The chunk being written, of which ``writtenByteCount`` bytes are done.
+    /// The chunk of log lines being written; its first ``writtenBytesOfChunk`` bytes have been written.
     private var chunk: [UInt8] = []
-    private var writtenByteCount = 0
+    private var writtenBytesOfChunk = 0
     /// Whether a line feed must be written first, to terminate a partly written line.
-    private var needsLineEnd = false
+    private var mustTerminatePartialLine = false
     private var hasFailed = false
-    private var retryAt: UInt64 = 0
+    private var retryAtNanoseconds: UInt64 = 0
 
-    /// `droppedLinesNotice` builds the line that reports a number of dropped chunks.
+    /// Creates a writer that drains `queue` into `sink`; `droppedLinesNotice` builds the line that reports how many
+    /// chunks of log lines were dropped.
     init(queue: LogQueue, sink: any LogSink, droppedLinesNotice: @escaping @Sendable (Int) -> [UInt8]) {
         self.queue = queue
         self.sink = sink
         self.droppedLinesNotice = droppedLinesNotice
     }
 
-    /// Writes as much as is possible now; `now` is the time in nanoseconds.
-    func advance(now: UInt64) -> Step {
+    /// Writes as much queued log output as the destination accepts; `now` is the current time in nanoseconds.
+    func writePending(now: UInt64) -> Step {
         if self.queue.takeReopenRequest() { self.reopen() }
-        if self.queue.isAborted { return self.end() }
-        guard now >= self.retryAt else { return .backingOff(self.retryAt) }
+        if self.queue.wasClosedWithoutFlushing { return self.closeSink() }
+        guard now >= self.retryAtNanoseconds else { return .backingOff(self.retryAtNanoseconds) }
         if !self.queue.isOpen || self.hasFailed {
-            do throws(LogFailure) {
+            do throws(LogDestinationError) {
                 try self.sink.open()
             } catch {
-                return self.fail(error.description, now: now)
+                return self.handleWriteFailure(error.description, now: now)
             }
             if !self.queue.isOpen { self.queue.recordOpened() }
             if self.hasFailed { self.recoverPartialLine() }
         }
-        var budget = Self.bytesPerStep
+        var budget = Self.maxBytesBeforeYielding
         while budget > 0 {
-            if self.writtenByteCount == self.chunk.count {
-                switch self.queue.next() {
+            if self.writtenBytesOfChunk == self.chunk.count {
+                switch self.queue.nextWriterStep() {
                 case .write(let chunk): self.startChunk(chunk)
                 case .reportGap(let count): self.startChunk(self.droppedLinesNotice(count))
-                case .close: return self.end()
+                case .close: return self.closeSink()
                 case .idle: return .idle
                 }
             }
-            switch self.writeSome() {
+            switch self.writeNextBytes() {
             case .wrote(let count):
                 budget -= max(1, count)
             case .full(let descriptor): return .blocked(descriptor)
             case .busy:
-                self.retryAt = now + Self.busyRetryDelay
-                return .backingOff(self.retryAt)
+                self.retryAtNanoseconds = now + Self.busyRetryNanoseconds
+                return .backingOff(self.retryAtNanoseconds)
             case .rejected:
-                self.queue.recordDroppedChunk(unwritten: self.unwrittenByteCount)
+                self.queue.recordDroppedChunk(unwrittenBytes: self.unwrittenByteCount)
                 self.startChunk([])
             case .failed(let code):
-                return self.fail(LogFailure(subject: self.sink.writeErrorPrefix, errno: code).description, now: now)
+                return self.handleWriteFailure(
+                    LogDestinationError(failedOperation: self.sink.writeErrorPrefix, errno: code).description,
+                    now: now
+                )
             }
         }
         return .ready
     }
 
-    private var unwrittenByteCount: Int { self.chunk.count - self.writtenByteCount }
+    private var unwrittenByteCount: Int { self.chunk.count - self.writtenBytesOfChunk }
 
     private func startChunk(_ chunk: [UInt8]) {
         self.chunk = chunk
-        self.writtenByteCount = 0
+        self.writtenBytesOfChunk = 0
     }
 
-    private func end() -> Step {
+    private func closeSink() -> Step {
         self.startChunk([])
         self.sink.close()
         return .finished
     }
 
-    private func writeSome() -> LogWriteResult {
-        if self.needsLineEnd {
+    private func writeNextBytes() -> LogWriteResult {
+        if self.mustTerminatePartialLine {
             let result = withUnsafeBytes(of: UInt8(ascii: "\n")) { self.sink.write($0) }
             guard case .wrote(1) = result else { return result }
-            self.needsLineEnd = false
+            self.mustTerminatePartialLine = false
         }
         let result = self.chunk.withUnsafeBytes { bytes in
-            self.sink.write(UnsafeRawBufferPointer(rebasing: bytes[self.writtenByteCount...]))
+            self.sink.write(UnsafeRawBufferPointer(rebasing: bytes[self.writtenBytesOfChunk...]))
         }
         if case .wrote(let count) = result {
-            self.writtenByteCount += count
-            if count > 0 { self.queue.recordProgress(unwritten: self.unwrittenByteCount) }
+            self.writtenBytesOfChunk += count
+            if count > 0 { self.queue.recordProgress(unwrittenBytes: self.unwrittenByteCount) }
         }
         return result
     }
 
     // MARK: Failures
 
-    private func fail(_ errorMessage: String, now: UInt64) -> Step {
+    private func handleWriteFailure(_ errorMessage: String, now: UInt64) -> Step {
         self.hasFailed = true
-        self.retryAt = now + Self.failureRetryDelay
-        self.queue.recordFailure(errorMessage, unwritten: self.unwrittenByteCount)
+        self.retryAtNanoseconds = now + Self.failureRetryNanoseconds
+        self.queue.recordFailure(errorMessage, unwrittenBytes: self.unwrittenByteCount)
         // If the log is closing, drop the unwritten lines instead of scheduling a retry.
         guard !self.queue.isClosing else {
-            self.queue.end(dropsRest: true)
-            return self.end()
+            self.queue.close(discardingPending: true)
+            return self.closeSink()
         }
-        return .backingOff(self.retryAt)
+        return .backingOff(self.retryAtNanoseconds)
     }
 
     /// Decides how to continue a partly written chunk after a failure.
     private func recoverPartialLine() {
         self.hasFailed = false
-        let lineStart = self.chunk[..<self.writtenByteCount].lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0
-        guard lineStart < self.writtenByteCount else { return }
+        let lineStart = self.chunk[..<self.writtenBytesOfChunk].lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0
+        guard lineStart < self.writtenBytesOfChunk else { return }
         switch self.sink.partialLineRecovery() {
         case .rest: return
         case .rewrite: break
-        case .rewriteOnNewLine: self.needsLineEnd = true
+        case .rewriteOnNewLine: self.mustTerminatePartialLine = true
         }
-        self.writtenByteCount = lineStart
+        self.writtenBytesOfChunk = lineStart
     }
 
     private func reopen() {
         guard self.queue.isOpen else {
-            self.retryAt = 0
+            self.retryAtNanoseconds = 0
             return
         }
-        do throws(LogFailure) {
+        do throws(LogDestinationError) {
             try self.sink.reopen()
             // Rewrite a partly written line in full to the new file.
-            self.writtenByteCount =
-                self.chunk[..<self.writtenByteCount].lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0
-            self.needsLineEnd = false
+            self.writtenBytesOfChunk =
+                self.chunk[..<self.writtenBytesOfChunk].lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0
+            self.mustTerminatePartialLine = false
             self.hasFailed = false
-            self.retryAt = 0
+            self.retryAtNanoseconds = 0
             self.queue.recordOpened()
         } catch {
-            self.queue.reopenFailed("\(error); still writing to the previous file")
+            self.queue.recordReopenFailure("\(error); still writing to the previous file")
         }
     }
 }

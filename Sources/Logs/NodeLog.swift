@@ -11,10 +11,10 @@ package final class NodeLog: Sendable {
     package static let shared = NodeLog()
 
     /// The queue's size limit in bytes, which holds hours of messages even from a verbose node.
-    private static let maxBytes = 1 << 20
+    private static let maxQueuedBytes = 1 << 20
 
     package let recentMessages = RecentLogMessages()
-    private let counts = LogLossCounters()
+    private let lossCounters = LogLossCounters()
     private let format: NodeLogMessage.Format
     private let standardError: LogOutput
     private let mainOutput: LogOutput
@@ -23,18 +23,18 @@ package final class NodeLog: Sendable {
     private let maxLineLength: Int
     private let syslog = Mutex<Syslog?>(nil)
 
-    /// A syslog server that gets the messages too.
+    /// A syslog server that receives a copy of the node's log messages.
     private struct Syslog {
         var server: SyslogServer
         var output: LogOutput
-        /// The maximum line length for the server, in bytes.
+        /// The maximum length in bytes of a line sent to the syslog server.
         var maxLineLength: Int
     }
 
     private convenience init() {
         let format: NodeLogMessage.Format =
             Self.isStandardErrorTheJournal ? .journal : isatty(STDERR_FILENO) == 1 ? .terminal : .file
-        self.init(format, standardError: .descriptor(STDERR_FILENO), journal: JournalSink.standardPath)
+        self.init(format, standardError: .descriptor(STDERR_FILENO), journal: JournalSink.defaultSocketPath)
     }
 
     /// Creates a log with the given line format.
@@ -42,24 +42,26 @@ package final class NodeLog: Sendable {
     /// `journal` is the path of the journal's socket.
     init(_ format: NodeLogMessage.Format, standardError: LogOutput.Destination, journal: String) {
         self.format = format
-        let counts = self.counts
-        func output(_ destination: LogOutput.Destination, _ format: NodeLogMessage.Format) -> LogOutput {
-            LogOutput(destination, maxBytes: Self.maxBytes, counts: counts) { Self.droppedLinesNotice($0, as: format) }
+        let counts = self.lossCounters
+        func makeOutput(_ destination: LogOutput.Destination, _ format: NodeLogMessage.Format) -> LogOutput {
+            LogOutput(destination, maxBytes: Self.maxQueuedBytes, counts: counts) {
+                Self.droppedLinesNotice($0, as: format)
+            }
         }
-        self.standardError = output(standardError, format == .journal ? .file : format)
-        self.mainOutput = format == .journal ? output(.journal(journal), format) : self.standardError
-        self.maxLineLength = standardError.maxLineLength(nil)
+        self.standardError = makeOutput(standardError, format == .journal ? .file : format)
+        self.mainOutput = format == .journal ? makeOutput(.journal(journal), format) : self.standardError
+        self.maxLineLength = standardError.maxLineLength(maxMessageBytes: nil)
     }
 
     private static func droppedLinesNotice(_ count: Int, as format: NodeLogMessage.Format) -> [UInt8] {
         let message = NodeLogMessage(
             level: .warning,
-            label: "apus",
-            source: "Logs",
+            loggerLabel: "apus",
+            sourceModule: "Logs",
             text: "log lines dropped: the destination was too slow",
             metadata: ["lines": "\(count)"]
         )
-        return message.bytes(as: format)
+        return message.rendered(as: format)
     }
 
     /// The least severe level that is written; it applies to all loggers at once.
@@ -72,47 +74,51 @@ package final class NodeLog: Sendable {
     ///
     /// - Parameters:
     ///   - server: The server, or nil to stop.
-    ///   - maxMessage: The maximum message size, or nil for the usual server default.
-    package func setSyslogServer(_ server: SyslogServer?, maxMessage: Int? = nil) {
+    ///   - maxMessageBytes: The maximum message size, or nil for the usual server default.
+    package func setSyslogServer(_ server: SyslogServer?, maxMessageBytes: Int? = nil) {
         let former = self.syslog.withLock { $0 }
         let new = server.map { server in
             let destination = LogOutput.Destination.syslog(server, hasSeverities: true)
             let kept = former?.server == server ? former?.output : nil
             let output =
                 kept
-                ?? LogOutput(destination, maxBytes: Self.maxBytes, counts: self.counts) {
+                ?? LogOutput(destination, maxBytes: Self.maxQueuedBytes, counts: self.lossCounters) {
                     Self.droppedLinesNotice($0, as: .syslog)
                 }
-            return Syslog(server: server, output: output, maxLineLength: destination.maxLineLength(maxMessage))
+            return Syslog(
+                server: server,
+                output: output,
+                maxLineLength: destination.maxLineLength(maxMessageBytes: maxMessageBytes)
+            )
         }
-        // Messages queued for the former server are still sent.
+        // Switch to the new syslog server. Messages already queued for the old one are still sent to it.
         self.syslog.withLock { $0 = new }
     }
 
     /// The current write error of the main log output, if any.
     var errorMessage: String? { self.mainOutput.errorMessage }
 
-    /// Lines that were dropped so far.
-    package var droppedLines: UInt64 { self.counts.current.chunks }
+    /// The total number of log lines dropped so far.
+    package var droppedLineCount: UInt64 { self.lossCounters.totals.droppedChunks }
 
-    package func handler(label: String) -> any LogHandler { Handler(nodeLog: self, label: label) }
+    package func makeLogHandler(label: String) -> any LogHandler { Handler(nodeLog: self, label: label) }
 
     /// Writes a line to standard error unchanged, such as the reason why the program fails.
-    package func print(_ line: String) {
+    package func printToStandardError(_ line: String) {
         self.standardError.write(Array((TextSanitizer.sanitize(line) + "\n").utf8))
     }
 
-    /// Waits until everything is written, or there has been no progress for a while.
+    /// Waits until all queued log messages are written, giving up if the destination stalls.
     package func flush() async {
         await self.mainOutput.flush()
         await self.syslog.withLock { $0?.output }?.flush()
         await self.standardError.flush()
     }
 
-    /// Whether standard error is connected to the journal, so that messages with fields can be sent there instead.
+    /// Whether standard error is connected to the systemd journal, so that structured messages can be sent there instead.
     ///
-    /// systemd sets `$JOURNAL_STREAM` to the device and inode of the journal's stream; if standard error was redirected, it has
-    /// others (systemd.exec(5)).
+    /// systemd sets `$JOURNAL_STREAM` to the device and inode numbers of the journal's stream. They no longer match
+    /// standard error if it was redirected (systemd.exec(5)).
     private static var isStandardErrorTheJournal: Bool {
         guard let value = getenv("JOURNAL_STREAM") else { return false }
         let numbers = String(cString: value).split(separator: ":").map { UInt64($0) }
@@ -154,15 +160,17 @@ extension NodeLog {
             }
             let message = NodeLogMessage(
                 level: event.level,
-                label: self.label,
-                source: event.source,
+                loggerLabel: self.label,
+                sourceModule: event.source,
                 text: event.message.description,
                 metadata: metadata
             )
             self.nodeLog.recentMessages.record(message)
-            self.nodeLog.mainOutput.write(message.bytes(as: self.nodeLog.format, maxLine: self.nodeLog.maxLineLength))
+            self.nodeLog.mainOutput.write(
+                message.rendered(as: self.nodeLog.format, maxLineBytes: self.nodeLog.maxLineLength)
+            )
             guard let syslog = self.nodeLog.syslog.withLock({ $0 }) else { return }
-            syslog.output.write(message.bytes(as: .syslog, maxLine: syslog.maxLineLength))
+            syslog.output.write(message.rendered(as: .syslog, maxLineBytes: syslog.maxLineLength))
         }
     }
 }

@@ -4,13 +4,13 @@ import Logging
 
 /// A diagnostic log message, which can be rendered in each log format.
 struct NodeLogMessage {
-    /// The most bytes of a field's value in the journal; it accepts more, but no message of a node needs that.
+    /// The maximum size of a journald field value in bytes; journald accepts more, but no log message needs it.
     private static let maxJournalValueSize = 4_096
 
     var level: Logger.Level
-    var label: String
+    var loggerLabel: String
     /// The module that logged the message.
-    var source: String
+    var sourceModule: String
     var text: String
     var metadata: Logger.Metadata
 
@@ -18,38 +18,43 @@ struct NodeLogMessage {
     enum Format: Sendable {
         /// For files and log collectors: the timestamp and all fields precede the message.
         case file
-        /// A terminal with a person watching: the message comes first.
+        /// The format for an interactive terminal: the message precedes its fields.
         case terminal
         /// The journal, which stores fields separately.
         case journal
-        /// A syslog server, which stores the time and the program itself.
+        /// The format for syslog, without the time and program name, which syslog records separately.
         case syslog
     }
 
     /// Renders the message for a ``LogOutput``.
     ///
-    /// `maxLine` is the maximum length including the line feed. The journal has separate limits.
-    func bytes(as format: Format, maxLine: Int = .max) -> [UInt8] {
+    /// `maxLineBytes` is the maximum length including the line feed. The journal has separate limits.
+    func rendered(as format: Format, maxLineBytes: Int = .max) -> [UInt8] {
         switch format {
-        case .file: Array((self.truncatedLine(maxLine - 1, \.fileLine) + "\n").utf8)
-        case .terminal: Array((self.truncatedLine(maxLine - 1, \.terminalLine) + "\n").utf8)
+        case .file: Array((self.truncatedLine(maxBytes: maxLineBytes - 1, \.lineForFile) + "\n").utf8)
+        case .terminal: Array((self.truncatedLine(maxBytes: maxLineBytes - 1, \.lineForTerminal) + "\n").utf8)
         case .journal: self.journalFields
-        case .syslog: SyslogFormatter.line(severity: self.priority, self.truncatedLine(maxLine - 1, \.syslogLine))
+        case .syslog:
+            SyslogFormatter.prefixedLine(
+                severity: self.syslogPriority,
+                self.truncatedLine(maxBytes: maxLineBytes - 1, \.syslogLine)
+            )
         }
     }
 
-    /// Renders a line of at most `maxSize` bytes, truncating the longest values first.
-    private func truncatedLine(_ maxSize: Int, _ line: (Self) -> String) -> String {
-        let whole = TextSanitizer.sanitize(line(self))
-        guard whole.utf8.count > maxSize else { return whole }
+    /// Renders a line of at most `maxBytes` bytes, truncating the longest values first.
+    private func truncatedLine(maxBytes: Int, _ render: (Self) -> String) -> String {
+        let whole = TextSanitizer.sanitize(render(self))
+        guard whole.utf8.count > maxBytes else { return whole }
         let lengths = ([self.text] + self.metadata.values.map { "\($0)" }).map { TextSanitizer.sanitize($0).utf8.count }
-        let room = maxSize - (whole.utf8.count - lengths.reduce(0, +))
-        let most = TruncationBudget.maxLength(for: lengths, in: room)
+        let room = maxBytes - (whole.utf8.count - lengths.reduce(0, +))
+        let most = LineTruncationBudget.truncationLength(for: lengths, totalBudget: room)
         var short = self
         short.text = TextSanitizer.sanitize(self.text, maxBytes: most)
         short.metadata = self.metadata.mapValues { .string(TextSanitizer.sanitize("\($0)", maxBytes: most)) }
-        // The line may still be too long: field names are not truncated, and this format may omit a counted value.
-        return TextSanitizer.sanitize(line(short), maxBytes: maxSize)
+        // Truncate the whole line as a last resort: metadata keys were not shortened, and the size estimate may be off
+        // for this format.
+        return TextSanitizer.sanitize(render(short), maxBytes: maxBytes)
     }
 
     private var sortedMetadata: [(key: String, value: String)] {
@@ -58,11 +63,12 @@ struct NodeLogMessage {
 
     // MARK: Files
 
-    // Example: 2026-12-22T13:00:00+0000 notice apus: node=lb-1 pool=web [Proxy] backend is up
-    private var fileLine: String {
+    // The message formatted for a log file, such as `2026-12-22T13:00:00+0000 notice apus: node=lb-1 pool=web [Proxy]
+    // backend is up`.
+    private var lineForFile: String {
         let fields = self.sortedMetadata.map { " \($0.key)=\($0.value)" }.joined()
         let time = Self.formattedCurrentTime(as: "%Y-%m-%dT%H:%M:%S%z")
-        return "\(time) \(self.level) \(self.label):\(fields) [\(self.source)] \(self.text)"
+        return "\(time) \(self.level) \(self.loggerLabel):\(fields) [\(self.sourceModule)] \(self.text)"
     }
 
     private static func formattedCurrentTime(as format: String) -> String {
@@ -76,19 +82,20 @@ struct NodeLogMessage {
 
     // MARK: Syslog
 
-    // Example: backend is up node=lb-1 pool=web
+    // The message formatted for syslog, such as `backend is up node=lb-1 pool=web`.
     private var syslogLine: String { self.text + self.sortedMetadata.map { " \($0.key)=\($0.value)" }.joined() }
 
     // MARK: Terminals
 
-    // Example: backend is down: status 500 pool=web backend=10.0.0.1:80 time=13:00:00
-    private var terminalLine: String {
+    // The message formatted for a terminal, such as `backend is down: status 500 pool=web backend=10.0.0.1:80
+    // time=13:00:00`.
+    private var lineForTerminal: String {
         let level = self.level >= .warning ? " level=\(self.level)" : ""
-        return "\(self.briefLine)\(level) time=\(Self.formattedCurrentTime(as: "%H:%M:%S"))"
+        return "\(self.lineWithoutTimeAndNode)\(level) time=\(Self.formattedCurrentTime(as: "%H:%M:%S"))"
     }
 
     /// The message and its fields, without the time and node name.
-    var briefLine: String {
+    var lineWithoutTimeAndNode: String {
         var rest = self.metadata
         // Omit the node name, which is obvious to someone running the node in a terminal.
         rest["node"] = nil
@@ -108,21 +115,21 @@ struct NodeLogMessage {
 
     /// A message in the journal's native protocol: a line for each field.
     ///
-    /// The metadata become separate fields, so that `journalctl APUS_POOL=web` finds all messages about one pool. They also
-    /// follow the message text, for readers of the journal's default output.
+    /// The metadata become separate fields, so that `journalctl APUS_POOL=web` finds all messages about one pool. They
+    /// also follow the message text, for readers of the journal's default output.
     private var journalFields: [UInt8] {
         var other = self
         other.metadata["node"] = nil
-        let message = other.truncatedLine(Self.maxJournalValueSize, \.syslogLine)
-        var fields = [("MESSAGE", message), ("PRIORITY", "\(self.priority)"), ("SYSLOG_IDENTIFIER", "apus")]
+        let message = other.truncatedLine(maxBytes: Self.maxJournalValueSize, \.syslogLine)
+        var fields = [("MESSAGE", message), ("PRIORITY", "\(self.syslogPriority)"), ("SYSLOG_IDENTIFIER", "apus")]
         fields += self.sortedMetadata.map { (Self.journalFieldName($0.key), $0.value) }
         return fields.flatMap { name, value in
             Array("\(name)=\(TextSanitizer.sanitize(value, maxBytes: Self.maxJournalValueSize))\n".utf8)
         }
     }
 
-    /// The priority of syslog(3).
-    private var priority: CInt {
+    /// The corresponding syslog(3) priority.
+    private var syslogPriority: CInt {
         switch self.level {
         case .trace, .debug: LOG_DEBUG
         case .info: LOG_INFO

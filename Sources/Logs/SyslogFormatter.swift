@@ -7,7 +7,7 @@ struct SyslogFormatter {
 
     /// The format of messages on the wire.
     private enum Framing {
-        /// RFC 3164, one message in each datagram: local sockets expect that.
+        /// One RFC 3164 message per datagram, the format that local syslog sockets expect.
         case local
         /// RFC 5424, one message in each datagram.
         case datagram
@@ -17,12 +17,12 @@ struct SyslogFormatter {
 
     private let framing: Framing
     private let server: SyslogServer
-    private let hasSeverities: Bool
-    private let host: String
+    private let linesHaveSeverityPrefix: Bool
+    private let localHostName: String
     /// The latest formatted timestamp, and the second that it is for.
-    private var timestamp = (second: time_t(-1), text: "")
+    private var cachedTimestamp = (second: time_t(-1), text: "")
 
-    /// `hasSeverities`: Whether lines begin with their severity.
+    /// Creates a formatter; `linesHaveSeverityPrefix` says whether each input line starts with its severity.
     init(_ server: SyslogServer, hasSeverities: Bool) {
         self.framing =
             switch server.address {
@@ -31,12 +31,12 @@ struct SyslogFormatter {
             case .tcp: .octetCounted
             }
         self.server = server
-        self.hasSeverities = hasSeverities
-        self.host = Self.hostName
+        self.linesHaveSeverityPrefix = hasSeverities
+        self.localHostName = Self.hostName
     }
 
     /// Prefixes a log line with its syslog severity, such as `<4>`.
-    static func line(severity: CInt, _ text: String) -> [UInt8] { Array("<\(severity)>\(text)\n".utf8) }
+    static func prefixedLine(severity: CInt, _ text: String) -> [UInt8] { Array("<\(severity)>\(text)\n".utf8) }
 
     /// Formats a log line, given without its line feed, as a syslog message.
     mutating func message(for line: some Collection<UInt8>) -> [UInt8] {
@@ -53,19 +53,20 @@ struct SyslogFormatter {
         return switch self.framing {
         case .local: "\(priority)\(self.formattedCurrentTime(as: "%b %e %T")) \(tag)[\(process)]: "
         case .datagram, .octetCounted:
-            "\(priority)1 \(self.formattedCurrentTime(as: "%Y-%m-%dT%TZ")) \(self.host) \(tag) \(process) - - "
+            "\(priority)1 \(self.formattedCurrentTime(as: "%Y-%m-%dT%TZ")) \(self.localHostName) \(tag) \(process) - - "
         }
     }
 
-    /// Bytes of the longest header of a message.
-    var headerSize: Int {
+    /// The maximum size of a syslog message header, in bytes.
+    var maxHeaderBytes: Int {
         var form = self
         return form.header(severity: 7).utf8.count
     }
 
     private func splitSeverityPrefix<Line: Collection<UInt8>>(_ line: Line) -> (severity: Int, text: Line.SubSequence) {
         let start = Array(line.prefix(3))
-        guard self.hasSeverities, start.count == 3, start[0] == UInt8(ascii: "<"), start[2] == UInt8(ascii: ">"),
+        guard self.linesHaveSeverityPrefix, start.count == 3, start[0] == UInt8(ascii: "<"),
+            start[2] == UInt8(ascii: ">"),
             (UInt8(ascii: "0")...UInt8(ascii: "7")).contains(start[1])
         else {
             return (Self.defaultSeverity, line[...])
@@ -76,13 +77,13 @@ struct SyslogFormatter {
     /// The formatted time: local time for local sockets, otherwise UTC.
     private mutating func formattedCurrentTime(as format: String) -> String {
         var second = time(nil)
-        if second == self.timestamp.second { return self.timestamp.text }
+        if second == self.cachedTimestamp.second { return self.cachedTimestamp.text }
         var parts = tm()
         if case .local = self.framing { localtime_r(&second, &parts) } else { gmtime_r(&second, &parts) }
         var buffer = [CChar](repeating: 0, count: 64)
         let count = strftime(&buffer, buffer.count, format, &parts)
         let text = String(decoding: buffer[..<count].map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)
-        self.timestamp = (second, text)
+        self.cachedTimestamp = (second, text)
         return text
     }
 

@@ -4,7 +4,7 @@ import Synchronization
 
 /// Resolves a host name on a separate thread, since DNS can be slow.
 final class SyslogHostResolver: Sendable {
-    /// The state of the look-up.
+    /// The state of the DNS lookup for the syslog server.
     enum Result: Sendable {
         case inProgress
         /// The addresses in order of preference.
@@ -14,18 +14,18 @@ final class SyslogHostResolver: Sendable {
 
     private let host: String
     private let port: Int
-    private let state: Mutex<Result?>
+    private let cachedLookupResult: Mutex<Result?>
     private let isRefreshing = Atomic(false)
 
     init(_ host: String, port: Int, known: [SocketAddressBytes]? = nil) {
-        self.state = Mutex(known.map { .found($0) })
+        self.cachedLookupResult = Mutex(known.map { .found($0) })
         self.host = host
         self.port = port
     }
 
     /// The current DNS result; the first access, and the first after a failure, starts a lookup.
-    var result: Result {
-        let (result, begins) = self.state.withLock { state -> (Result, Bool) in
+    var lookupResult: Result {
+        let (result, begins) = self.cachedLookupResult.withLock { state -> (Result, Bool) in
             switch state {
             case nil:
                 state = .inProgress
@@ -40,18 +40,20 @@ final class SyslogHostResolver: Sendable {
         return result
     }
 
-    /// Makes the next call of ``result`` look up the host again.
+    /// Makes the next call of ``lookupResult`` look up the host again.
     func invalidate() {
-        self.state.withLock { if case .found? = $0 { $0 = nil } }
+        self.cachedLookupResult.withLock { if case .found? = $0 { $0 = nil } }
     }
 
-    /// Resolves the host again after all addresses failed.
+    /// Starts a new DNS lookup after all of the syslog server's addresses have failed.
     ///
-    /// The current addresses stay in use until then.
+    /// The current addresses stay in use until the lookup completes.
     func refresh() {
         guard !self.isRefreshing.exchange(true, ordering: .relaxed) else { return }
         let status = DetachedThread.start {
-            if case .found(let addresses) = self.resolve() { self.state.withLock { $0 = .found(addresses) } }
+            if case .found(let addresses) = self.resolve() {
+                self.cachedLookupResult.withLock { $0 = .found(addresses) }
+            }
             self.isRefreshing.store(false, ordering: .relaxed)
         }
         if status != 0 { self.isRefreshing.store(false, ordering: .relaxed) }
@@ -60,16 +62,16 @@ final class SyslogHostResolver: Sendable {
     private func startLookup() {
         let status = DetachedThread.start {
             let result = self.resolve()
-            self.state.withLock { $0 = result }
+            self.cachedLookupResult.withLock { $0 = result }
         }
-        if status != 0 { self.state.withLock { $0 = .failed(String(cString: strerror(status))) } }
+        if status != 0 { self.cachedLookupResult.withLock { $0 = .failed(String(cString: strerror(status))) } }
     }
 
     private func resolve() -> Result {
-        do throws(HostLookup.Failure) {
-            return .found(try HostLookup.addresses(of: self.host, port: self.port, kind: SOCK_DGRAM))
+        do throws(BlockingHostResolver.Failure) {
+            return .found(try BlockingHostResolver.addresses(of: self.host, port: self.port, kind: SOCK_DGRAM))
         } catch {
-            return .failed("\(self.host): \(error.text)")
+            return .failed("\(self.host): \(error.message)")
         }
     }
 }

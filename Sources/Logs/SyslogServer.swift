@@ -14,7 +14,7 @@ package struct SyslogServer: Sendable, Equatable {
     /// The program name in each message.
     package var tag: String
 
-    /// Creates the settings.
+    /// Creates the settings for a syslog server.
     ///
     /// `facility` is the numeric syslog facility.
     package init(_ address: Address, facility: Int, tag: String) {

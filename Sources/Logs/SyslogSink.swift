@@ -10,14 +10,14 @@ final class SyslogSink: LogSink {
     private let resolver: SyslogHostResolver?
     private var socket: CInt = -1
     private var addresses: [SocketAddressBytes] = []
-    /// The address in use, or to be tried next.
+    /// The index of the syslog server address that is in use or will be tried next.
     private var addressIndex = 0
-    /// The number of addresses tried since the last success.
+    /// The number of syslog server addresses tried since the last success.
     private var triedAddressCount = 0
     private var isConnecting = false
     /// The unsent bytes of a partly sent TCP message, and the length of the log line that it came from.
     private var unsentRemainder: (message: ArraySlice<UInt8>, line: Int)?
-    private var unconfirmedDatagrams = UnconfirmedDatagrams()
+    private var unconfirmedDatagrams = SyslogResendBuffer()
 
     /// Creates a sink.
     ///
@@ -43,52 +43,54 @@ final class SyslogSink: LogSink {
         }
     }
 
-    private var isStream: Bool { if case .tcp = self.server.address { true } else { false } }
+    private var usesTCP: Bool { if case .tcp = self.server.address { true } else { false } }
 
     // MARK: Opening
 
-    func open() throws(LogFailure) {
+    func open() throws(LogDestinationError) {
         guard self.socket < 0 else { return }
         let addresses = try self.resolveServerAddresses()
         if addresses != self.addresses { (self.addresses, self.addressIndex) = (addresses, 0) }
         self.triedAddressCount = 0
-        let code = self.connectToNextAddress()
-        if code != 0 { throw LogFailure(subject: "cannot reach the syslog server", errno: code) }
+        let code = self.connectToNextReturningErrno()
+        if code != 0 { throw LogDestinationError(failedOperation: "cannot reach the syslog server", errno: code) }
     }
 
-    private func resolveServerAddresses() throws(LogFailure) -> [SocketAddressBytes] {
+    private func resolveServerAddresses() throws(LogDestinationError) -> [SocketAddressBytes] {
         if case .unix(let path) = self.server.address {
             guard let address = SocketAddressBytes(unixPath: path) else {
-                throw LogFailure(subject: "cannot reach the syslog server", errno: ENAMETOOLONG)
+                throw LogDestinationError(failedOperation: "cannot reach the syslog server", errno: ENAMETOOLONG)
             }
             return [address]
         }
-        switch self.resolver?.result {
+        switch self.resolver?.lookupResult {
         case .found(let addresses): return addresses
-        case .failed(let reason): throw LogFailure(subject: "cannot resolve syslog server: \(reason)", errno: 0)
-        case .inProgress, nil: throw LogFailure(subject: "waiting to resolve the syslog server's name", errno: EAGAIN)
+        case .failed(let reason):
+            throw LogDestinationError(failedOperation: "cannot resolve syslog server: \(reason)", errno: 0)
+        case .inProgress, nil:
+            throw LogDestinationError(failedOperation: "waiting to resolve the syslog server's name", errno: EAGAIN)
         }
     }
 
     /// Opens a socket to the next untried address.
     ///
     /// Returns 0 or an errno.
-    private func connectToNextAddress() -> CInt {
+    private func connectToNextReturningErrno() -> CInt {
         var code = EHOSTUNREACH
         while self.triedAddressCount < self.addresses.count {
-            code = self.open(self.addresses[self.addressIndex])
+            code = self.connectReturningErrno(to: self.addresses[self.addressIndex])
             if code == 0 { return 0 }
-            self.skipAddress()
+            self.advanceToNextAddress()
         }
         self.resolver?.refresh()
         return code
     }
 
-    private func open(_ address: SocketAddressBytes) -> CInt {
-        let kind = CInt((self.isStream ? SOCK_STREAM : SOCK_DGRAM).rawValue)
+    private func connectReturningErrno(to address: SocketAddressBytes) -> CInt {
+        let kind = CInt((self.usesTCP ? SOCK_STREAM : SOCK_DGRAM).rawValue)
         let socket = Glibc.socket(address.family, kind | CInt(SOCK_CLOEXEC.rawValue) | CInt(SOCK_NONBLOCK.rawValue), 0)
         guard socket >= 0 else { return errno }
-        if self.isStream, self.addresses.count > 1 {
+        if self.usesTCP, self.addresses.count > 1 {
             // Limit SYN retries, so that connecting times out after 3 seconds instead of two minutes.
             var repetitions: CInt = 1
             setsockopt(socket, CInt(IPPROTO_TCP), TCP_SYNCNT, &repetitions, socklen_t(MemoryLayout<CInt>.size))
@@ -100,18 +102,18 @@ final class SyslogSink: LogSink {
             return code
         }
         self.socket = socket
-        self.isConnecting = self.isStream
+        self.isConnecting = self.usesTCP
         self.unconfirmedDatagrams.restartForNewAddress()
         return 0
     }
 
-    private func skipAddress() {
+    private func advanceToNextAddress() {
         self.close()
         self.triedAddressCount += 1
         self.addressIndex = (self.addressIndex + 1) % max(1, self.addresses.count)
     }
 
-    /// Looks up the server again when logs are rotated, since it may have moved.
+    /// Discards the syslog server's cached DNS result on log rotation, since its address may have changed.
     func reopen() { self.resolver?.invalidate() }
 
     func close() {
@@ -122,7 +124,7 @@ final class SyslogSink: LogSink {
 
     // MARK: Writing
 
-    /// Sends the first line.
+    /// Sends the first log line in `bytes` as one syslog message.
     func write(_ bytes: UnsafeRawBufferPointer) -> LogWriteResult {
         let end = bytes.firstIndex(of: UInt8(ascii: "\n")) ?? bytes.endIndex
         let length = min(bytes.count, end + 1)
@@ -130,22 +132,22 @@ final class SyslogSink: LogSink {
         while true {
             let line = bytes[..<end]
             let result =
-                self.isStream ? self.sendOverTCP(line, length: length) : self.sendDatagram(line, length: length)
+                self.usesTCP ? self.sendOverTCP(line, length: length) : self.sendDatagram(line, length: length)
             guard case .failed(let code) = result else { return result }
-            self.skipAddress()
-            guard self.connectToNextAddress() == 0 else { return .failed(code) }
+            self.advanceToNextAddress()
+            guard self.connectToNextReturningErrno() == 0 else { return .failed(code) }
         }
     }
 
     private func sendDatagram(_ line: Slice<UnsafeRawBufferPointer>, length: Int) -> LogWriteResult {
         while let message = self.unconfirmedDatagrams.nextToResend() {
-            let code = self.send(message)
+            let code = self.sendReturningErrno(message)
             if code == EAGAIN || code == ENOBUFS { return .busy }
             guard code == 0 || code == EMSGSIZE else { return .failed(code) }
             self.unconfirmedDatagrams.markSent()
         }
         let message = self.formatter.message(for: line)
-        switch self.send(message) {
+        switch self.sendReturningErrno(message) {
         case 0:
             self.unconfirmedDatagrams.record(message)
             return .wrote(length)
@@ -155,7 +157,7 @@ final class SyslogSink: LogSink {
         }
     }
 
-    private func send(_ message: [UInt8]) -> CInt {
+    private func sendReturningErrno(_ message: [UInt8]) -> CInt {
         while true {
             guard Glibc.send(self.socket, message, message.count, CInt(MSG_NOSIGNAL)) < 0 else { return 0 }
             if errno != EINTR { return errno }

@@ -7,9 +7,9 @@ import NIOCore
 /// Builds the admin and metrics servers from the configuration, and holds their tokens.
 struct AdminServerFactory {
     private let configuration: Configuration
-    private let instance: Int?
+    private let instanceNumber: Int?
     /// The bearer tokens from `admin.token_file`, or nil if the admin API requires none.
-    private let tokens: AdminTokens?
+    private let adminTokens: AdminTokens?
     private let rolloutTokens: AdminTokens?
 
     /// Loads the token files, and throws if one is invalid.
@@ -17,16 +17,21 @@ struct AdminServerFactory {
     /// `instance` is the node's instance number on its host.
     init(_ configuration: Configuration, instance: Int?) throws {
         self.configuration = configuration
-        self.instance = instance
-        self.tokens = try configuration.adminAccess.tokenFile.map { try AdminTokens(path: $0) }
-        self.rolloutTokens = try configuration.rollouts?.tokenFile.map { try AdminTokens(path: $0) }
+        self.instanceNumber = instance
+        self.adminTokens = try configuration.adminAccess.tokenFile.map { try AdminTokens(tokenFilePath: $0) }
+        self.rolloutTokens = try configuration.rollouts?.tokenFile.map { try AdminTokens(tokenFilePath: $0) }
     }
 
-    /// Reads the token files again, and returns a closure that calls `use` and then activates the tokens.
-    func prepareTokenReload(after use: (@Sendable () -> Void)?) throws -> @Sendable () -> Void {
-        let (useTokens, useRolloutTokens) = (try self.tokens?.prepareReload(), try self.rolloutTokens?.prepareReload())
+    /// Rereads the admin and rollout token files, and returns a closure that activates the new tokens.
+    ///
+    /// The returned closure first calls the given one, so that other reloaded secrets are activated together with the
+    /// tokens.
+    func prepareTokenReload(beforeActivation: (@Sendable () -> Void)?) throws -> @Sendable () -> Void {
+        let (useTokens, useRolloutTokens) = (
+            try self.adminTokens?.prepareReload(), try self.rolloutTokens?.prepareReload()
+        )
         return {
-            use?()
+            beforeActivation?()
             useTokens?()
             useRolloutTokens?()
         }
@@ -36,46 +41,53 @@ struct AdminServerFactory {
     ///
     /// Each is nil if it has no address.
     func makeServers(
-        _ sources: AdminHandlers,
+        _ handlers: AdminHandlers,
         _ group: any EventLoopGroup,
         _ logger: Logger
     ) -> (admin: AdminServer?, metrics: MetricsServer?) {
-        (self.makeAdminServer(sources, group, logger), self.makeMetricsServer(sources, group, logger))
+        (self.makeAdminServer(handlers, group, logger), self.makeMetricsServer(handlers, group, logger))
     }
 
-    private func makeAdminServer(_ sources: AdminHandlers, _ group: any EventLoopGroup, _ logger: Logger)
+    private func makeAdminServer(_ handlers: AdminHandlers, _ group: any EventLoopGroup, _ logger: Logger)
         -> AdminServer?
     {
-        guard let endpoint = self.configuration.admin else { return nil }
+        guard let endpoint = self.configuration.adminAddress else { return nil }
         var access = self.configuration.adminAccess
-        access.otherAddresses = access.otherAddresses.map { $0.forInstance(self.instance) }
+        access.additionalListenAddresses = access.additionalListenAddresses.map { $0.forInstance(self.instanceNumber) }
         return AdminServer(
-            endpoint: endpoint.forInstance(self.instance),
+            endpoint: endpoint.forInstance(self.instanceNumber),
             access: access,
-            tokens: self.tokens,
+            tokens: self.adminTokens,
             rolloutTokens: self.rolloutTokens,
-            sources: sources,
+            sources: handlers,
             group: group,
             logger: logger
         )
     }
 
-    private func makeMetricsServer(_ sources: AdminHandlers, _ group: any EventLoopGroup, _ logger: Logger)
+    private func makeMetricsServer(_ handlers: AdminHandlers, _ group: any EventLoopGroup, _ logger: Logger)
         -> MetricsServer?
     {
-        self.configuration.metrics.map {
-            MetricsServer(endpoint: $0.forInstance(self.instance), sources: sources, group: group, logger: logger)
+        self.configuration.metricsAddress.map {
+            MetricsServer(
+                endpoint: $0.forInstance(self.instanceNumber),
+                sources: handlers,
+                group: group,
+                logger: logger
+            )
         }
     }
 
-    static func problems(ofTokens path: String) -> [FileProblem] {
+    static func validateTokenFile(at path: String) -> [ReferencedFileDiagnostic] {
         do throws(TokenFile.LoadError) {
             _ = try TokenFile.read(at: path)
         } catch {
-            return [FileProblem(error.description)]
+            return [ReferencedFileDiagnostic(error.description)]
         }
         var status = stat()
         guard stat(path, &status) == 0, status.st_mode & S_IROTH != 0 else { return [] }
-        return [FileProblem("\(path): the token file is world-readable; run chmod o-r on it", isWarning: true)]
+        return [
+            ReferencedFileDiagnostic("\(path): the token file is world-readable; run chmod o-r on it", isWarning: true)
+        ]
     }
 }

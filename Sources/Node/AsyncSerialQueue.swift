@@ -13,13 +13,13 @@ final class AsyncSerialQueue: Sendable {
     private let state = NIOLockedValueBox(State())
 
     /// Runs `body` exclusively and returns its result, or nil if the queue is full.
-    func run<Result: Sendable>(_ body: () async -> Result) async -> Result? {
-        guard await self.acquire() else { return nil }
+    func runUnlessQueueIsFull<Result: Sendable>(_ body: () async -> Result) async -> Result? {
+        guard await self.acquireUnlessQueueIsFull() else { return nil }
         defer { self.release() }
         return await body()
     }
 
-    private func acquire() async -> Bool {
+    private func acquireUnlessQueueIsFull() async -> Bool {
         await withCheckedContinuation { continuation in
             let isIn: Bool? = self.state.withLockedValue { state in
                 guard state.isBusy else {

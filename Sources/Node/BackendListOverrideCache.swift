@@ -7,14 +7,14 @@ final class BackendListOverrideCache: Sendable {
     /// A pool's parsed backend additions and removals, with the overrides they were parsed from.
     private struct Entry {
         var overrides: [BackendOverride]
-        var additions: [BackendAddition]
+        var additions: [PoolMembershipOverride]
     }
 
-    private let entries = Mutex<[String: Entry]>([:])
-    private let onChange: @Sendable ([String: [BackendAddition]]) -> Void
+    private let entriesByPool = Mutex<[String: Entry]>([:])
+    private let onChange: @Sendable ([String: [PoolMembershipOverride]]) -> Void
 
     /// Creates a cache that calls `onChange` with the additions and removals of all pools after each change.
-    init(onChange: @escaping @Sendable ([String: [BackendAddition]]) -> Void) {
+    init(onChange: @escaping @Sendable ([String: [PoolMembershipOverride]]) -> Void) {
         self.onChange = onChange
     }
 
@@ -22,7 +22,7 @@ final class BackendListOverrideCache: Sendable {
     ///
     /// Only changed pools are parsed again, because the others may have thousands of addresses.
     func apply(_ overrides: [BackendOverride]) {
-        let additions: [String: [BackendAddition]]? = self.entries.withLock { entries in
+        let additions: [String: [PoolMembershipOverride]]? = self.entriesByPool.withLock { entries in
             var next: [String: Entry] = [:]
             var rest = overrides.filter { $0.kind == .addition }[...]
             var isChanged = false
@@ -32,7 +32,7 @@ final class BackendListOverrideCache: Sendable {
                 if let known = entries[pool], known.overrides.elementsEqual(part) {
                     next[pool] = known
                 } else {
-                    let additions = part.compactMap { BackendAddition($0) }
+                    let additions = part.compactMap { PoolMembershipOverride($0) }
                     next[pool] = Entry(overrides: Array(part), additions: additions)
                     isChanged = true
                 }
@@ -45,8 +45,8 @@ final class BackendListOverrideCache: Sendable {
     }
 }
 
-extension BackendAddition {
-    /// Converts a presence override.
+extension PoolMembershipOverride {
+    /// Converts an override that adds or removes a backend.
     ///
     /// Returns nil for an address format from a newer release.
     fileprivate init?(_ backendOverride: BackendOverride) {
@@ -55,6 +55,9 @@ extension BackendAddition {
         else {
             return nil
         }
-        self.init(address: address, change: value == BackendOverride.removed ? .removed : .added(weight: Int(value)))
+        self.init(
+            address: address,
+            change: value == BackendOverride.removedFromPoolValue ? .removed : .added(weight: Int(value))
+        )
     }
 }

@@ -22,72 +22,75 @@ final class ConfigurationReloader: Sendable {
 
     private let proxy: ProxyServer
     private let discovery: Discovery
-    private let readiness: Readiness
+    private let readiness: NodeReadiness
     private let logger: Logger
-    private let load: @Sendable () throws(InvalidConfigurationError) -> Configuration
+    private let loadConfiguration: @Sendable () throws(InvalidConfigurationError) -> Configuration
     private let prepareKeyReload: @Sendable () throws -> @Sendable () -> Void
-    private let current: NIOLockedValueBox<MergedConfiguration>
+    private let activeConfiguration: NIOLockedValueBox<MergedConfiguration>
     /// The configuration errors from Docker and Kubernetes, shared with the admin API reports.
-    private let sourceErrors: NIOLockedValueBox<[OriginDiagnostic]>
-    private let pendingContainerUpdate = NIOLockedValueBox<PendingContainerUpdate?>(nil)
+    private let dynamicSourceErrors: NIOLockedValueBox<[ConfigurationSourceDiagnostic]>
+    private let pendingContainerUpdate = NIOLockedValueBox<PendingContainerConfigUpdate?>(nil)
     /// The reason the last update from each dynamic configuration source was rejected.
-    private let rejectionReasonBySource = NIOLockedValueBox<[FragmentSource: String]>([:])
-    private let queue = AsyncSerialQueue()
+    private let rejectionReasonBySource = NIOLockedValueBox<[DynamicConfigSourceKind: String]>([:])
+    private let reloadQueue = AsyncSerialQueue()
 
     /// Creates a reloader.
     ///
-    /// `load` reads the configuration again. `readKeys` reads the cluster's keys again and returns a closure that
-    /// activates them.
+    /// `loadConfiguration` reads the configuration again. `prepareKeyReload` reads the cluster's keys again and returns
+    /// a closure that activates them.
     init(
         of proxy: ProxyServer,
         discovery: Discovery,
-        readiness: Readiness,
+        readiness: NodeReadiness,
         configuration: MergedConfiguration,
-        sourceErrors: NIOLockedValueBox<[OriginDiagnostic]>,
+        sourceErrors: NIOLockedValueBox<[ConfigurationSourceDiagnostic]>,
         logger: Logger,
-        load: @escaping @Sendable () throws(InvalidConfigurationError) -> Configuration,
+        loadConfiguration: @escaping @Sendable () throws(InvalidConfigurationError) -> Configuration,
         prepareKeyReload: @escaping @Sendable () throws -> @Sendable () -> Void
     ) {
         self.proxy = proxy
         self.discovery = discovery
         self.readiness = readiness
         self.logger = logger
-        self.load = load
+        self.loadConfiguration = loadConfiguration
         self.prepareKeyReload = prepareKeyReload
-        self.current = NIOLockedValueBox(configuration)
-        self.sourceErrors = sourceErrors
-        self.logErrors(configuration.sourceErrors, known: [])
+        self.activeConfiguration = NIOLockedValueBox(configuration)
+        self.dynamicSourceErrors = sourceErrors
+        self.logErrors(configuration.dynamicSourceErrors, alreadyLogged: [])
     }
 
     /// The active shutdown settings.
-    var drainSettings: Configuration.Drain { self.current.withLockedValue { $0.file.drain } }
+    var drainSettings: Configuration.Drain { self.activeConfiguration.withLockedValue { $0.fileConfiguration.drain } }
 
     /// The active ACME settings.
-    var acmeSettings: ACMESettings? { self.current.withLockedValue { $0.file.certificates } }
+    var acmeSettings: ACMESettings? { self.activeConfiguration.withLockedValue { $0.fileConfiguration.acme } }
 
     /// The active Docker source, if any.
-    var dockerSource: DockerSource? { self.current.withLockedValue { $0.file.docker } }
+    var dockerSource: DockerSourceSettings? { self.activeConfiguration.withLockedValue { $0.fileConfiguration.docker } }
 
     /// The active configuration from the file alone.
-    var fileConfiguration: Configuration { self.current.withLockedValue { $0.file } }
+    var fileConfiguration: Configuration { self.activeConfiguration.withLockedValue { $0.fileConfiguration } }
 
     /// The active configuration, merged with all dynamic sources.
-    var effectiveConfiguration: Configuration { self.current.withLockedValue { $0.effective } }
+    var effectiveConfiguration: Configuration { self.activeConfiguration.withLockedValue { $0.effectiveConfiguration } }
 
     /// All configuration errors from dynamic sources (Docker and Kubernetes).
-    var allSourceErrors: [FragmentError] { self.current.withLockedValue { $0.sourceErrors } }
+    var allDynamicSourceErrors: [DynamicConfigDiagnostic] {
+        self.activeConfiguration.withLockedValue { $0.dynamicSourceErrors }
+    }
 
     /// Reloads the configuration.
     ///
     /// Errors change nothing, and are logged and returned.
     ///
     /// Concurrent calls are serialized, so each one reads the file after the call was made.
-    func run() async -> ReloadOutcome {
+    func reload() async -> ReloadOutcome {
         // A reload must not report readiness to systemd before startup has. Wait outside the reload queue, because
         // startup uses that queue too.
         await self.readiness.waitForStartupOrShutdown()
         let outcome =
-            await self.queue.run { await self.performReload() } ?? .unavailable("too many reloads are waiting")
+            await self.reloadQueue.runUnlessQueueIsFull { await self.performReload() }
+            ?? .unavailable("too many reloads are waiting")
         if case .unavailable(let reason) = outcome {
             self.logger.error("reload rejected", metadata: ["reason": "\(reason)"])
         }
@@ -97,41 +100,44 @@ final class ConfigurationReloader: Sendable {
     private func performReload() async -> ReloadOutcome {
         // A reload during shutdown would reopen the listeners.
         guard !self.readiness.isShuttingDown else { return .unavailable("the node is shutting down") }
-        ServiceManager.notifyReloading()
+        SystemdNotifier.notifyReloading()
         // Reopen a rotated access log even if the rest of the reload fails.
         self.proxy.accessLogs.reopen()
         let outcome: ReloadOutcome
         do {
-            if let failure = try await self.apply() {
-                self.logger.error("reloaded, except for a listener", metadata: ["reason": "\(failure)"])
-                outcome = .incomplete(["error: a listener is not open: \(failure)"])
+            if let failure = try await self.loadAndApplyConfiguration() {
+                self.logger.error("reloaded, but a listener failed to open", metadata: ["reason": "\(failure)"])
+                outcome = .incomplete(["error: cannot open a listener: \(failure)"])
             } else {
                 self.logger.notice("reloaded")
                 outcome = .applied
             }
         } catch let bad as InvalidConfigurationError {
-            outcome = .rejected(bad.lines)
-            self.logErrors(bad.lines)
+            outcome = .rejected(bad.messages)
+            self.logErrors(bad.messages)
         } catch {
             outcome = .rejected(["error: \(error)"])
             self.logErrors(["\(error)"])
         }
-        // Clear the cache of validated maps whether or not the reload succeeded.
-        ValidatedMapCache.shared.removeAll()
-        ServiceManager.notifyReady(status: "the last reload \(outcome.summary)")
+        // Release the map files that were cached during validation, whether or not the reload succeeded.
+        ParsedVariableMapFileCache.shared.removeAll()
+        self.readiness.recordReload(outcome)
+        SystemdNotifier.notifyReady(status: "the last reload \(outcome.summary)")
         return outcome
     }
 
     /// Resolves the backends of the active configuration and passes them to the data plane.
     func resolveBackends() async {
-        let found = await self.discovery.apply(self.current.withLockedValue { $0.effective })
+        let found = await self.discovery.apply(self.activeConfiguration.withLockedValue { $0.effectiveConfiguration })
         await self.proxy.updateBackends(Array(found.pools))
     }
 
     /// Applies newly discovered backend changes to the data plane, after any reload in progress.
     func applyBackendChanges() async {
         // If the queue is full, the changes are left for the next call.
-        _ = await self.queue.run { await self.proxy.updateBackends(self.discovery.takeChanges()) }
+        _ = await self.reloadQueue.runUnlessQueueIsFull {
+            await self.proxy.updateBackends(self.discovery.takeChangedPools())
+        }
     }
 
     private func logErrors(_ reasons: [String]) {
@@ -144,50 +150,59 @@ final class ConfigurationReloader: Sendable {
 
     /// Loads and applies the configuration.
     ///
-    /// Returns an error if everything except a listener was applied.
-    private func apply() async throws -> (any Error)? {
-        let current = self.current.withLockedValue { $0 }
-        let next = try await Self.parserThread.runIfActive { [load = self.load] in current.with(try load()) }
-        let configuration = next.file
-        let fixed = Self.keysRequiringRestart(from: current.file, to: configuration)
+    /// Returns an error, instead of throwing, if only a listener failed and the rest was applied.
+    private func loadAndApplyConfiguration() async throws -> (any Error)? {
+        let current = self.activeConfiguration.withLockedValue { $0 }
+        let next = try await Self.parserThread.runIfActive { [load = self.loadConfiguration] in
+            current.with(fileConfiguration: try load())
+        }
+        let configuration = next.fileConfiguration
+        let fixed = Self.keysRequiringRestart(from: current.fileConfiguration, to: configuration)
         guard fixed.isEmpty else {
             throw InvalidConfigurationError(
                 fixed.map { "error: \($0): cannot change in a running node; restart the node" }
             )
         }
         let useKeys = try self.prepareKeyReload()
-        let useAccessLog = try await self.proxy.accessLogs.open(for: configuration)
-        let failure = try await self.activate(next, cause: .file)
+        let useAccessLog = try await self.proxy.accessLogs.prepareLogSwitch(for: configuration)
+        let failure = try await self.activateReturningListenerError(next, cause: .file)
         useKeys()
         await useAccessLog()
-        Node.apply(configuration.log)
+        Node.applyLogSettings(configuration.log)
         return failure
     }
 
-    /// Switches the data plane to a configuration.
+    /// Switches the data plane to a new configuration.
     ///
-    /// Returns an error if everything except a listener was applied.
-    private func activate(_ next: MergedConfiguration, cause: ReloadCause) async throws -> (any Error)? {
+    /// If only a listener fails, the rest stays applied and the error is returned instead of thrown.
+    private func activateReturningListenerError(_ newConfiguration: MergedConfiguration, cause: ReloadCause)
+        async throws -> (any Error)?
+    {
         var failure: (any Error)?
         do {
-            try await self.proxy.reload(await self.discovery.apply(next.effective), cause: cause)
-        } catch let incomplete as IncompleteReload {
-            failure = incomplete.reason
+            try await self.proxy.reload(
+                await self.discovery.apply(newConfiguration.effectiveConfiguration),
+                cause: cause
+            )
+        } catch let incomplete as PartialReloadError {
+            failure = incomplete.underlyingError
         } catch {
-            // The previous pools stay in use, so point discovery back at them.
+            // The reload failed and the previous pools stay in use, so switch service discovery back to them.
             await self.resolveBackends()
             throw error
         }
-        self.commit(next)
+        self.recordAsActive(newConfiguration)
         return failure
     }
 
-    private func commit(_ next: MergedConfiguration) {
-        let known = self.current.withLockedValue { current in
-            defer { current = next }
-            return current.sourceErrors
+    private func recordAsActive(_ newConfiguration: MergedConfiguration) {
+        let known = self.activeConfiguration.withLockedValue { current in
+            defer { current = newConfiguration }
+            return current.dynamicSourceErrors
         }
-        if next.sourceErrors != known { self.logErrors(next.sourceErrors, known: Set(known)) }
+        if newConfiguration.dynamicSourceErrors != known {
+            self.logErrors(newConfiguration.dynamicSourceErrors, alreadyLogged: Set(known))
+        }
     }
 
     /// Returns the changed configuration keys that cannot be reloaded and require a restart.
@@ -195,9 +210,9 @@ final class ConfigurationReloader: Sendable {
         var keys: [String] = []
         if old.node != new.node { keys.append("node") }
         if old.cluster != new.cluster { keys.append("cluster") }
-        if old.health != new.health { keys.append("health") }
-        if old.admin != new.admin || old.adminAccess != new.adminAccess { keys.append("admin") }
-        if old.metrics != new.metrics { keys.append("metrics") }
+        if old.healthEndpoint != new.healthEndpoint { keys.append("health") }
+        if old.adminAddress != new.adminAddress || old.adminAccess != new.adminAccess { keys.append("admin") }
+        if old.metricsAddress != new.metricsAddress { keys.append("metrics") }
         if old.kubernetes != new.kubernetes { keys.append("kubernetes") }
         if old.rollouts != new.rollouts { keys.append("rollout") }
         return keys
@@ -206,63 +221,71 @@ final class ConfigurationReloader: Sendable {
 
 // MARK: Dynamic sources
 
-/// A container update that could not be applied.
-private struct PendingContainerUpdate {
-    var state: SourceState
-    var source: DockerSource
+/// A configuration update from Docker container labels that could not be applied and will be retried.
+private struct PendingContainerConfigUpdate {
+    var state: DynamicConfigSourceState
+    var source: DockerSourceSettings
 }
 
 extension ConfigurationReloader {
-    /// Replaces the configuration from containers without reading the file.
-    func update(_ containers: SourceState, of source: DockerSource) async {
+    /// Applies new configuration from Docker container labels, without rereading the configuration file.
+    func updateContainers(_ containers: DynamicConfigSourceState, from source: DockerSourceSettings) async {
         await self.readiness.waitForStartupOrShutdown()
-        while await self.queue.run({ await self.performUpdate(containers, of: source) }) == nil {
+        while await self.reloadQueue.runUnlessQueueIsFull({
+            await self.performContainerUpdate(containers, from: source)
+        }) == nil {
             // The reload queue is full, so wait and retry.
             guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
         }
     }
 
     /// Retries a failed container update, since a referenced file may have been missing only briefly.
-    func retryPendingUpdate() async {
+    func retryPendingContainerUpdate() async {
         guard self.pendingContainerUpdate.withLockedValue({ $0 }) != nil else { return }
-        _ = await self.queue.run {
+        _ = await self.reloadQueue.runUnlessQueueIsFull {
             guard let pending = self.pendingContainerUpdate.withLockedValue({ $0 }) else { return }
-            await self.performUpdate(pending.state, of: pending.source)
+            await self.performContainerUpdate(pending.state, from: pending.source)
         }
     }
 
     /// Replaces the configuration from Ingresses.
     ///
     /// Returns false if the update must be retried.
-    func update(ingresses: SourceState) async -> Bool {
+    func tryUpdate(ingresses: DynamicConfigSourceState) async -> Bool {
         await self.readiness.waitForStartupOrShutdown()
-        return await self.queue.run { await self.performUpdate(.kubernetes) { $0.with(ingresses: ingresses) } } ?? false
+        return await self.reloadQueue.runUnlessQueueIsFull {
+            await self.tryApplyUpdate(from: .kubernetes) { $0.with(ingressState: ingresses) }
+        }
+            ?? false
     }
 
-    private func performUpdate(_ containers: SourceState, of source: DockerSource) async {
-        let isUsed = await self.performUpdate(.docker) { $0.with(containers, of: source) }
+    private func performContainerUpdate(_ containers: DynamicConfigSourceState, from source: DockerSourceSettings) async
+    {
+        let isUsed = await self.tryApplyUpdate(from: .docker) { $0.with(containerState: containers, from: source) }
         self.pendingContainerUpdate.withLockedValue {
-            $0 = isUsed ? nil : PendingContainerUpdate(state: containers, source: source)
+            $0 = isUsed ? nil : PendingContainerConfigUpdate(state: containers, source: source)
         }
     }
 
-    /// Applies a change from one source.
+    /// Applies a configuration change from Docker or Kubernetes.
     ///
-    /// If it is rejected, logs the reason and returns false.
-    private func performUpdate(
-        _ source: FragmentSource,
+    /// If the change is rejected, logs the reason and returns false.
+    private func tryApplyUpdate(
+        from source: DynamicConfigSourceKind,
         _ change: @escaping @Sendable (MergedConfiguration) -> MergedConfiguration
     ) async -> Bool {
         guard !self.readiness.isShuttingDown else { return true }
-        let current = self.current.withLockedValue { $0 }
+        let current = self.activeConfiguration.withLockedValue { $0 }
         do {
             let next = try await Self.parserThread.runIfActive { change(current) }
-            if next.hasOnlyDifferentBackends(than: current) {
-                self.commit(next)
-                if next.effective.pools != current.effective.pools { await self.resolveBackends() }
+            if next.differsOnlyInBackends(from: current) {
+                self.recordAsActive(next)
+                if next.effectiveConfiguration.pools != current.effectiveConfiguration.pools {
+                    await self.resolveBackends()
+                }
             } else {
-                let failure = try await self.activate(next, cause: .source)
-                if let failure { self.logger.error("a listener is not open", metadata: ["reason": "\(failure)"]) }
+                let failure = try await self.activateReturningListenerError(next, cause: .source)
+                if let failure { self.logger.error("cannot open a listener", metadata: ["reason": "\(failure)"]) }
             }
             self.rejectionReasonBySource.withLockedValue { $0[source] = nil }
             return true
@@ -274,28 +297,28 @@ extension ConfigurationReloader {
                 return false
             }
             self.logger.error(
-                "changes of \(source.objectNoun) are not applied; will try again",
+                "cannot apply configuration changes from \(source.pluralObjectName); will try again",
                 metadata: ["reason": "\(error)"]
             )
             return false
         }
     }
 
-    private func logErrors(_ sourceErrors: [FragmentError], known: Set<FragmentError>) {
-        self.sourceErrors.withLockedValue {
-            $0 = sourceErrors.prefix(Self.maxLoggedErrors).map { OriginDiagnostic($0) }
+    private func logErrors(_ sourceErrors: [DynamicConfigDiagnostic], alreadyLogged: Set<DynamicConfigDiagnostic>) {
+        self.dynamicSourceErrors.withLockedValue {
+            $0 = sourceErrors.prefix(Self.maxLoggedErrors).map { ConfigurationSourceDiagnostic($0) }
         }
-        for failure in sourceErrors.filter({ !known.contains($0) }).prefix(Self.maxLoggedErrors) {
+        for failure in sourceErrors.filter({ !alreadyLogged.contains($0) }).prefix(Self.maxLoggedErrors) {
             self.logger.log(level: failure.isWarning ? .warning : .error, "\(failure)")
         }
     }
 }
 
-extension OriginDiagnostic {
-    fileprivate init(_ failure: FragmentError) {
-        let location = failure.path.isEmpty ? "" : "\(failure.path): "
+extension ConfigurationSourceDiagnostic {
+    fileprivate init(_ failure: DynamicConfigDiagnostic) {
+        let location = failure.keyPath.isEmpty ? "" : "\(failure.keyPath): "
         self.init(
-            origin: failure.origin,
+            sourceName: failure.origin,
             level: failure.isWarning ? "warning" : "error",
             text: location + failure.message
         )

@@ -4,45 +4,56 @@ import Discovery
 import HTTPClient
 import Kubernetes
 
-/// Streams the configuration that an engine's containers define, initially and after each change.
+/// Streams the Apus configuration defined by Docker container labels, initially and after each change.
 ///
 /// The stream ends with the consuming task.
-package typealias ContainerSource = @Sendable (DockerSource) -> AsyncStream<SourceState>
+package typealias ContainerConfigurationSource =
+    @Sendable (DockerSourceSettings) -> AsyncStream<DynamicConfigSourceState>
 
 extension Node {
     /// How long startup waits for the container engine before continuing with the file's configuration.
-    private static let engineStartupTimeout = Duration.seconds(3)
+    private static let containerEngineStartupTimeout = Duration.seconds(3)
 
     /// Streams the configuration defined by the container labels of a Docker engine.
-    @Sendable package static func containers(of docker: DockerSource) -> AsyncStream<SourceState> {
-        let reader = LabelReader(
-            listeners: docker.listeners,
-            tlsListeners: docker.tlsListeners,
-            checkRegex: { self.validateRegularExpression($0) },
+    @Sendable package static func containerUpdates(of docker: DockerSourceSettings) -> AsyncStream<
+        DynamicConfigSourceState
+    > {
+        let reader = ContainerLabelParser(
+            listeners: docker.listenerNames,
+            tlsListeners: docker.tlsListenerNames,
+            checkRegex: { self.regularExpressionError($0) },
             checkFile: { self.validateFile($0, isStrict: false) }
         )
-        let client = ConfigurationSourceClient(trusting: nil)
-        return ContainerWatch(using: { await client.queryEngine(docker.engine, $0, $1, $2) }, reader: reader).states
+        let client = DockerOrKubernetesHTTPClient(trusting: nil)
+        return ContainerEngineWatcher(
+            using: { await client.queryContainerEngine(docker.engineAddress, $0, $1, $2) },
+            labelReader: reader
+        ).configurationUpdates
     }
 
-    @Sendable package static func noContainers(of docker: DockerSource) -> AsyncStream<SourceState> {
+    @Sendable package static func emptyContainerUpdates(of docker: DockerSourceSettings) -> AsyncStream<
+        DynamicConfigSourceState
+    > {
         AsyncStream { $0.finish() }
     }
 
     /// Fetches the containers' configuration at startup, so their requests do not briefly get 404.
     ///
     /// - Returns: Nil if no engine is configured or it does not respond in time.
-    package static func initialContainers(for configuration: Configuration, of source: @escaping ContainerSource) async
-        -> SourceState?
+    package static func initialContainers(
+        for configuration: Configuration,
+        of source: @escaping ContainerConfigurationSource
+    ) async
+        -> DynamicConfigSourceState?
     {
         guard let docker = configuration.docker else { return nil }
-        return await withTaskGroup(of: SourceState?.self) { group in
+        return await withTaskGroup(of: DynamicConfigSourceState?.self) { group in
             group.addTask {
                 for await state in source(docker) { return state }
                 return nil
             }
             group.addTask {
-                try? await Task.sleep(for: Self.engineStartupTimeout)
+                try? await Task.sleep(for: Self.containerEngineStartupTimeout)
                 return nil
             }
             defer { group.cancelAll() }
@@ -53,30 +64,30 @@ extension Node {
 
 extension Node {
     /// Returns the current errors of the configured containers and Ingresses, one line each.
-    package static func sourceErrors(for configuration: Configuration) async -> [String] {
-        let containers = await self.initialContainers(for: configuration, of: self.containers)
+    package static func containerAndIngressErrors(for configuration: Configuration) async -> [String] {
+        let containers = await self.initialContainers(for: configuration, of: self.containerUpdates)
         var joined = MergedConfiguration(configuration, containers)
         if let ingresses = await self.ingressController(for: configuration)?.fetchOnce(for: configuration) {
-            joined = joined.with(ingresses: ingresses)
+            joined = joined.with(ingressState: ingresses)
         }
-        return joined.sourceErrors.map(\.description)
+        return joined.dynamicSourceErrors.map(\.description)
     }
 }
 
-extension ConfigurationSourceClient {
-    /// The maximum response size from the engine, enough for a few thousand containers.
-    private static let maxEngineResponseSize = 16 << 20
+extension DockerOrKubernetesHTTPClient {
+    /// The maximum size in bytes of a response from the container engine, enough for a few thousand containers.
+    private static let maxContainerAPIResponseSize = 16 << 20
 
-    fileprivate func queryEngine(
+    fileprivate func queryContainerEngine(
         _ engine: Endpoint,
         _ path: String,
         _ timeout: Duration,
         _ onChunk: (@Sendable ([UInt8]) -> Void)?
-    ) async -> ListFetchResult {
+    ) async -> HTTPFetchResult {
         let address = HTTPURL(path, at: engine)
         do throws(HTTPClient.Failure) {
             let response = try await self.send(
-                .init(address, timeout: timeout, maxSize: Self.maxEngineResponseSize, onChunk: onChunk)
+                .init(address, timeout: timeout, maxSize: Self.maxContainerAPIResponseSize, onBodyChunk: onChunk)
             )
             return .response(status: response.status, headers: response.headers, body: response.body)
         } catch {

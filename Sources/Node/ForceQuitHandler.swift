@@ -7,11 +7,12 @@ enum ForceQuitHandler {
     /// The shell's exit status for a process killed by SIGINT.
     private static let exitStatus: CInt = 128 + SIGINT
 
-    /// Starts counting signals before returning, so that the first one is not missed.
+    /// Installs the SIGINT handler, and waits until it is registered so that the first Ctrl-C is not missed.
     static func install() async {
         let source = DispatchSource.makeSignalSource(signal: SIGINT)
         var count: UInt = 0
-        // The handler retains its source for the life of the process. On a busy host, one event can stand for several signals.
+        // The handler captures the dispatch source, which keeps it alive for the life of the process. Dispatch may
+        // coalesce several signals into one event, so add their count.
         source.setEventHandler {
             count += source.data
             if count >= 2 { _exit(Self.exitStatus) }

@@ -10,18 +10,18 @@ extension MemberReport {
             state: State(rawValue: member.state.name) ?? .dead,
             address: member.address,
             host: member.metadata.host,
-            instance: member.metadata.instance == 0 ? nil : Int(member.metadata.instance),
+            instanceNumber: member.metadata.instance == 0 ? nil : Int(member.metadata.instance),
             zone: member.metadata.zone.isEmpty ? nil : member.metadata.zone,
             version: member.metadata.version,
             ready: member.metadata.isReady && (member.state == .alive || member.state == .suspect),
             draining: member.metadata.isDraining,
-            epoch: Int(clamping: member.identity.epoch),
+            startUnixMilliseconds: Int(clamping: member.identity.epoch),
             inFlight: member.inFlight,
             requestsPerSecond: member.requestsPerSecond,
-            ageSeconds: member.timeSinceLastSeen.map { $0 / .seconds(1) },
+            secondsSinceLastReport: member.timeSinceLastSeen.map { $0 / .seconds(1) },
             secondsSinceDeparture: member.timeSinceGone.map { $0 / .seconds(1) },
-            tcpOnly: member.isTCPOnly,
-            protocolNumber: member.protocolNumber.map { Int($0) },
+            isReachableOnlyOverTCP: member.isTCPOnly,
+            gossipProtocolVersion: member.protocolNumber.map { Int($0) },
             isLocal: member.isLocal
         )
     }
@@ -33,19 +33,19 @@ extension ClusterStatus {
         self.init(
             name: report.clusterName,
             keyID: report.keyID,
-            insecure: report.isInsecure,
-            joined: report.isJoined,
-            isAlone: report.isAlone,
-            isIsolated: report.isIsolated,
-            protocolNumber: Int(report.commonProtocol),
-            missingSeeds: report.missingSeeds.map { .init($0) },
-            blockedMembers: report.blockedMembers.map { .init($0) }
+            isEncryptionDisabled: report.isInsecure,
+            hasJoined: report.isJoined,
+            hasNoLivePeers: report.hasNoLivePeers,
+            isCutOffFromRemoteSeeds: report.isIsolatedFromRemoteSeeds,
+            gossipProtocolVersion: Int(report.lowestGossipProtocolVersion),
+            missingSeeds: report.failingSeeds.map { .init($0) },
+            blockedMembers: report.memberConnectivityProblems.map { .init($0) }
         )
     }
 }
 
 extension ClusterStatus.PeerProblem {
-    fileprivate init(_ trouble: ClusterReport.Problem) {
-        self.init(name: trouble.name, code: trouble.kind, message: trouble.message)
+    fileprivate init(_ problem: ClusterReport.Problem) {
+        self.init(name: problem.name, code: problem.kind, message: problem.message)
     }
 }

@@ -3,75 +3,79 @@ import ApusConfiguration
 /// The node's effective configuration: the file merged with fragments from containers and Kubernetes.
 struct MergedConfiguration: Sendable {
     /// The configuration from the configuration file, without Docker or Kubernetes fragments.
-    private(set) var file: Configuration
-    private(set) var effective: Configuration
-    /// The errors in dynamic sources.
-    private(set) var sourceErrors: [FragmentError] = []
+    private(set) var fileConfiguration: Configuration
+    private(set) var effectiveConfiguration: Configuration
+    /// The configuration errors in container labels and Kubernetes objects.
+    private(set) var dynamicSourceErrors: [DynamicConfigDiagnostic] = []
     /// The configuration from containers, or nil until the engine has responded.
-    private var containers: SourceState?
-    /// The Docker engine that `containers` came from.
-    private var source: DockerSource?
+    private var containerState: DynamicConfigSourceState?
+    /// The Docker engine that `containerState` came from.
+    private var dockerSource: DockerSourceSettings?
     /// The configuration from Ingresses, or nil until they are loaded.
-    private var ingresses: SourceState?
-    private var merger: FragmentMerger
+    private var ingressState: DynamicConfigSourceState?
+    private var merger: ConfigFragmentMerger
 
-    /// Merges a file with the containers of the engine that it configures.
-    init(_ file: Configuration, _ containers: SourceState?) {
-        (self.file, self.effective, self.containers, self.source) = (file, file, containers, file.docker)
-        self.merger = FragmentMerger(host: file.cluster == nil ? nil : file.node.host ?? Node.hostName())
+    /// Merges the configuration file's settings with the configuration from Docker container labels, if any.
+    init(_ file: Configuration, _ containers: DynamicConfigSourceState?) {
+        (self.fileConfiguration, self.effectiveConfiguration, self.containerState, self.dockerSource) = (
+            file, file, containers, file.docker
+        )
+        self.merger = ConfigFragmentMerger(host: file.cluster == nil ? nil : file.node.host ?? Node.hostName())
         self.merge()
     }
 
-    /// Returns a copy with a new file configuration.
+    /// Returns a copy that uses a newly loaded configuration file.
     ///
-    /// Containers are ignored if it names a different Docker engine.
-    func with(_ file: Configuration) -> Self {
+    /// The configuration from container labels is ignored if the new file names a different Docker engine.
+    func with(fileConfiguration: Configuration) -> Self {
         var next = self
-        next.file = file
+        next.fileConfiguration = fileConfiguration
         next.merge()
         return next
     }
 
     /// Returns a copy with updated configuration from Docker containers.
-    func with(_ containers: SourceState, of source: DockerSource) -> Self {
+    func with(containerState: DynamicConfigSourceState, from source: DockerSourceSettings) -> Self {
         var next = self
-        (next.containers, next.source) = (containers, source)
+        (next.containerState, next.dockerSource) = (containerState, source)
         next.merge()
         return next
     }
 
-    func with(ingresses: SourceState) -> Self {
+    func with(ingressState: DynamicConfigSourceState) -> Self {
         var next = self
-        next.ingresses = ingresses
+        next.ingressState = ingressState
         next.merge()
         return next
     }
 
     private mutating func merge() {
-        let containers = self.file.docker == self.source ? self.containers : nil
-        (self.effective, self.sourceErrors) = self.merger.merge(
-            containers?.fragments ?? FragmentTable(),
-            self.ingresses?.fragments ?? FragmentTable(),
-            to: self.file,
-            checkRegex: Node.validateRegularExpression,
+        let containers = self.fileConfiguration.docker == self.dockerSource ? self.containerState : nil
+        (self.effectiveConfiguration, self.dynamicSourceErrors) = self.merger.merge(
+            containers?.fragments ?? ConfigurationFragmentTable(),
+            self.ingressState?.fragments ?? ConfigurationFragmentTable(),
+            into: self.fileConfiguration,
+            checkRegex: Node.regularExpressionError,
             checkFile: { Node.validateFile($0, isStrict: false) }
         )
-        let own = [(FragmentSource.docker, containers), (.kubernetes, self.ingresses)]
-        // Only the first errors are shown, so start with unavailable sources, which explain many others.
+        let own = [(DynamicConfigSourceKind.docker, containers), (.kubernetes, self.ingressState)]
+        // List failures to watch Docker or Kubernetes first: they explain many other errors, and only the start of the list is shown.
         let sourceWarnings = own.compactMap { source, state in
-            state?.watchError.map { FragmentError(origin: source.rawValue, path: "", message: $0, isWarning: true) }
+            state?.watchError.map {
+                DynamicConfigDiagnostic(origin: source.rawValue, keyPath: "", message: $0, isWarning: true)
+            }
         }
-        self.sourceErrors = sourceWarnings + self.sourceErrors + own.flatMap { $0.1?.diagnostics ?? [] }
+        self.dynamicSourceErrors = sourceWarnings + self.dynamicSourceErrors + own.flatMap { $0.1?.diagnostics ?? [] }
     }
 
     /// Whether the configurations differ at most in their backend lists, which can change without a reload.
-    func hasOnlyDifferentBackends(than other: Self) -> Bool {
-        let (own, others) = (self.effective.pools, other.effective.pools)
+    func differsOnlyInBackends(from other: Self) -> Bool {
+        let (own, others) = (self.effectiveConfiguration.pools, other.effectiveConfiguration.pools)
         guard own.count == others.count,
             own.indices(differingFrom: others).allSatisfy({ own[$0].hasSameSettings(as: others[$0]) })
         else { return false }
-        var former = other.effective
-        former.pools = self.effective.pools
-        return former == self.effective
+        var former = other.effectiveConfiguration
+        former.pools = self.effectiveConfiguration.pools
+        return former == self.effectiveConfiguration
     }
 }

@@ -13,21 +13,21 @@ import Statistics
 extension Node {
     /// Creates the handlers through which admin endpoints get reports and execute commands.
     static func makeAdminHandlers(
-        _ part: ClusterContext,
-        _ parts: NodeComponents,
+        _ context: ClusterContext,
+        _ components: NodeComponents,
         _ discovery: Discovery,
-        _ observer: StatisticsSampler,
+        _ sampler: StatisticsSampler,
         _ certificates: CertificateManager,
-        _ host: HostCoordinator,
-        overrides: ClusterService
+        _ hostCoordinator: SameHostInstanceCoordinator,
+        clusterService: ClusterService
     ) -> AdminHandlers {
-        let (proxy, reload, readiness) = (parts.proxy, parts.reloader, parts.readiness)
-        let cluster = part.configuration.cluster == nil ? nil : overrides
-        let (name, instance, started) = (part.name, part.instance, ContinuousClock.now)
-        let listed = BackendListAdmin(cluster: overrides, discovery: discovery, reloader: reload)
-        let overrideAdmin = OverrideAdmin(cluster: overrides, discovery: discovery)
+        let (proxy, reload, readiness) = (components.proxy, components.reloader, components.readiness)
+        let cluster = context.configuration.cluster == nil ? nil : clusterService
+        let (name, instance, started) = (context.name, context.instance, ContinuousClock.now)
+        let listed = AddRemoveBackendCommandHandler(cluster: clusterService, discovery: discovery, reloader: reload)
+        let overrideAdmin = BackendOverrideAdmin(cluster: clusterService, discovery: discovery)
         let localNode = StatisticsSampler.LocalNode(name: name, cluster: cluster) { inFlight in
-            .standalone(name: name, instance: instance, readiness: readiness, inFlight: inFlight)
+            .standalone(name: name, instanceNumber: instance, readiness: readiness, inFlightCount: inFlight)
         }
         return AdminHandlers(
             status: {
@@ -37,25 +37,27 @@ extension Node {
                     readiness: readiness,
                     uptimeSeconds: (ContinuousClock.now - started) / .seconds(1),
                     inFlight: await proxy.inFlightCount(),
-                    listeners: proxy.listeners,
+                    listeners: proxy.listenerAddresses,
                     cluster: await cluster?.report()
                 )
             },
             pools: { await Self.report(proxy, discovery, readiness).pools },
-            backends: { pool, name in await proxy.report(ofBackend: name, in: pool) },
-            sourceErrors: { observer.sourceErrors.withLockedValue { $0 } },
+            backends: { pool, name in await proxy.report(ofBackend: name, inPool: pool) },
+            configurationSourceErrors: { sampler.dynamicSourceErrors.withLockedValue { $0 } },
             members: {
                 if let cluster { return await cluster.report().members.map { MemberReport($0) } }
                 return [localNode.standaloneMember(await proxy.inFlightCount())]
             },
-            overview: { await observer.overview($0, at: localNode) },
-            timeSeries: { await observer.timeSeries($0, at: localNode) },
-            override: { await Self.applyOverride($0, proxy: proxy, discovery: discovery, cluster: overrides) },
+            clusterOverview: { await sampler.overview($0, at: localNode) },
+            timeSeries: { await sampler.timeSeries($0, at: localNode) },
+            applyBackendOverride: {
+                await Self.applyBackendOverride($0, proxy: proxy, discovery: discovery, cluster: clusterService)
+            },
             forgetMember: { await Self.forgetMember($0, cluster: cluster) },
             checkConnectivity: { await cluster?.surveyConnectivity().map { ConnectivityReport($0) } },
             backendListOverrides: { await listed.report() },
             changeBackendList: { await listed.execute($0) },
-            overrides: { await overrideAdmin.report() },
+            backendOverrides: { await overrideAdmin.report() },
             removeOverrides: { pool, backend in
                 let outcome = await overrideAdmin.removeOverrides(pool: pool, backend: backend)
                 await reload.applyBackendChanges()
@@ -63,16 +65,16 @@ extension Node {
             },
             certificates: { await certificates.statuses().map { CertificateReport($0) } },
             renewCertificate: { await Self.renewCertificate($0, certificates) },
-            reload: { await reload.run() },
+            reload: { await reload.reload() },
             metrics: {
-                Metrics.families(
+                NodeMetricCatalog.families(
                     await Self.report(proxy, discovery, readiness),
                     certificates: await certificates.statuses(),
                     cluster: await cluster?.report()
                 )
             },
             readiness: { readiness.report },
-            hostReadiness: { host.readinessReport },
+            hostReadiness: { hostCoordinator.readinessReport },
             isLive: { readiness.isLive }
         )
     }
@@ -83,28 +85,28 @@ extension Node {
     private static func report(
         _ proxy: ProxyServer,
         _ discovery: Discovery,
-        _ readiness: Readiness
+        _ readiness: NodeReadiness
     ) async -> NodeReport {
         var report = await proxy.report()
         report.isReady = readiness.report.ready
-        report.droppedLogLines = Int(clamping: NodeLog.shared.droppedLines)
+        report.droppedLogLines = Int(clamping: NodeLog.shared.droppedLineCount)
         let sources = Dictionary(grouping: discovery.sourceStatuses, by: \.pool)
         for index in report.pools.indices {
-            report.pools[index].sources = sources[report.pools[index].name, default: []].map { .init($0) }
+            report.pools[index].discoverySources = sources[report.pools[index].name, default: []].map { .init($0) }
         }
         return report
     }
 
-    /// Sets or clears a backend override.
-    private static func applyOverride(
-        _ command: BackendCommand,
+    /// Executes an admin command that sets or clears a backend's weight or drain override.
+    private static func applyBackendOverride(
+        _ command: BackendOverrideCommand,
         proxy: ProxyServer,
         discovery: Discovery,
         cluster: ClusterService
-    ) async -> CommandOutcome {
-        let (subject, value) = (command.subject, command.value)
+    ) async -> AdminCommandOutcome {
+        let (subject, value) = (command.overrideSubject, command.weightOrDrainFlag)
         // An override of a configured backend that resolves to several addresses applies to all of them.
-        let backends = await proxy.report(ofBackend: command.backend, in: command.pool)
+        let backends = await proxy.report(ofBackend: command.backend, inPool: command.pool)
         var isKnown = backends?.isEmpty == false
         // An override can be cleared even if its backend no longer exists.
         if !isKnown, value == nil {
@@ -117,12 +119,12 @@ extension Node {
                     : "pool \(command.pool) has no backend named \(command.backend)"
             )
         }
-        let origin = discovery.origin(of: command.backend, in: command.pool)
-        let expiry = command.expiry(now: WallClock.milliseconds, origin: origin)
+        let origin = discovery.origin(ofBackend: command.backend, inPool: command.pool)
+        let expiry = command.overrideExpiry(now: WallClock.unixMilliseconds, origin: origin)
         guard await cluster.setOverride(subject, value: value, expiry: expiry) else {
             return .unavailable("the node is starting or shutting down, or has too many overrides")
         }
-        return await cluster.waitUntilSaved(.override).map { .notPersisted($0) } ?? .done
+        return await cluster.waitUntilOverridesSaved(.override).map { .notPersisted($0) } ?? .done
     }
 }
 
@@ -131,7 +133,7 @@ extension StatusReport {
     fileprivate init(
         name: String,
         instance: Int?,
-        readiness: Readiness,
+        readiness: NodeReadiness,
         uptimeSeconds: Double,
         inFlight: Int,
         listeners: [(name: String, address: Endpoint)],
@@ -139,7 +141,7 @@ extension StatusReport {
     ) {
         self.init(
             name: name,
-            instance: instance,
+            instanceNumber: instance,
             version: BuildInfo.version,
             draining: readiness.isDraining,
             readiness: readiness.report,
@@ -154,7 +156,7 @@ extension StatusReport {
 
 extension MemberReport {
     /// The member report of a standalone node.
-    fileprivate static func standalone(name: String, instance: Int?, readiness: Readiness, inFlight: Int)
+    fileprivate static func standalone(name: String, instanceNumber: Int?, readiness: NodeReadiness, inFlightCount: Int)
         -> MemberReport
     {
         MemberReport(
@@ -162,27 +164,27 @@ extension MemberReport {
             state: .alive,
             address: "",
             host: Node.hostName(),
-            instance: instance,
+            instanceNumber: instanceNumber,
             version: BuildInfo.version,
             ready: readiness.report.ready,
             draining: readiness.isDraining,
-            epoch: 0,
-            inFlight: inFlight,
-            ageSeconds: 0,
+            startUnixMilliseconds: 0,
+            inFlight: inFlightCount,
+            secondsSinceLastReport: 0,
             isLocal: true
         )
     }
 }
 
-extension PoolReport.Source {
+extension PoolReport.DiscoverySource {
     fileprivate init(_ source: DiscoverySourceStatus) {
         self.init()
         self.kind = source.kind.rawValue
         self.name = source.name
         self.state = source.state.rawValue
-        self.entries = source.count
-        self.ageSeconds = source.age.map { $0 / .seconds(1) }
-        self.failures = source.failureCount
-        self.error = source.error
+        self.entryCount = source.entryCount
+        self.secondsSinceLastSuccess = source.timeSinceLastSuccess.map { $0 / .seconds(1) }
+        self.failedLookupCount = source.failedLookupCount
+        self.lastLookupError = source.error
     }
 }

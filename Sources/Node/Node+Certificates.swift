@@ -12,53 +12,55 @@ import ServiceLifecycle
 extension Node {
     /// Creates the ACME certificate manager, which shares certificates only if cluster traffic is encrypted.
     static func makeCertificateManager(
-        _ part: ClusterContext,
+        _ context: ClusterContext,
         _ proxy: ProxyServer,
-        _ readiness: Readiness,
-        _ lookup: any NameLookup,
+        _ readiness: NodeReadiness,
+        _ resolver: any NameResolver,
         _ eventLoop: any EventLoop
     ) -> CertificateManager {
-        let logger = part.logger
-        let security = part.configuration.cluster?.security
-        if case .insecure? = security, part.configuration.certificates != nil {
+        let logger = context.logger
+        let security = context.configuration.cluster?.security
+        if case .insecure? = security, context.configuration.acme != nil {
             logger.error("an insecure cluster does not share private keys, so this node orders its own certificates")
         }
         let isShared = if case .keyFile? = security { true } else { false }
         return CertificateManager(
-            name: part.name,
+            name: context.name,
             isSharedWithCluster: isShared,
-            directory: part.configuration.node.stateDirectory,
-            issued: proxy.issuedCertificates,
+            directory: context.configuration.node.stateDirectory,
+            issuedCertificates: proxy.issuedCertificates,
             listeners: { proxy.tlsListeners },
             readiness: readiness,
-            resolveCNAME: { await lookup.cnameTarget(of: $0) },
+            resolveCNAME: { await resolver.cnameTarget(of: $0) },
             eventLoop: eventLoop,
             logger: logger
         )
     }
 
     /// Forces the renewal of a domain name's ACME certificate.
-    static func renewCertificate(_ name: String, _ certificates: CertificateManager) async -> CommandOutcome {
-        await certificates.renew(name)
-            ? .done : .notFound("no certificate is ordered for \(name.prefix(253)); apus certificates lists the names")
+    static func renewCertificate(_ name: String, _ certificates: CertificateManager) async -> AdminCommandOutcome {
+        await certificates.forceRenewal(of: name)
+            ? .done : .notFound("no ACME certificate is managed for \(name.prefix(253)); see apus certificates")
     }
 }
 
-extension Readiness: CertificateReadiness {}
+extension NodeReadiness: CertificateReadinessObserver {}
 
-extension ClusterService: CertificatePeers {}
+extension ClusterService: CertificateSyncTransport {}
 
 /// Keeps the certificate manager in sync with the active configuration.
-struct CertificateService: Service {
-    /// The interval for checking the configuration and the certificate files, which take precedence over ACME.
-    private static let interval = Duration.seconds(1)
+struct CertificateSyncService: Service {
+    /// How often to check the configuration and certificate files for changes to the domains that need ACME certificates.
+    ///
+    /// A certificate file takes precedence over ACME.
+    private static let checkInterval = Duration.seconds(1)
 
     let manager: CertificateManager
     let reloader: ConfigurationReloader
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
-            while (try? await Task.sleep(for: Self.interval)) != nil {
+            while (try? await Task.sleep(for: Self.checkInterval)) != nil {
                 await self.manager.configure(self.reloader.acmeSettings)
             }
         }
@@ -69,15 +71,15 @@ struct CertificateService: Service {
 extension CertificateReport {
     /// Converts a certificate status to its admin API form.
     init(_ status: CertificateStatus) {
-        let now = Int(WallClock.milliseconds / 1_000)
+        let now = Int(WallClock.unixMilliseconds / 1_000)
         self.init(
-            name: status.name,
+            domainName: status.name,
             issuer: status.issuer,
             secondsUntilExpiry: status.notAfter.map { $0 - now },
             secondsUntilRenewal: status.nextOrderAt.map { max(0, $0 - now) },
             orderingMember: status.orderingMember,
-            failures: status.failures,
-            error: status.error,
+            failedAttemptCount: status.failures,
+            lastError: status.error,
             challengeType: status.challengeType
         )
     }

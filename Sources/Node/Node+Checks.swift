@@ -9,8 +9,8 @@ import TLS
 /// Validation of regexes and referenced files, which the configuration module cannot do itself.
 extension Node {
     /// Returns the error in a route's regex, or nil if it is valid.
-    package static func validateRegularExpression(_ pattern: String) -> String? {
-        RegularExpression.validate(pattern)
+    package static func regularExpressionError(_ pattern: String) -> String? {
+        RegularExpression.compilationError(for: pattern)
     }
 
     /// Validates a file that the configuration references, such as a certificate.
@@ -20,19 +20,19 @@ extension Node {
     ///   - isStrict: Whether an expired or not yet valid certificate is an error. True for a configuration check, and
     ///     false at startup, where the node still has other names to serve.
     /// - Returns: The problems found, each with a remedy.
-    package static func validateFile(_ file: ConfiguredFile, isStrict: Bool) -> [FileProblem] {
+    package static func validateFile(_ file: ReferencedFile, isStrict: Bool) -> [ReferencedFileDiagnostic] {
         switch file {
-        case .sharedKeys(let path): Self.problems(ofKeys: path)
-        case .clusterKeys(let path): Self.problems(ofClusterKeys: path)
-        case .adminTokens(let path): AdminServerFactory.problems(ofTokens: path)
-        case .accountKey(let path): CertificateOrder.problems(ofKey: path)
-        case .backends(let path): Self.problems(ofBackends: path, isStrict: isStrict)
-        case .users, .jwks, .passwordHash: AuthFileValidator.problems(of: file)
+        case .sharedKeys(let path): Self.validateKeyFile(at: path)
+        case .clusterKeys(let path): Self.validateClusterKeyFile(at: path)
+        case .adminTokens(let path): AdminServerFactory.validateTokenFile(at: path)
+        case .accountKey(let path): ACMEOrderRunner.diagnostics(forEABKeyFile: path)
+        case .backends(let path): Self.validateBackendListFile(at: path, isStrict: isStrict)
+        case .users, .jwks, .passwordHash: CredentialFileValidator.diagnostics(for: file)
         case .blocklist(let path): IPBlocklist.problems(ofFile: path)
         case .errorPage(let path): ErrorPageLoadError.problems(ofPage: path)
-        case .directory(let path): StaticFileServer.problems(of: path)
+        case .directory(let path): StaticFileServer.documentRootProblems(of: path)
         case .map(let path, let kind, let ignoresCase):
-            MapTable.problems(of: path, kind, ignoresCase: ignoresCase)
+            VariableMapTable.problems(inMapFile: path, kind, ignoresCase: ignoresCase)
         case .certificate, .key, .caFile, .crlFile, .suppliedCertificate, .suppliedTrust, .clientPolicy:
             TLSFileValidator.problems(of: file, isStrict: isStrict)
         }

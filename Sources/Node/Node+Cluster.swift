@@ -20,18 +20,20 @@ extension Node {
         /// The node's instance number on its host.
         var instance: Int?
         var logger: Logger
-        /// Serves Kubernetes objects to other members.
+        /// The Ingress controller, which also shares its cached Kubernetes objects with other cluster members.
         ///
         /// Nil if Kubernetes is not configured.
         let ingressController: IngressController?
         let rpc: MemberRPC
 
-        var membershipMarker: MembershipMarker { MembershipMarker(in: self.configuration.node.stateDirectory) }
+        var membershipMarker: ClusterMembershipMarkerFile {
+            ClusterMembershipMarkerFile(in: self.configuration.node.stateDirectory)
+        }
 
         init(configuration: Configuration, name: String, instance: Int?, logger: Logger) {
             (self.configuration, self.name, self.instance, self.logger) = (configuration, name, instance, logger)
             self.ingressController = Node.ingressController(for: configuration)
-            self.rpc = MemberRPC(node: name, hasClusterKey: configuration.sharesSecrets)
+            self.rpc = MemberRPC(node: name, hasClusterKey: configuration.canSendSecretsToMembers)
         }
     }
 
@@ -40,32 +42,32 @@ extension Node {
     /// Without a `cluster` section, the node is a cluster of one.
     ///
     /// - Parameters:
-    ///   - part: The node's identity and configuration.
+    ///   - context: The node's identity and configuration.
     ///   - proxy: Receives the members' reports.
     ///   - discovery: Receives added and removed backends, and queries members for names.
     ///   - readiness: Is notified when the node has joined.
-    ///   - observer: Handles members' queries for this node's statistics.
+    ///   - sampler: Handles members' queries for this node's statistics.
     ///   - certificates: Shares certificates with the members.
-    ///   - review: Tracks which backends the members report.
+    ///   - overrideCleanup: Tracks which backends the members report.
     ///   - eventLoop: The control loop.
     /// - Returns: The service, not yet running.
     /// - Throws: If an address or the key file is invalid.
     static func makeCluster(
-        _ part: ClusterContext,
-        proxy: ProxyServer,
-        discovery: Discovery,
-        readiness: Readiness,
-        observer: StatisticsSampler,
-        certificates: CertificateManager,
-        review: OverrideCleanupService,
-        eventLoop: any EventLoop
+        _ context: ClusterContext,
+        _ proxy: ProxyServer,
+        _ discovery: Discovery,
+        _ readiness: NodeReadiness,
+        _ sampler: StatisticsSampler,
+        _ certificates: CertificateManager,
+        _ overrideCleanup: BackendOverrideCleanupService,
+        on eventLoop: any EventLoop
     ) throws -> ClusterService {
-        let section = part.configuration.cluster?.forInstance(part.instance)
+        let section = context.configuration.cluster?.forInstance(context.instance)
         var hooks = ClusterHooks()
         let additions = BackendListOverrideCache { discovery.apply($0) }
-        let (dataPlane, quic, rpc) = (proxy.cluster, proxy.quic, part.rpc)
-        let host = part.configuration.node.host ?? self.hostName()
-        discovery.protectAdminPorts(upToInstance: part.instance ?? 1)
+        let (dataPlane, quic, rpc) = (proxy.clusterBridge, proxy.quicSharedState, context.rpc)
+        let host = context.configuration.node.host ?? self.hostName()
+        discovery.forbidAdminPortsAsBackends(instanceCount: context.instance ?? 1)
         if section == nil {
             hooks.onViewChanged = { view in
                 dataPlane.apply(view.overrides)
@@ -74,102 +76,116 @@ extension Node {
         } else {
             hooks.onViewChanged = { view in
                 dataPlane.apply(view)
-                quic.apply(view)
+                quic.updateMembers(from: view)
                 additions.apply(view.overrides)
-                certificates.apply(view)
-                rpc.apply(view)
+                certificates.updateMembers(from: view)
+                rpc.updateMembers(from: view)
                 for member in view.members where member.metadata.host == host {
-                    discovery.protectAdminPorts(upToInstance: Int(member.metadata.instance))
+                    discovery.forbidAdminPortsAsBackends(instanceCount: Int(member.metadata.instance))
                 }
             }
-            hooks.onCertificateDigest = { certificates.didReceiveDigest($1, by: $0) }
-            hooks.certificates = { certificates.respond($0, of: $1) }
-            hooks.localLookupResult = { discovery.lookupResult(for: $0) }
-            let ingresses = part.configuration.sharesSecrets ? part.ingressController : nil
-            hooks.onPeerQuery = { rpc.handle($0) ?? ingresses?.respond($0) ?? observer.handleQuery($0) }
-            hooks.onLoad = { member, report, now in
+            hooks.onCertificateDigest = { certificates.didReceiveDigest($1, from: $0) }
+            hooks.onCertificateRequest = { certificates.respondToPull($0, from: $1) }
+            hooks.localDNSResult = { discovery.lookupResult(for: $0) }
+            let ingresses = context.configuration.canSendSecretsToMembers ? context.ingressController : nil
+            hooks.onPeerQuery = {
+                rpc.dispatchRequest($0) ?? ingresses?.respondToMemberQuery($0) ?? sampler.respondToMemberQuery($0)
+            }
+            hooks.onLoadReport = { member, report, now in
                 dataPlane.receive(report, from: member, at: now)
-                review.observe(report, at: now)
+                overrideCleanup.recordReportedBackends(in: report, at: now)
             }
-            hooks.forward(to: dataPlane)
-            hooks.onJoined = {
-                readiness.markClusterJoined()
-                part.membershipMarker.create()
-                certificates.didJoinCluster()
-            }
-            hooks.onNoPeersFound = {
-                readiness.markClusterUnreachable()
-                part.membershipMarker.create()
-                certificates.didJoinCluster()
-            }
-            hooks.onRenamed = { readiness.recordConflictName($0) }
+            hooks.connectCallbacks(to: dataPlane)
+            self.setClusterJoinHooks(&hooks, context, readiness, certificates)
         }
         let cluster = try ClusterService(
-            settings: self.clusterSettings(part, section),
+            settings: self.clusterSettings(context, section),
             hooks: hooks,
             eventLoop: eventLoop,
-            wallClock: { WallClock.milliseconds },
-            logger: part.logger
+            wallClock: { WallClock.unixMilliseconds },
+            logger: context.logger
         )
-        review.setCluster(cluster)
+        overrideCleanup.setCluster(cluster)
         guard section != nil else { return cluster }
-        discovery.apply(PeerListQueries(of: cluster))
-        certificates.share(with: cluster)
+        discovery.setPeerFallbackLookups(PeerAssistedDiscoveryLookups(of: cluster))
+        certificates.enableClusterSharing(over: cluster)
         rpc.setCluster(cluster)
-        dataPlane.connect(on: eventLoop) { [weak cluster] in cluster?.send($0, to: $1) }
+        dataPlane.configureTransport(on: eventLoop) { [weak cluster] in cluster?.send($0, to: $1) }
         return cluster
     }
 
+    /// Sets the hooks that report the outcome of joining the cluster.
+    private static func setClusterJoinHooks(
+        _ hooks: inout ClusterHooks,
+        _ context: ClusterContext,
+        _ readiness: NodeReadiness,
+        _ certificates: CertificateManager
+    ) {
+        hooks.onJoined = {
+            readiness.markClusterJoined()
+            context.membershipMarker.create()
+            certificates.didJoinCluster()
+        }
+        hooks.onNoPeersFound = {
+            readiness.markClusterUnreachable()
+            context.membershipMarker.create()
+            certificates.didJoinCluster()
+        }
+        hooks.onRenamed = { readiness.recordNodeNameAfterConflict($0) }
+    }
+
     private static func clusterSettings(
-        _ part: ClusterContext,
+        _ context: ClusterContext,
         _ section: Configuration.Cluster?
     ) throws -> ClusterSettings {
         var settings = ClusterSettings(
-            nodeName: part.name,
-            epoch: MemberIdentity.epoch(beginningAt: WallClock.milliseconds),
-            metadata: self.memberMetadata(part),
+            nodeName: context.name,
+            epoch: MemberIdentity.epoch(forProcessStartedAt: WallClock.unixMilliseconds),
+            metadata: self.memberMetadata(context),
             bindAddress: try section?.address.socketAddress,
             security: section?.security.settings ?? .insecure,
-            stateDirectory: part.configuration.node.stateDirectory
+            stateDirectory: context.configuration.node.stateDirectory
         )
         guard let section else { return settings }
-        settings.advertise = try section.advertise?.socketAddress
-        settings.seeds = section.join.compactMap { endpoint in
+        settings.advertiseAddress = try section.advertisedAddress?.socketAddress
+        settings.seeds = section.seedAddresses.compactMap { endpoint in
             switch endpoint {
             case .ip(let host, let port), .host(let host, let port): .init(host: host, port: port)
             case .unix: nil
             }
         }
-        if part.membershipMarker.exists { settings.gossip.discoveryTimeout = MembershipMarker.discoveryTimeout }
+        if context.membershipMarker.exists {
+            settings.gossip.peerDiscoveryTimeout = ClusterMembershipMarkerFile.memberDiscoveryTimeout
+        }
         settings.clusterName = section.name
         settings.gossipInterval = section.gossipInterval
         return settings
     }
 
     /// Creates the service that publishes the node's readiness to the cluster.
-    static func readinessPublisher(_ part: ClusterContext, _ cluster: ClusterService, _ readiness: Readiness)
+    static func readinessPublisher(_ context: ClusterContext, _ cluster: ClusterService, _ readiness: NodeReadiness)
         -> any Service
     {
-        ReadinessPublisher(cluster: cluster, readiness: readiness, metadata: self.memberMetadata(part))
+        ReadinessPublisher(cluster: cluster, readiness: readiness, metadata: self.memberMetadata(context))
     }
 
     /// The metadata that the node advertises before it is ready.
-    static func memberMetadata(_ part: ClusterContext) -> MemberMetadata {
+    static func memberMetadata(_ context: ClusterContext) -> MemberMetadata {
         MemberMetadata(
-            host: part.configuration.node.host ?? self.hostName(),
-            instance: UInt16(clamping: part.instance ?? 0),
-            zone: part.configuration.node.zone ?? "",
+            host: context.configuration.node.host ?? self.hostName(),
+            instance: UInt16(clamping: context.instance ?? 0),
+            zone: context.configuration.node.zone ?? "",
             version: BuildInfo.version
         )
     }
 }
 
 extension ClusterHooks {
-    /// Sets the hooks that concern only the data plane.
-    fileprivate mutating func forward(to dataPlane: ClusterBridge) {
+    /// Sets the callbacks through which the cluster service exchanges health, load and balancing data with the data plane.
+    fileprivate mutating func connectCallbacks(to dataPlane: DataPlaneClusterBridge) {
         self.onHealthReports = { dataPlane.receive($1, from: $0) }
-        self.onBalancingMessage = { dataPlane.receive($1, from: $0) }
-        self.onMemberGone = { dataPlane.forget($0) }
+        self.onDataPlaneMessage = { dataPlane.receive($1, from: $0) }
+        self.onMemberGone = { dataPlane.removeMemberState($0) }
         self.sampleLoad = { dataPlane.makeLoadReport(at: $0) }
         self.sampleHealthReports = { dataPlane.healthReports(at: $0) }
     }
@@ -198,12 +214,13 @@ extension Configuration.Cluster.Security {
 }
 
 extension CertificateManager {
-    fileprivate func apply(_ view: ClusterView) {
+    fileprivate func updateMembers(from view: ClusterView) {
         guard self.isSharedWithCluster else { return }
         let others = view.liveMembers.filter { member in
-            member.identity.name != view.local.name && member.protocolNumber ?? 0 >= GossipProtocol.certificates
+            member.identity.name != view.localIdentity.name
+                && member.protocolNumber ?? 0 >= GossipProtocolVersion.firstWithCertificates
         }
-        self.membersChanged(others.map(\.identity.name), own: view.local.name)
+        self.membersChanged(others.map(\.identity.name), localName: view.localIdentity.name)
     }
 }
 

@@ -4,8 +4,8 @@ import Gossip
 
 extension Node {
     /// Removes a permanently gone member from the cluster's member list.
-    static func forgetMember(_ name: String, cluster: ClusterService?) async -> CommandOutcome {
-        guard let cluster else { return .conflict("this node has no cluster, and no members to forget") }
+    static func forgetMember(_ name: String, cluster: ClusterService?) async -> AdminCommandOutcome {
+        guard let cluster else { return .conflict("cannot forget a member: this node has no cluster") }
         let shown = name.prefix(64)
         switch await cluster.forgetMember(name) {
         case .removed: return .done
@@ -32,11 +32,18 @@ extension ConnectivityReport {
                     name: member.name,
                     address: member.displayAddress,
                     isAlive: member.isLive,
-                    response: ResponseStatus(rawValue: member.status.rawValue) ?? .unresponsive
+                    responseStatus: ResponseStatus(rawValue: member.status.rawValue) ?? .unresponsive
                 )
             },
-            passingPathCount: findings.workingPathCount,
-            failedPaths: findings.failedPaths.map { FailedPath(from: $0.from, to: $0.to, udp: $0.udp, tcp: $0.tcp) }
+            passingPathCount: findings.workingNetworkPathCount,
+            failedPaths: findings.failedPaths.map {
+                FailedNetworkPath(
+                    from: $0.from,
+                    to: $0.to,
+                    isUDPReachable: $0.isUDPReachable,
+                    isTCPReachable: $0.isTCPReachable
+                )
+            }
         )
     }
 }

@@ -9,12 +9,13 @@ import Proxy
 
 extension Node {
     /// Returns the source of sticky cookie keys: a pool's `key_file`, or else the node's keys.
-    static func makeStickyKeyLoader(beside shared: @escaping QUICSharedState.KeySource) -> StickyKeyLoader {
+    static func makeStickyKeyLoader(defaultKeySource: @escaping QUICSharedState.KeySource) -> StickyKeyLoader {
         { configuration in
             var keys: [String: KeyRing] = [:]
             for pool in configuration.pools {
-                guard let sticky = pool.sticky else { continue }
-                keys[pool.name] = try sticky.keyFile.map { try KeyFile.read(at: $0) } ?? shared(configuration)
+                guard let sticky = pool.stickySessions else { continue }
+                keys[pool.name] =
+                    try sticky.keyFile.map { try ClusterKeyFile.read(at: $0) } ?? defaultKeySource(configuration)
             }
             return keys
         }
@@ -24,37 +25,44 @@ extension Node {
     ///
     /// They come from the cluster's key file, or else from a file generated in the state directory so that they survive
     /// a restart. Instances that share the directory share the file.
-    static func makeSharedKeySource(logger: Logger) -> QUICSharedState.KeySource {
+    static func makeCookieAndQUICKeySource(logger: Logger) -> QUICSharedState.KeySource {
         let ephemeral = NIOLockedValueBox<KeyRing?>(nil)
         return { configuration in
-            if case .keyFile(let path)? = configuration.cluster?.security { return try KeyFile.read(at: path) }
-            return try Self.loadOrCreateLocalKeys(configuration, ephemeral: ephemeral, logger: logger)
+            if case .keyFile(let path)? = configuration.cluster?.security { return try ClusterKeyFile.read(at: path) }
+            return try Self.loadOrCreateLocalKeys(configuration, inMemoryFallback: ephemeral, logger: logger)
         }
     }
 
-    /// Validates a shared key file.
-    static func problems(ofKeys path: String) -> [FileProblem] {
+    /// Validates a file of secret keys that several nodes share.
+    static func validateKeyFile(at path: String) -> [ReferencedFileDiagnostic] {
         do throws(KeyFileError) {
-            _ = try KeyFile.read(at: path)
+            _ = try ClusterKeyFile.read(at: path)
         } catch {
-            return error.issues.map { FileProblem("\(path)\($0.line.map { ":\($0)" } ?? ""): \($0.problem.message)") }
+            return error.issues.map {
+                ReferencedFileDiagnostic("\(path)\($0.line.map { ":\($0)" } ?? ""): \($0.problem.message)")
+            }
         }
         var status = stat()
         guard stat(path, &status) == 0, status.st_mode & S_IROTH != 0 else { return [] }
-        return [FileProblem("\(path): the key file is world-readable; run chmod o-r on it", isWarning: true)]
+        return [
+            ReferencedFileDiagnostic("\(path): the key file is world-readable; run chmod o-r on it", isWarning: true)
+        ]
     }
 
     /// Validates the cluster key file.
     ///
-    /// A missing file is only a warning if its directory is missing too, as on a host where configurations are only
-    /// edited.
-    static func problems(ofClusterKeys path: String) -> [FileProblem] {
+    /// A missing file is only a warning if its directory is missing too, because the check is then probably not running
+    /// on a cluster node.
+    static func validateClusterKeyFile(at path: String) -> [ReferencedFileDiagnostic] {
         let directory = path.lastIndex(of: "/").map { path[..<$0] } ?? ""
         guard access(path, F_OK) != 0, errno == ENOENT, !directory.isEmpty, access(String(directory), F_OK) != 0 else {
-            return Self.problems(ofKeys: path)
+            return Self.validateKeyFile(at: path)
         }
         return [
-            FileProblem("\(path): not on this host; create it with `apus keygen` where the node runs", isWarning: true)
+            ReferencedFileDiagnostic(
+                "\(path): not on this host; create it with `apus keygen` where the node runs",
+                isWarning: true
+            )
         ]
     }
 
@@ -63,29 +71,30 @@ extension Node {
     /// Falls back to an in-memory key if that fails.
     private static func loadOrCreateLocalKeys(
         _ configuration: Configuration,
-        ephemeral: NIOLockedValueBox<KeyRing?>,
+        inMemoryFallback: NIOLockedValueBox<KeyRing?>,
         logger: Logger
     ) throws -> KeyRing {
         var generator = SystemRandomNumberGenerator()
         let path = "\(configuration.node.stateDirectory)/sticky.key"
         do {
-            return try KeyFile.readOrCreate(at: path, using: &generator)
+            return try ClusterKeyFile.readOrCreate(at: path, using: &generator)
         } catch {
-            // An existing file without a valid key must be fixed by the operator.
+            // Fall back to an in-memory key only if the key file cannot be read or created. The operator must fix a
+            // file with invalid contents.
             guard error.isInaccessible else { throw error }
-            if let ring = ephemeral.withLockedValue({ $0 }) { return ring }
+            if let ring = inMemoryFallback.withLockedValue({ $0 }) { return ring }
             let reasons: Logger.Metadata = ["reason": "\(error)"]
             logger.warning("cannot persist the sticky cookie key: sessions end on restart", metadata: reasons)
             let text = "\(ClusterKey.generateBase64(using: &generator))\n"
-            let ring = try KeyFile.read(Array(text.utf8), file: path)
-            ephemeral.withLockedValue { $0 = ring }
+            let ring = try ClusterKeyFile.parse(Array(text.utf8), fileName: path)
+            inMemoryFallback.withLockedValue { $0 = ring }
             return ring
         }
     }
 }
 
 extension KeyFileError {
-    /// Whether the file could not be read or created.
+    /// Whether the key file could not be read or created.
     fileprivate var isInaccessible: Bool {
         self.issues.contains { failure in
             switch failure.problem {

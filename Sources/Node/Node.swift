@@ -17,22 +17,22 @@ import UnixSignals
 package final class Node: Sendable {
     private let name: String
     private let logger: Logger
-    private let controlGroup: MultiThreadedEventLoopGroup
+    private let controlEventLoopGroup: MultiThreadedEventLoopGroup
     private let proxy: ProxyServer
     private let discovery: Discovery
-    private let readiness: Readiness
-    private let host: HostCoordinator
+    private let readiness: NodeReadiness
+    private let hostCoordinator: SameHostInstanceCoordinator
     private let reloader: ConfigurationReloader
     private let statisticsSampler: StatisticsSampler
-    private let certificates: CertificateManager
+    private let certificateManager: CertificateManager
     private let clusterServices: [any Service]
     /// The cluster service, which is a cluster of one if the configuration has no `cluster` section.
     private let cluster: ClusterService
-    private let overrideCleanup: OverrideCleanupService
-    private let controlServers: [any Service]
-    private let sharedServices: SharedServices
-    private let containerService: ContainerService
-    private let ingressService: IngressService?
+    private let backendOverrideCleanup: BackendOverrideCleanupService
+    private let healthAdminAndMetricsServers: [any Service]
+    private let auxiliaryClusterServices: AuxiliaryClusterServices
+    private let containerService: ContainerLabelSyncService
+    private let ingressService: KubernetesSyncService?
     private let adminServer: AdminServer?
     private let metricsServer: MetricsServer?
     private let healthServer: HealthServer?
@@ -54,41 +54,33 @@ package final class Node: Sendable {
         configuration: Configuration,
         instance: Int?,
         logger: Logger,
-        lookingUp lookup: (any NameLookup)? = nil,
-        adding first: SourceState? = nil,
-        watching containers: @escaping ContainerSource = Node.noContainers,
-        sharing shared: SharedConfiguration? = nil,
+        lookingUp lookup: (any NameResolver)? = nil,
+        adding first: DynamicConfigSourceState? = nil,
+        watching containers: @escaping ContainerConfigurationSource = Node.emptyContainerUpdates,
+        sharing shared: RolloutConfigurationLoader? = nil,
         reading load: @escaping @Sendable () throws(InvalidConfigurationError) -> Configuration = Node
             .failingConfigurationLoader
     ) throws {
-        self.name = Self.name(configuration.node.name, instance: instance)
+        self.name = Self.nodeName(configuredName: configuration.node.name, instanceNumber: instance)
         let logger = logger.withNodeMetadata(node: self.name)
-        let inherited = try InheritedSockets.take()
-        let merged = MergedConfiguration(configuration.assigningSockets(inherited), first)
-        let configuration = merged.effective
-        Self.warn(ofUnused: inherited, by: configuration, logger: logger)
-        (self.logger, self.controlGroup) = (logger, MultiThreadedEventLoopGroup(numberOfThreads: 1))
-        let controlLoop = controlGroup.next()
-        let lists = RemoteListClient(on: controlLoop, logger: logger)
+        let inherited = try InheritedSockets.takeFromSystemd()
+        let merged = MergedConfiguration(configuration.assigningInheritedSockets(inherited), first)
+        let configuration = merged.effectiveConfiguration
+        Self.warnAboutUnusedSockets(inherited, in: configuration, logger: logger)
+        (self.logger, self.controlEventLoopGroup) = (logger, MultiThreadedEventLoopGroup(numberOfThreads: 1))
+        let controlLoop = controlEventLoopGroup.next()
+        let lists = AddressListDownloader(on: controlLoop, logger: logger)
         let lookup = lookup ?? Resolver(configuration.resolver)
-        let discovery = Discovery(lookup: lookup, fetching: { await lists.fetch($0, $1) }, logger: logger)
+        let discovery = Discovery(nameResolver: lookup, fetching: { await lists.fetch($0, $1) }, logger: logger)
         let proxy = try Self.makeProxy(configuration, discovery, self.name, controlLoop, inherited, logger: logger)
         let part = ClusterContext(configuration: configuration, name: self.name, instance: instance, logger: logger)
-        let readiness = Readiness(proxy: proxy, part) { discovery.unloadedListNames }
+        let readiness = NodeReadiness(proxy: proxy, part) { discovery.neverLoadedSourceNames }
         let observer = StatisticsSampler(of: proxy)
         (self.discovery, self.proxy, self.readiness, self.statisticsSampler) = (discovery, proxy, readiness, observer)
-        self.overrideCleanup = OverrideCleanupService(discovery: discovery, logger: logger)
-        self.certificates = Self.makeCertificateManager(part, proxy, readiness, lookup, controlLoop)
-        self.cluster = try Self.makeCluster(
-            part,
-            proxy: proxy,
-            discovery: discovery,
-            readiness: readiness,
-            observer: observer,
-            certificates: self.certificates,
-            review: self.overrideCleanup,
-            eventLoop: controlLoop
-        )
+        let cleanup = BackendOverrideCleanupService(discovery: discovery, logger: logger)
+        let certificates = Self.makeCertificateManager(part, proxy, readiness, lookup, controlLoop)
+        self.cluster =
+            try Self.makeCluster(part, proxy, discovery, readiness, observer, certificates, cleanup, on: controlLoop)
         let cluster = configuration.cluster == nil ? nil : self.cluster
         self.clusterServices = cluster.map { [$0, Self.readinessPublisher(part, $0, readiness)] } ?? []
         let operators = try AdminServerFactory(configuration, instance: instance)
@@ -97,49 +89,60 @@ package final class Node: Sendable {
             discovery: discovery,
             readiness: readiness,
             configuration: merged,
-            sourceErrors: observer.sourceErrors,
+            sourceErrors: observer.dynamicSourceErrors,
             logger: logger,
-            load: { () throws(InvalidConfigurationError) in try load().assigningSockets(inherited) }
-        ) { try operators.prepareTokenReload(after: cluster?.prepareKeyReload()) }
-        self.containerService = ContainerService(source: containers, reloader: self.reloader)
-        self.ingressService = IngressService(part, reload: self.reloader, discovery: discovery, cluster: cluster)
-        let check = shared.map { RolloutValidator(load: $0.load, inherited: inherited, lookup: lookup) }
+            loadConfiguration: { () throws(InvalidConfigurationError) in try load().assigningInheritedSockets(inherited)
+            }
+        ) { try operators.prepareTokenReload(beforeActivation: cluster?.prepareKeyReload()) }
+        self.containerService = ContainerLabelSyncService(source: containers, reloader: self.reloader)
+        self.ingressService = KubernetesSyncService(part, reload: self.reloader, discovery: discovery, cluster: cluster)
+        let check = shared.map {
+            RolloutValidator(loadConfiguration: $0.loadConfiguration, inheritedSockets: inherited, nameResolver: lookup)
+        }
         let parts = NodeComponents(
-            sharedConfiguration: shared,
+            rolloutLoader: shared,
             rolloutValidator: check,
             proxy: proxy,
             reloader: self.reloader,
             readiness: readiness
         )
-        self.sharedServices = SharedServices(part, parts, lists: lists)
-        self.host = HostCoordinator(part, proxy: proxy, readiness: readiness, sockets: inherited)
-        let own = Self.makeAdminHandlers(part, parts, discovery, observer, certificates, host, overrides: self.cluster)
-        let routes = self.sharedServices.extend(self.host.extend(own))
-        (self.adminServer, self.metricsServer) = operators.makeServers(routes, controlGroup, logger)
-        self.healthServer = try Self.makeHealthServer(part, inherited, readiness, self.host, routes, controlGroup)
-        self.controlServers = [healthServer as (any Service)?, adminServer, metricsServer].compactMap(\.self)
+        self.auxiliaryClusterServices = AuxiliaryClusterServices(part, parts, lists: lists)
+        let host = SameHostInstanceCoordinator(part, proxy: proxy, readiness: readiness, sockets: inherited)
+        (self.hostCoordinator, self.certificateManager, self.backendOverrideCleanup) = (host, certificates, cleanup)
+        let own =
+            Self.makeAdminHandlers(part, parts, discovery, observer, certificates, host, clusterService: self.cluster)
+        let routes = self.auxiliaryClusterServices.extendAdminHandlers(host.extendAdminHandlers(own))
+        (self.adminServer, self.metricsServer) = operators.makeServers(routes, controlEventLoopGroup, logger)
+        self.healthServer = try Self.makeHealthServer(part, inherited, readiness, host, routes, controlEventLoopGroup)
+        self.healthAdminAndMetricsServers = [healthServer as (any Service)?, adminServer, metricsServer].compactMap(
+            \.self
+        )
     }
 
     private static func makeProxy(
         _ configuration: Configuration,
         _ discovery: Discovery,
-        _ name: String,
+        _ nodeName: String,
         _ controlLoop: any EventLoop,
-        _ inherited: [InheritedSocket],
+        _ inheritedSockets: [InheritedSocket],
         logger: Logger
     ) throws -> ProxyServer {
-        let keys = self.makeSharedKeySource(logger: logger)
+        let keys = self.makeCookieAndQUICKeySource(logger: logger)
         return try ProxyServer(
             configuration: discovery.applyWithoutLookups(configuration),
-            nodeName: name,
-            loops: .threads(configuration.node.threads ?? ProcessLimits.coreCount),
+            nodeName: nodeName,
+            workerFactory: .dedicatedThreads(count: configuration.node.threadCount ?? ProcessLimits.usableCoreCount),
             controlLoop: controlLoop,
             logger: logger,
-            inheritedSockets: inherited,
-            stickyKeys: self.makeStickyKeyLoader(beside: keys),
-            quic: QUICSharedState(node: name, host: configuration.node.host ?? self.hostName(), keys: keys),
+            inheritedSockets: inheritedSockets,
+            stickyKeyLoader: self.makeStickyKeyLoader(defaultKeySource: keys),
+            quicSharedState: QUICSharedState(
+                node: nodeName,
+                host: configuration.node.host ?? self.hostName(),
+                keys: keys
+            ),
             version: BuildInfo.version,
-            failedToConnect: { discovery.recordConnectFailure(pool: $0, backend: $1) },
+            onBackendConnectFailure: { discovery.recordConnectFailure(pool: $0, backend: $1) },
             seed: UInt64.random(in: .min ... .max)
         )
     }
@@ -155,31 +158,32 @@ package final class Node: Sendable {
     /// - Throws: If a listener or an endpoint cannot be opened.
     package func run(handlesSignals: Bool = true) async throws {
         signal(SIGPIPE, SIG_IGN)
-        if handlesSignals { StartupSignals.catchSignals() }
+        if handlesSignals { StartupSignalRecorder.catchSignals() }
         do {
-            // Bind first, so that a node that cannot start logs only the reason.
+            // Bind the listeners first, so that a node that cannot bind them logs nothing but that error.
             try await self.proxy.bindListeners()
         } catch {
             await self.shutDown()
             throw error
         }
-        await self.certificates.restore(self.reloader.acmeSettings)
-        await self.sharedServices.restore()
+        await self.certificateManager.loadStoredCertificates(self.reloader.acmeSettings)
+        await self.auxiliaryClusterServices.restorePersistedState()
         if self.clusterServices.isEmpty { await self.cluster.startStandalone() }
         if handlesSignals { await ForceQuitHandler.install() }
-        // Services shut down in reverse order, so the endpoints stay up until the data plane is drained.
+        // Services shut down in reverse order, so the health, admin and metrics servers stay up until the data plane is drained.
         let signals: [any Service] =
             handlesSignals ? [ReloadSignalService(reloader: self.reloader), LogRotationService(proxy: self.proxy)] : []
         let clusterServices = self.clusterServices.map { service in
-            DeferredService(service: service) { try await self.waitUntilEndpointsBound() }
+            DelayedStartService(service: service) { try await self.waitUntilEndpointsBound() }
         }
         // Kubernetes pod updates must still be applied while the data plane drains.
         let ingresses: [any Service] = self.ingressService.map { [$0] } ?? []
         let services =
-            signals + self.controlServers + clusterServices + ingresses + self.sharedServices.services + [
-                self.statisticsSampler, self.overrideCleanup,
+            signals + self.healthAdminAndMetricsServers + clusterServices + ingresses
+            + self.auxiliaryClusterServices.services + [
+                self.statisticsSampler, self.backendOverrideCleanup,
                 ProxyService(
-                    waitUntilBound: {
+                    waitUntilControlEndpointsBound: {
                         try await self.waitUntilEndpointsBound()
                         for case let cluster as ClusterService in self.clusterServices {
                             try await cluster.waitUntilBound()
@@ -187,13 +191,14 @@ package final class Node: Sendable {
                     },
                     proxy: self.proxy,
                     readiness: self.readiness,
-                    host: self.host,
+                    hostCoordinator: self.hostCoordinator,
                     reloader: self.reloader,
                     discovery: self.discovery,
-                    name: self.name,
+                    nodeName: self.name,
                     logger: self.logger
                 ),
-                CertificateService(manager: self.certificates, reloader: self.reloader), self.containerService,
+                CertificateSyncService(manager: self.certificateManager, reloader: self.reloader),
+                self.containerService,
             ]
         var groupLogger = self.logger
         groupLogger.logLevel = max(groupLogger.logLevel, .error)
@@ -220,7 +225,7 @@ package final class Node: Sendable {
             _ = try await self.adminServer?.boundAddress
             _ = try await self.metricsServer?.boundAddress
         } catch let error as ControlServerError where error.reason == .stopped {
-            // The node is shutting down, on request or because another endpoint failed.
+            // The server stopped before it was bound because the node is shutting down, either on request or after another server failed.
             try Task.checkCancellation()
         }
     }
@@ -228,19 +233,19 @@ package final class Node: Sendable {
     private func shutDown() async {
         await self.proxy.shutdown()
         await self.cluster.close()
-        self.sharedServices.shutDown()
-        try? await self.controlGroup.shutdownGracefully()
+        self.auxiliaryClusterServices.shutDown()
+        try? await self.controlEventLoopGroup.shutdownGracefully()
     }
 
     /// Reloads the configuration, as SIGHUP does.
     ///
     /// An invalid configuration changes nothing.
     package func reloadConfiguration() async {
-        _ = await self.reloader.run()
+        _ = await self.reloader.reload()
     }
 
     /// The listeners' names and bound addresses, once they are open.
-    package var listeners: [(name: String, address: Endpoint)] { self.proxy.listeners }
+    package var listeners: [(name: String, address: Endpoint)] { self.proxy.listenerAddresses }
 
     package var isReady: Bool { self.readiness.report.ready }
 
@@ -269,44 +274,49 @@ package final class Node: Sendable {
     }
 
     private static func makeHealthServer(
-        _ part: ClusterContext,
+        _ context: ClusterContext,
         _ inherited: [InheritedSocket],
-        _ readiness: Readiness,
-        _ host: HostCoordinator,
-        _ sources: AdminHandlers,
+        _ readiness: NodeReadiness,
+        _ hostCoordinator: SameHostInstanceCoordinator,
+        _ adminHandlers: AdminHandlers,
         _ group: any EventLoopGroup
     ) throws -> HealthServer? {
-        guard let health = part.configuration.health else { return nil }
+        guard let health = context.configuration.healthEndpoint else { return nil }
         let sockets = inherited.filter {
-            $0.kind == .stream && $0.isSelected(by: health.socket, address: health.address)
+            $0.kind == .stream
+                && $0.isSelected(bySocketSetting: health.systemdSocketName, listenerAddress: health.address)
         }.map(\.descriptor)
         guard !sockets.isEmpty || health.address != nil else {
-            throw MissingHealthSocketError(name: health.socket ?? "")
+            throw MissingHealthSocketError(socketName: health.systemdSocketName ?? "")
         }
         return HealthServer(
             endpoint: health.address ?? .ip("0.0.0.0", port: 0),
             inherited: sockets,
-            waitForSiblings: { try await readiness.waitUntilSiblingsKnown() },
-            shouldAccept: { sockets.isEmpty || host.shouldAcceptProbes },
-            onProbe: { host.recordProbe(from: $0, isSocketShared: !sockets.isEmpty) },
-            sources: sources,
+            waitForSiblings: { try await readiness.waitUntilSiblingInstancesKnown() },
+            shouldAccept: { sockets.isEmpty || hostCoordinator.shouldAcceptProbes },
+            onProbe: { hostCoordinator.recordProbe(from: $0, isSocketShared: !sockets.isEmpty) },
+            sources: adminHandlers,
             group: group,
-            logger: part.logger
+            logger: context.logger
         )
     }
 
     /// Warns about unused systemd sockets, whose clients would wait forever.
-    private static func warn(ofUnused sockets: [InheritedSocket], by configuration: Configuration, logger: Logger) {
+    private static func warnAboutUnusedSockets(
+        _ sockets: [InheritedSocket],
+        in configuration: Configuration,
+        logger: Logger
+    ) {
         var logged: Set<String> = []
-        // An HTTP/3 port has many sockets with the same name.
+        // Warn once per socket name, because an HTTP/3 port has many sockets with the same name.
         for socket in sockets where !configuration.uses(socket) && logged.insert(socket.name).inserted {
             logger.warning("systemd passed a socket that nothing uses", metadata: ["socket": "\(socket.name)"])
         }
     }
 
-    static func name(_ configured: String?, instance: Int?) -> String {
-        let name = configured ?? self.hostName()
-        return instance.map { "\(name)-\($0)" } ?? name
+    static func nodeName(configuredName: String?, instanceNumber: Int?) -> String {
+        let name = configuredName ?? self.hostName()
+        return instanceNumber.map { "\(name)-\($0)" } ?? name
     }
 
     static func hostName() -> String {
@@ -335,10 +345,10 @@ extension Endpoint {
 
 /// Thrown if systemd did not pass the configured health socket and there is no fallback address.
 struct MissingHealthSocketError: Error, CustomStringConvertible {
-    var name: String
+    var socketName: String
 
     var description: String {
-        "health: systemd passed no stream socket named \(name), and health.address is not set"
+        "health: systemd passed no stream socket named \(socketName), and health.address is not set"
     }
 }
 

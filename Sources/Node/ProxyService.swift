@@ -9,79 +9,89 @@ import Systemd
 
 /// Starts the data plane, runs its periodic tasks, and drains it at shutdown.
 struct ProxyService: Service {
-    /// The interval between heartbeats through all event loops.
+    /// The interval between liveness checks, each of which verifies that every event loop still responds.
     private static let heartbeatInterval = Duration.seconds(1)
     /// The interval between status updates for `systemctl status`.
-    private static let statusInterval = Duration.seconds(5)
-    /// The stop timeout extension requested from systemd during shutdown, renewed after half of it.
+    private static let systemdStatusInterval = Duration.seconds(5)
+    /// The extra time to stop that the node requests from systemd during shutdown; the request is repeated after half this time.
     private static let systemdStopTimeoutExtension = Duration.seconds(10)
     /// The maximum time an access log line stays buffered.
     private static let accessLogFlushInterval = Duration.milliseconds(250)
     /// The interval for checking that the access log is writable.
-    private static let accessLogCheckInterval = Duration.seconds(1)
+    private static let accessLogWritabilityCheckInterval = Duration.seconds(1)
     /// The maximum time a finished span stays buffered while the collector is accepting spans.
     private static let spanExportInterval = Duration.seconds(1)
     /// The interval for logging failed requests.
-    private static let failureLogInterval = Duration.seconds(1)
+    private static let failedRequestLogInterval = Duration.seconds(1)
     /// The interval for checking certificate files.
     private static let certificateCheckInterval = Duration.seconds(2)
     /// The interval for checking memory use and connection counts.
-    private static let capacityCheckInterval = Duration.seconds(1)
+    private static let memoryAndConnectionCheckInterval = Duration.seconds(1)
 
-    /// Waits until all non-listener addresses are bound.
+    /// Waits until the health, admin, metrics and cluster addresses are bound.
     ///
-    /// A node that fails to bind exits, so it must not accept requests before then.
-    let waitUntilBound: @Sendable () async throws -> Void
+    /// A node that fails to bind one exits, so it must not accept requests before then.
+    let waitUntilControlEndpointsBound: @Sendable () async throws -> Void
     let proxy: ProxyServer
-    let readiness: Readiness
-    let host: HostCoordinator
+    let readiness: NodeReadiness
+    let hostCoordinator: SameHostInstanceCoordinator
     let reloader: ConfigurationReloader
     let discovery: Discovery
-    let name: String
+    let nodeName: String
     let logger: Logger
 
     func run() async throws {
-        try await self.waitUntilBound()
+        try await self.waitUntilControlEndpointsBound()
         await self.reloader.resolveBackends()
         await self.proxy.start()
         self.readiness.markListenersBound()
         let memory = HeapTrimmer()
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await self.serve() }
-            group.addTask { await self.runPeriodically(Self.effectiveHeartbeatInterval) { await self.heartbeat() } }
-            group.addTask { await self.runPeriodically(Self.statusInterval) { await self.reportStatusToSystemd() } }
+            group.addTask {
+                await self.runPeriodically(Self.effectiveHeartbeatInterval) {
+                    await self.recordHeartbeatIfLoopsRespond()
+                }
+            }
+            group.addTask {
+                await self.runPeriodically(Self.systemdStatusInterval) { await self.reportStatusToSystemd() }
+            }
             group.addTask { await self.runPeriodically(Self.accessLogFlushInterval) { self.proxy.accessLogs.flush() } }
             group.addTask {
-                await self.runPeriodically(Self.accessLogCheckInterval) { self.proxy.accessLogs.reportProblems() }
+                await self.runPeriodically(Self.accessLogWritabilityCheckInterval) {
+                    self.proxy.accessLogs.logWriteProblems()
+                }
             }
             group.addTask { await self.runPeriodically(Self.spanExportInterval) { self.proxy.exportSpans() } }
             group.addTask {
-                await self.runPeriodically(Self.failureLogInterval) { await self.proxy.failureLogger.flush() }
+                await self.runPeriodically(Self.failedRequestLogInterval) { await self.proxy.failureLogger.flush() }
             }
             group.addTask { await self.discovery.run { await self.reloader.applyBackendChanges() } }
             group.addTask {
-                await self.runPeriodically(Self.capacityCheckInterval) { await self.proxy.overloadMonitor.check() }
+                await self.runPeriodically(Self.memoryAndConnectionCheckInterval) {
+                    await self.proxy.overloadMonitor.updateConnectionLimit()
+                }
             }
-            group.addTask { await self.runPeriodically(HeapTrimmer.interval) { await memory.trimIfNeeded() } }
+            group.addTask { await self.runPeriodically(HeapTrimmer.checkInterval) { await memory.trimIfNeeded() } }
             group.addTask {
                 await self.runPeriodically(Self.certificateCheckInterval) { await self.proxy.refreshCertificates() }
             }
             group.addTask {
                 await self.runPeriodically(Self.certificateCheckInterval) {
-                    await self.proxy.authKeys.reloadAuthFiles()
+                    await self.proxy.authKeyRefresher.reloadAuthFiles()
                 }
             }
             group.addTask {
-                await self.runPeriodically(Self.certificateCheckInterval) { await self.proxy.refreshMaps() }
+                await self.runPeriodically(Self.certificateCheckInterval) { await self.proxy.refreshVariableMaps() }
             }
             group.addTask {
                 await self.runPeriodically(Self.certificateCheckInterval, immediately: true) {
-                    await self.proxy.authKeys.fetchKeys()
+                    await self.proxy.authKeyRefresher.refreshRemoteJWKS()
                 }
             }
             group.addTask {
-                await self.runPeriodically(HostCoordinator.updateInterval, immediately: true) {
-                    await self.host.update(notice: self.reloader.drainSettings.notice)
+                await self.runPeriodically(SameHostInstanceCoordinator.updateInterval, immediately: true) {
+                    await self.hostCoordinator.refreshHostState(drainNotice: self.reloader.drainSettings.noticePeriod)
                 }
             }
             group.addTask { try? await gracefulShutdown() }
@@ -106,34 +116,35 @@ struct ProxyService: Service {
         self.readiness.markListenersOpen()
         guard (try? await self.readiness.waitUntilStarted()) != nil else { return }
         for warning in self.readiness.startupWarnings { self.logger.warning("\(warning)") }
-        // A rolling restart stops the next instance as soon as systemd is notified.
-        self.host.exchangeFlags()
-        ServiceManager.notifyReady(status: await self.statusLine())
+        // Publish this instance's state to the host's other Apus instances first, since a rolling restart stops the
+        // next instance as soon as systemd is notified.
+        self.hostCoordinator.syncInstanceFlags()
+        SystemdNotifier.notifyReady(status: await self.statusLine())
         self.logger.notice("started")
-        self.readiness.markStartupNotified()
+        self.readiness.markSystemdNotifiedOfStartup()
         try? await gracefulShutdown()
     }
 
     private static var effectiveHeartbeatInterval: Duration {
-        min(self.heartbeatInterval, ServiceManager.watchdogInterval ?? self.heartbeatInterval)
+        min(self.heartbeatInterval, SystemdNotifier.watchdogInterval ?? self.heartbeatInterval)
     }
 
     /// Records a heartbeat if every event loop, including the control loop, responds.
-    private func heartbeat() async {
-        guard await self.proxy.isAlive() else { return }
+    private func recordHeartbeatIfLoopsRespond() async {
+        guard await self.proxy.pingAllEventLoops() else { return }
         self.readiness.recordHeartbeat()
-        ServiceManager.pingWatchdog()
+        SystemdNotifier.pingWatchdog()
     }
 
     private func reportStatusToSystemd() async {
-        ServiceManager.notifyStatus(await self.statusLine())
+        SystemdNotifier.notifyStatus(await self.statusLine())
     }
 
     private func statusLine() async -> String {
-        let pools = self.proxy.arePoolsUp
+        let pools = self.proxy.hasUpBackendByPool
         let inFlight = await self.proxy.inFlightCount()
         let state = self.readiness.isDraining ? "draining" : self.readiness.report.ready ? "ready" : "not ready"
-        return "\(self.name): \(state), \(pools.count { $0 }) of \(pools.count) pools up, \(inFlight) in flight"
+        return "\(self.nodeName): \(state), \(pools.count { $0 }) of \(pools.count) pools up, \(inFlight) in flight"
     }
 
     /// Shuts down gracefully: reports unready, keeps accepting for the notice period, then waits for in-flight
@@ -141,21 +152,21 @@ struct ProxyService: Service {
     private func shutDown() async {
         let drain = self.reloader.drainSettings
         self.readiness.markDraining()
-        self.host.exchangeFlags()
-        let times: Logger.Metadata = ["notice": "\(drain.notice)", "deadline": "\(drain.deadline)"]
+        self.hostCoordinator.syncInstanceFlags()
+        let times: Logger.Metadata = ["notice": "\(drain.noticePeriod)", "deadline": "\(drain.deadline)"]
         self.logger.notice("draining", metadata: times)
-        self.warnIfTooShort(notice: drain.notice)
-        ServiceManager.notifyStopping(status: "\(self.name): draining")
+        self.warnIfDrainNoticeTooShort(drain.noticePeriod)
+        SystemdNotifier.notifyStopping(status: "\(self.nodeName): draining")
         let left =
             await withTaskGroup(of: Int?.self) { group in
                 group.addTask {
                     await self.runPeriodically(Self.systemdStopTimeoutExtension / 2, immediately: true) {
-                        ServiceManager.extendTimeout(by: Self.systemdStopTimeoutExtension)
+                        SystemdNotifier.extendTimeout(by: Self.systemdStopTimeoutExtension)
                     }
                     return nil
                 }
                 group.addTask {
-                    try? await Task.sleep(for: drain.notice)
+                    try? await Task.sleep(for: drain.noticePeriod)
                     return await self.proxy.drain(deadline: .now + drain.deadline)
                 }
                 defer { group.cancelAll() }
@@ -164,7 +175,7 @@ struct ProxyService: Service {
         await self.proxy.failureLogger.flush()
         if left > 0 {
             self.logger.warning(
-                "drain deadline passed: ending exchanges in flight",
+                "drain deadline passed: aborting in-flight requests and connections",
                 metadata: ["in_flight": "\(left)", "remedy": "raise drain.deadline"]
             )
         } else {
@@ -173,9 +184,11 @@ struct ProxyService: Service {
         await self.proxy.shutdown()
     }
 
-    /// Warns unless the notice covers two probes, the lowest failure threshold of common load balancers.
-    private func warnIfTooShort(notice: Duration) {
-        guard let interval = self.host.probeInterval, notice < interval * 2 else { return }
+    /// Warns if `drain.notice` is too short for the load balancer in front of Apus to detect that the node is unready.
+    ///
+    /// Common load balancers need at least two failed readiness probes, so the notice must last two probe intervals.
+    private func warnIfDrainNoticeTooShort(_ notice: Duration) {
+        guard let interval = self.hostCoordinator.probeInterval, notice < interval * 2 else { return }
         self.logger.warning(
             "drain.notice is too short for the load balancer's probe interval; clients may arrive after the node stops",
             metadata: [

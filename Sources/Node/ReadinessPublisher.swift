@@ -5,21 +5,22 @@ import ServiceLifecycle
 
 /// Publishes changes in the node's readiness and drain state to the cluster.
 struct ReadinessPublisher: Service {
-    /// The polling interval.
-    private static let interval = Duration.milliseconds(100)
+    /// How often the node's readiness and drain state are checked for changes.
+    private static let pollInterval = Duration.milliseconds(100)
 
     let cluster: ClusterService
-    let readiness: Readiness
+    let readiness: NodeReadiness
     let metadata: MemberMetadata
 
     func run() async throws {
-        // This service stops after the data plane, so the cluster learns that the node is draining.
+        // Keep publishing until this service is shut down. That happens after the proxy has stopped, so the cluster
+        // still learns that the node is draining.
         await cancelWhenGracefulShutdown { await self.publishChanges() }
     }
 
     private func publishChanges() async {
         var published = self.metadata
-        while (try? await Task.sleep(for: Self.interval)) != nil {
+        while (try? await Task.sleep(for: Self.pollInterval)) != nil {
             var metadata = self.metadata
             metadata.isReady = self.readiness.report.ready
             metadata.isDraining = self.readiness.isDraining

@@ -9,10 +9,10 @@ struct ReloadSignalService: Service {
 
     func run() async throws {
         let signals = await UnixSignalsSequence(trapping: .sighup)
-        // The file may have changed after the starting node read it.
-        if StartupSignals.wasReceived(SIGHUP) { _ = await self.reloader.run() }
+        // Reload now if a SIGHUP arrived during startup, since the configuration file may have changed after it was read.
+        if StartupSignalRecorder.wasReceived(SIGHUP) { _ = await self.reloader.reload() }
         for await _ in signals.cancelOnGracefulShutdown() {
-            _ = await self.reloader.run()
+            _ = await self.reloader.reload()
         }
     }
 }
@@ -25,7 +25,7 @@ struct LogRotationService: Service {
 
     func run() async throws {
         let signals = await UnixSignalsSequence(trapping: .sigusr1)
-        if StartupSignals.wasReceived(SIGUSR1) { self.proxy.accessLogs.reopen() }
+        if StartupSignalRecorder.wasReceived(SIGUSR1) { self.proxy.accessLogs.reopen() }
         for await _ in signals.cancelOnGracefulShutdown() {
             self.proxy.accessLogs.reopen()
         }

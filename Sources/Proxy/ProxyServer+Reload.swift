@@ -13,9 +13,9 @@ import Systemd
 import TLS
 
 /// A reload was applied, but one of its listeners could not be opened.
-package struct IncompleteReload: Error {
+package struct PartialReloadError: Error {
     /// The error from opening the listener.
-    package let reason: any Error
+    package let underlyingError: any Error
 }
 
 /// The trigger of a reload.
@@ -24,10 +24,9 @@ package enum ReloadCause: Sendable {
     case file
     /// A dynamic configuration source changed.
     ///
-    /// The cost depends on how many pools and route groups differ.
-    ///
-    /// The reload does not wait for health checks, which would delay unrelated changes. Requests with no alternative go
-    /// to unchecked backends and wait until those accept connections.
+    /// The reload's cost depends on how many pools and route groups differ. It does not wait for health checks, which
+    /// would delay unrelated changes. If no checked backend is available, requests go to unchecked ones and wait until
+    /// those accept connections.
     case source
 }
 
@@ -45,90 +44,110 @@ extension ProxyServer {
     ///   - configuration: The new configuration.
     ///   - cause: The trigger of the reload.
     /// - Throws: ``ListeningSocket/Failure``, an error for invalid sticky cookie keys, or `CancellationError`.
-    ///   ``IncompleteReload`` means that everything was applied except a listener that could not be registered.
+    ///   ``PartialReloadError`` means that everything was applied except a listener that could not be registered.
     package func reload(_ configuration: Configuration, cause: ReloadCause = .file) async throws {
-        // At startup, wait until the bound sockets are accepting, which takes seconds at most.
+        // If the node is still starting, delay the reload until its listeners are accepting, which takes seconds at most.
         while !self.state.withLockedValue({ $0.areAllListenersAccepting }) {
             try await Task.sleep(for: .milliseconds(10))
         }
         let (previous, listeners) = self.state.withLockedValue {
-            (PreviousPools($0, replacedBy: configuration.pools, cause: cause), $0.listeners)
+            (PoolsBeforeReload($0, replacedBy: configuration.pools, cause: cause), $0.listeners)
         }
         var affected = configuration
-        affected.pools = ChunkedList(previous.indices.map { configuration.pools[$0] })
-        let keys = try self.stickyKeys(affected)
-        let secured = try self.readCertificates(for: affected, previous: previous)
-        let quicKeys = try self.quic.readKeys(for: configuration)
-        let collector = try self.collectorFactory.makeClient(for: configuration)
-        let plan = try self.planListeners(configuration, listeners: listeners, cause: cause)
-        let supervisors = try await self.supervisors(for: affected, keys: keys, secured: secured, previous: previous)
-        let patch = ListPatch(count: configuration.pools.count, indices: previous.indices, elements: supervisors)
+        affected.pools = ChunkedList(previous.possiblyChangedPoolIndices.map { configuration.pools[$0] })
+        let keys = try self.stickyKeyLoader(affected)
+        let secured = try self.readPoolTLSFiles(for: affected, previous: previous)
+        let quicKeys = try self.quicSharedState.readKeys(for: configuration)
+        let collector = try self.otlpClientFactory.makeClient(for: configuration)
+        let plan = try self.planListenerReload(configuration, listeners: listeners, cause: cause)
+        let supervisors =
+            try await self.supervisors(for: affected, stickyKeys: keys, poolTLS: secured, previous: previous)
+        let patch = ListPatch(
+            newCount: configuration.pools.count,
+            indices: previous.possiblyChangedPoolIndices,
+            elements: supervisors
+        )
         let changes = zip(supervisors, affected.pools).compactMap { supervisor, pool in
             previous.pool(of: supervisor).flatMap {
-                $0 == pool ? nil : BackendListChange(supervisor, from: $0, to: pool)
+                $0 == pool ? nil : BackendListOnlyReload(supervisor, from: $0, to: pool)
             }
         }
         let new = supervisors.filter { previous.pool(of: $0) == nil }
         let replaced = previous.supervisors(except: supervisors)
         // From here on, the configuration can no longer be rejected.
         self.spanExporter.setCollector(collector)
-        self.quic.setKeys(quicKeys)
-        let renewed = secured.compactMap(\.renewal).filter { $0.tls.apply($0.files) }.map(\.tls)
+        self.quicSharedState.setKeys(quicKeys)
+        let renewed = secured.compactMap(\.reloadedFiles).filter { $0.tls.apply($0.files) }.map(\.tls)
+        try await self.startHealthChecks(ofNewPools: new, backendChanges: changes)
+        if cause == .file {
+            await self.awaitFirstHealthChecks {
+                new.allSatisfy(\.sharedPool.isAnyBackendUpOrAllChecked) && changes.allSatisfy(\.isReadyToApply)
+            }
+        }
+        let pools = patch.map(\.sharedPool)
+        let snapshots = try await self.controlLoop.submit {
+            for change in changes { self.clusterBridge.replaceBackends(of: change.supervisor, with: change.backends) }
+            for supervisor in replaced { supervisor.stop() }
+            self.clusterBridge.setPools(patch)
+            return new.snapshotsByPoolID
+        }.get()
+        for worker in self.workers {
+            try await worker.eventLoop.submit {
+                worker.applyPoolChanges(pools, snapshots: snapshots, listenerSettings: plan.settingsByOldName)
+                worker.certificatesChanged(of: renewed)
+            }.get()
+        }
+        // Publish the new pools' state again, since health check results may have arrived before the event loops knew
+        // these pools.
+        try await self.controlLoop.submit { for supervisor in new { supervisor.publishSnapshot() } }.get()
+        self.state.withLockedValue { state in
+            state.apply(configuration, by: patch)
+            state.listeners = plan.keptListeners
+        }
+        self.listenerResources.mapLoader.stopWatchingFiles(notUsedBy: configuration)
+        for listener in plan.keptListeners { listener.concurrencyLimits.apply(listener.configuration) }
+        await self.updateHTTP3Acceptors(addingSocketsByListener: plan.quicSocketsByListener)
+        let failure = await self.openAllReturningFirstError(plan.addedListeners)
+        await self.closeRemovedListeners(plan.removed)
+        if let failure { throw PartialReloadError(underlyingError: failure) }
+    }
+
+    /// Starts checking new pools, and the backends that changed pools have gained.
+    private func startHealthChecks(
+        ofNewPools supervisors: [PoolSupervisor],
+        backendChanges changes: [BackendListOnlyReload]
+    ) async throws {
         try await self.controlLoop.submit {
-            for supervisor in new {
-                // This node checks the backends itself until other members report their results.
-                if !supervisor.shared.canServe {
-                    supervisor.healthCheckingMembers = [self.supervisorFactory.environment.nodeName]
+            for supervisor in supervisors {
+                // Health-check the backends locally until other cluster members report their results.
+                if !supervisor.sharedPool.isAnyBackendUpOrAllChecked {
+                    supervisor.healthCheckingMembers = [self.supervisorFactory.dependencies.nodeName]
                 }
                 supervisor.start()
             }
             for change in changes where change.hasHealthCheck {
-                self.cluster.change(change.supervisor, to: change.transitionalBackends)
+                self.clusterBridge.replaceBackends(of: change.supervisor, with: change.backendsUntilFirstHealthCheck)
             }
         }.get()
-        if cause == .file {
-            await self.awaitFirstHealthChecks { new.allSatisfy(\.shared.canServe) && changes.allSatisfy(\.canServe) }
-        }
-        let pools = patch.map(\.shared)
-        let snapshots = try await self.controlLoop.submit {
-            for change in changes { self.cluster.change(change.supervisor, to: change.backends) }
-            for supervisor in replaced { supervisor.stop() }
-            self.cluster.setPools(patch)
-            return new.snapshots
-        }.get()
-        for worker in self.workers {
-            try await worker.eventLoop.submit {
-                worker.apply(pools, snapshots: snapshots, settings: plan.settings)
-                worker.certificatesChanged(of: renewed)
-            }.get()
-        }
-        // The first health check results may have arrived before the event loops had the pools.
-        try await self.controlLoop.submit { for supervisor in new { supervisor.update() } }.get()
-        self.state.withLockedValue { state in
-            state.apply(configuration, by: patch)
-            state.listeners = plan.kept
-        }
-        self.resources.mapLoader.removeUnusedFiles(configuration)
-        for listener in plan.kept { listener.concurrencyLimits.apply(listener.configuration) }
-        await self.changeQUIC(adding: plan.quicSocketsByListener)
-        let failure = await self.open(plan.added)
-        await self.closeRemovedListeners(plan.removed)
-        if let failure { throw IncompleteReload(reason: failure) }
     }
 
     /// Starts or stops HTTP/3 on the listeners that survived a reload.
     ///
     /// `bound` holds the new sockets by listener name.
-    private func changeQUIC(adding bound: [String: [QUICSockets]]) async {
+    private func updateHTTP3Acceptors(addingSocketsByListener bound: [String: [QUICSockets]]) async {
         var bound = bound
         for (index, open) in self.state.withLockedValue({ $0.listeners }).enumerated() {
             let ports = bound.removeValue(forKey: open.name) ?? []
-            let started = await self.opener.startQUIC(ports, of: open.name, dispatchers: open.dispatchers)
+            let started = await self.listenerOpener.startQUIC(
+                on: ports,
+                listenerName: open.name,
+                dispatchers: open.dispatchers
+            )
             let ended = self.state.withLockedValue { state in
-                state.listeners[index].quic += started
-                guard state.isClosing || !open.configuration.http3 else { return [] as [QUICAcceptor] }
-                defer { state.listeners[index].quic = [] }
-                return state.listeners[index].quic
+                state.listeners[index].quicAcceptors += started
+                guard state.isClosing || !open.configuration.isHTTP3Enabled else { return [] as [QUICAcceptor] }
+                defer { state.listeners[index].quicAcceptors = [] }
+                return state.listeners[index].quicAcceptors
             }
             for acceptor in ended { await acceptor.close() }
         }
@@ -137,14 +156,14 @@ extension ProxyServer {
     private func closeRemovedListeners(_ listeners: [OpenListener]) async {
         for listener in listeners {
             self.logger.notice("listener closed", metadata: ["listener": "\(listener.name)"])
-            await listener.close { _ = await self.heartbeat() }
+            await listener.close { _ = await self.pingWorkers() }
         }
     }
 
-    /// Opens as many listeners as possible, since the rest of the configuration is live.
+    /// Opens the listeners that a reload added, and returns the first error.
     ///
-    /// Returns the first error.
-    private func open(_ listeners: [BoundListener]) async -> (any Error)? {
+    /// It continues after an error, since the rest of the new configuration is already in effect.
+    private func openAllReturningFirstError(_ listeners: [BoundListener]) async -> (any Error)? {
         var failure: (any Error)?
         for bound in listeners {
             // Shutdown may have started in the meantime.
@@ -162,9 +181,17 @@ extension ProxyServer {
     }
 
     /// Waits briefly for the first health checks of new pools, which would otherwise respond with 503.
-    private func awaitFirstHealthChecks(_ isReady: () -> Bool) async {
+    private func awaitFirstHealthChecks(until isReady: () -> Bool) async {
         let end = ContinuousClock.now + Self.firstHealthCheckTimeout
-        while !isReady(), .now < end {
+        while !isReady() {
+            guard .now < end else {
+                return self.logger.warning(
+                    """
+                    reload stopped waiting for the first health checks of new backends; check that they are \
+                    reachable, or lower health_check.timeout
+                    """
+                )
+            }
             guard (try? await Task.sleep(for: .milliseconds(5))) != nil else { return }
         }
     }
@@ -173,47 +200,56 @@ extension ProxyServer {
     private static let firstHealthCheckTimeout = Duration.seconds(10)
 
     private struct ListenerReloadPlan: Sendable {
-        /// Listeners that stay open, under their new names.
-        var kept: [OpenListener] = []
-        /// The new settings of the kept listeners, keyed by their old names.
-        var settings: [String: ListenerSettings] = [:]
+        /// The listeners that stay open across the reload, named as in the new configuration.
+        var keptListeners: [OpenListener] = []
+        /// The new settings of the listeners that stay open across the reload, keyed by their old names.
+        var settingsByOldName: [String: ListenerSettings] = [:]
         /// Listeners whose sockets were opened for this configuration.
-        var added: [BoundListener] = []
+        var addedListeners: [BoundListener] = []
         var removed: [OpenListener] = []
         /// The new HTTP/3 sockets of existing listeners, keyed by each listener's new name.
         var quicSocketsByListener: [String: [QUICSockets]] = [:]
     }
 
-    private func planListeners(_ configuration: Configuration, listeners: [OpenListener], cause: ReloadCause) throws
+    private func planListenerReload(_ configuration: Configuration, listeners: [OpenListener], cause: ReloadCause)
+        throws
         -> ListenerReloadPlan
     {
-        try self.resources.load(configuration)
+        try self.listenerResources.loadResources(for: configuration)
         var plan = ListenerReloadPlan()
         plan.removed = listeners
         do {
             let allKept = configuration.listeners.map { listener in
                 let kept = plan.removed.filter {
-                    $0.canBeReused(for: listener, inherited: self.opener.inheritedSockets)
+                    $0.canBeReused(for: listener, inherited: self.listenerOpener.inheritedSockets)
                 }
-                plan.removed.removeAll { $0.canBeReused(for: listener, inherited: self.opener.inheritedSockets) }
+                plan.removed.removeAll {
+                    $0.canBeReused(for: listener, inherited: self.listenerOpener.inheritedSockets)
+                }
                 return kept
             }
-            let retiring = RetiringSockets(of: plan.removed)
+            let retiring = SocketsClosingOnReload(of: plan.removed)
             for (listener, kept) in zip(configuration.listeners, allKept) {
-                if kept.isEmpty { plan.added += try self.opener.bind(listener, beside: retiring) }
-                if let first = kept.first, !first.configuration.http3 {
-                    plan.quicSocketsByListener[listener.name] = try self.opener.bindQUIC(
+                if kept.isEmpty {
+                    plan.addedListeners += try self.listenerOpener.bind(listener, sharingPortWith: retiring)
+                }
+                if let first = kept.first, !first.configuration.isHTTP3Enabled {
+                    plan.quicSocketsByListener[listener.name] = try self.listenerOpener.bindQUIC(
                         for: listener,
                         at: first.address,
-                        isInherited: first.isInherited
+                        isInherited: first.isSocketInherited
                     )
                 }
                 let previous = kept.first?.tls
                 let tls =
-                    cause == .source && previous?.configured == listener.tls
+                    cause == .source && previous?.settings == listener.tls
                     ? previous
                     : try listener.tls.map {
-                        try ListenerTLS($0, issued: self.resources.issuedCertificates, previous: previous)
+                        try ListenerTLS(
+                            $0,
+                            issuedCertificates: self.listenerResources.issuedCertificates,
+                            previous: previous
+                        )
                     }
                 for var open in kept {
                     let host = Endpoint(open.address).hostHeader
@@ -221,19 +257,19 @@ extension ProxyServer {
                         listener,
                         fallbackHost: host,
                         tls: tls,
-                        limits: self.resources.sharedResources(open.concurrencyLimits),
-                        loopIdentity: self.resources.cdnLoopID,
+                        limits: self.listenerResources.sharedResources(open.concurrencyLimits),
+                        loopIdentity: self.listenerResources.cdnLoopID,
                         previous: cause == .source ? open.routes : nil
                     )
-                    plan.settings[open.name] = settings
+                    plan.settingsByOldName[open.name] = settings
                     (open.tls, open.routes) = (tls, settings.routes)
                     open.name = listener.name
                     open.configuration = listener
-                    plan.kept.append(open)
+                    plan.keptListeners.append(open)
                 }
             }
         } catch {
-            for bound in plan.added { bound.socket.close() }
+            for bound in plan.addedListeners { bound.socket.close() }
             throw error
         }
         return plan
@@ -242,41 +278,43 @@ extension ProxyServer {
     /// The backend TLS files that a reload read for one pool; empty for a plaintext pool.
     private struct LoadedPoolTLS: Sendable {
         /// The TLS settings of a pool that is new or changed.
-        var created: BackendTLS?
-        /// The TLS settings of an unchanged pool, and the current contents of its files.
-        var renewal: (tls: BackendTLS, files: BackendTLS.Snapshot)?
+        var newTLS: BackendTLS?
+        /// The existing TLS settings of an unchanged pool, with the newly read contents of its certificate files.
+        var reloadedFiles: (tls: BackendTLS, files: BackendTLS.Snapshot)?
     }
 
     /// Reads all pools' certificates without applying them.
     ///
     /// This runs off the control loop, which file I/O would block.
-    private func readCertificates(for configuration: Configuration, previous: PreviousPools) throws -> [LoadedPoolTLS] {
+    private func readPoolTLSFiles(for configuration: Configuration, previous: PoolsBeforeReload) throws
+        -> [LoadedPoolTLS]
+    {
         try configuration.pools.map { pool in
-            guard let current = previous.supervisor(for: pool)?.shared else {
-                return LoadedPoolTLS(created: try BackendTLS.make(for: pool, logger: self.logger))
+            guard let current = previous.supervisor(for: pool)?.sharedPool else {
+                return LoadedPoolTLS(newTLS: try BackendTLS.make(for: pool, logger: self.logger))
             }
-            return LoadedPoolTLS(renewal: try current.tls.map { ($0, try $0.read()) })
+            return LoadedPoolTLS(reloadedFiles: try current.tls.map { ($0, try $0.readTLSFiles()) })
         }
     }
 
     /// Returns each pool's supervisor, reusing the current one if at most the backend list has changed.
     private func supervisors(
         for configuration: Configuration,
-        keys: [String: KeyRing],
-        secured: [LoadedPoolTLS],
-        previous: PreviousPools
+        stickyKeys: [String: KeyRing],
+        poolTLS: [LoadedPoolTLS],
+        previous: PoolsBeforeReload
     ) async throws -> [PoolSupervisor] {
-        let maker = self.supervisorFactory
+        let factory = self.supervisorFactory
         let seeds = self.state.withLockedValue { state in configuration.pools.map { _ in state.random.next() } }
         let current = configuration.pools.map { previous.supervisor(for: $0) }
         return try await self.controlLoop.submit {
             configuration.pools.indices.map { index in
                 let (pool, same) = (configuration.pools[index], current[index])
-                let ring = keys[pool.name]
-                if let same, same.shared.stickyKeys == ring { return same }
-                let used = same == nil ? secured[index].created : same?.shared.tls
-                return maker.make(
-                    pool,
+                let ring = stickyKeys[pool.name]
+                if let same, same.sharedPool.stickyCookieKeys == ring { return same }
+                let used = same == nil ? poolTLS[index].newTLS : same?.sharedPool.tls
+                return factory.makeSupervisor(
+                    for: pool,
                     tls: used,
                     seed: seeds[index],
                     stickyKeys: ring,
@@ -288,18 +326,18 @@ extension ProxyServer {
 }
 
 extension OpenListener {
-    /// Whether this socket can serve a listener of the new configuration.
+    /// Whether this listener's socket can be reused for `listener` after a reload.
     ///
-    /// With port 0, the names must match.
-    ///
-    /// An `inherited` socket that the listener selects takes precedence over its address.
+    /// A socket inherited from systemd is reused if both listeners select the same inherited sockets. Otherwise the
+    /// addresses must match, and with port 0 the listener names too.
     fileprivate func canBeReused(for listener: Listener, inherited: [InheritedSocket]) -> Bool {
-        guard self.acceptor?.isBroken == false, (self.configuration.sessions == nil) == (listener.sessions == nil)
+        guard self.acceptor?.hasSocketFailed == false,
+            (self.configuration.udpSessionLimits == nil) == (listener.udpSessionLimits == nil)
         else {
             return false
         }
         let passed = inherited.filter { $0.matches(listener) }
-        if self.isInherited { return passed == inherited.filter { $0.matches(self.configuration) } }
+        if self.isSocketInherited { return passed == inherited.filter { $0.matches(self.configuration) } }
         guard passed.isEmpty, self.configuration.address == listener.address else { return false }
         if case .ip(_, port: 0) = listener.address { return self.name == listener.name }
         return true

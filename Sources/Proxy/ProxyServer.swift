@@ -24,35 +24,35 @@ package final class ProxyServer: Sendable {
     let controlLoop: any EventLoop
     let logger: Logger
     let supervisorFactory: PoolSupervisorFactory
-    package let quic: QUICSharedState
-    /// Applies the cluster's health reports and overrides.
+    package let quicSharedState: QUICSharedState
+    /// Applies other cluster members' health check results and operators' backend overrides to this node's pools.
     ///
     /// Use it only on the control event loop.
-    package let cluster: ClusterBridge
-    package let sharedSocketPolicy: SharedSocketPolicy
-    let stickyKeys: StickyKeyLoader
+    package let clusterBridge: DataPlaneClusterBridge
+    package let sharedSocketPolicy: SharedSocketAcceptPolicy
+    let stickyKeyLoader: StickyKeyLoader
     let spanExporter: SpanExporter
-    let collectorFactory: OTLPClientFactory
-    let resources: ListenerResources
-    let opener: ListenerOpener
+    let otlpClientFactory: OTLPClientFactory
+    let listenerResources: NodeWideListenerResources
+    let listenerOpener: ListenerOpener
     package let accessLogs: AccessLogManager
     package let failureLogger: FailureLogger
     package let overloadMonitor: OverloadMonitor
-    package let authKeys: AuthKeyRefresher
+    package let authKeyRefresher: AuthKeyRefresher
     private let certificateMonitor: CertificateFileMonitor
     let state: NIOLockedValueBox<State>
 
-    package var bans: BanTable { self.resources.bans }
-    package var oidcSessions: OIDCSessionRegistry { self.resources.oidcSessions }
-    package var issuedCertificates: IssuedCertificates { self.resources.issuedCertificates }
+    package var bans: BanTable { self.listenerResources.bans }
+    package var oidcSessions: OIDCSessionRegistry { self.listenerResources.oidcSessions }
+    package var issuedCertificates: IssuedCertificates { self.listenerResources.issuedCertificates }
 
     /// The current configuration and listeners, changed at startup, reload and shutdown.
     struct State {
         private(set) var configuration: Configuration
         private var cachedListenerReports: [ListenerReport]?
-        /// The pool supervisors, in configuration order.
+        /// The supervisors that track each pool's backends and their health, in configuration order.
         private(set) var supervisors: [PoolSupervisor]
-        private var cachedReadinessPools: [SharedPool]?
+        private var cachedReadinessPools: [SharedPoolState]?
         private(set) var poolIndices: [String: Int]
         var listeners: [OpenListener] = []
         /// Sockets that are bound but not yet accepting.
@@ -61,34 +61,34 @@ package final class ProxyServer: Sendable {
         var openingListener: BoundListener?
         /// Whether the listeners are closed or being closed.
         var isClosing = false
-        /// Seeds the supervisors created by later reloads.
-        var random: FastGenerator
+        /// Generates the random seeds of the pool supervisors that later reloads create.
+        var random: FastRandomGenerator
         var isShutDown = false
 
-        init(configuration: Configuration, supervisors: [PoolSupervisor], random: FastGenerator) {
+        init(configuration: Configuration, supervisors: [PoolSupervisor], random: FastRandomGenerator) {
             (self.configuration, self.supervisors, self.random) = (configuration, supervisors, random)
             self.poolIndices = Dictionary(uniqueKeysWithValues: configuration.pools.enumerated().map { ($1.name, $0) })
         }
 
         /// Records the configuration and supervisors applied by a reload.
         mutating func apply(_ configuration: Configuration, by patch: ListPatch<PoolSupervisor>) {
-            let displaced = patch.replacedElements(in: self.supervisors).map(\.shared)
+            let displaced = patch.replacedElements(in: self.supervisors).map(\.sharedPool)
             for pool in displaced { self.poolIndices[pool.settings.name] = nil }
-            for (index, supervisor) in patch.changes { self.poolIndices[supervisor.shared.settings.name] = index }
+            for (index, supervisor) in patch.changes { self.poolIndices[supervisor.sharedPool.settings.name] = index }
             patch.apply(to: &self.supervisors)
             (self.configuration, self.cachedListenerReports) = (configuration, nil)
-            if (displaced + patch.changes.map(\.element.shared)).contains(where: Self.affectsReadiness) {
+            if (displaced + patch.changes.map(\.element.sharedPool)).contains(where: Self.affectsReadiness) {
                 self.cachedReadinessPools = nil
             }
         }
 
-        private static func affectsReadiness(_ pool: SharedPool) -> Bool {
-            pool.pool.healthCheck != nil || pool.settings.isCritical
+        private static func affectsReadiness(_ pool: SharedPoolState) -> Bool {
+            pool.configuration.healthCheck != nil || pool.settings.isRequiredForReadiness
         }
 
-        /// Stores a pool's new backends and returns its supervisor.
+        /// Stores a pool's new backend list and returns the pool's supervisor.
         ///
-        /// Returns nil unless only the backends differ.
+        /// Returns nil and stores nothing if the pool is unknown or unchanged, or if other settings differ too.
         mutating func updateBackends(_ pool: Pool) -> PoolSupervisor? {
             guard let index = self.poolIndices[pool.name], pool.hasSameSettings(as: self.configuration.pools[index]),
                 pool != self.configuration.pools[index]
@@ -97,12 +97,12 @@ package final class ProxyServer: Sendable {
             return self.supervisors[index]
         }
 
-        var pools: [SharedPool] { self.supervisors.map(\.shared) }
+        var pools: [SharedPoolState] { self.supervisors.map(\.sharedPool) }
 
-        /// Returns the health-checked and critical pools.
+        /// Returns the pools that affect the node's readiness: those with health checks or marked `critical`.
         ///
-        /// Cached because readiness is polled ten times a second.
-        mutating func poolsAffectingReadiness() -> [SharedPool] {
+        /// The result is cached because readiness is polled ten times a second.
+        mutating func poolsAffectingReadiness() -> [SharedPoolState] {
             let pools = self.cachedReadinessPools ?? self.pools.filter(Self.affectsReadiness)
             self.cachedReadinessPools = pools
             return pools
@@ -111,11 +111,11 @@ package final class ProxyServer: Sendable {
         /// Whether all listeners bound at startup are accepting.
         var areAllListenersAccepting: Bool { self.boundListeners.isEmpty && self.openingListener == nil }
 
-        /// Returns the configuration part of each listener's report.
+        /// Returns a report for each listener with its configuration filled in, but no counters.
         mutating func describeListeners() -> [ListenerReport] {
             if let all = self.cachedListenerReports { return all }
             let pools = self.configuration.pools.map(\.name)
-            let all = self.configuration.listeners.map { ListenerReport($0, pools: pools) }
+            let all = self.configuration.listeners.map { ListenerReport($0, poolNames: pools) }
             self.cachedListenerReports = all
             return all
         }
@@ -132,85 +132,98 @@ package final class ProxyServer: Sendable {
     /// - Parameters:
     ///   - configuration: The initial configuration.
     ///   - nodeName: The node's name for `Proxy-Status`.
-    ///   - loops: Creates the data plane's event loops.
+    ///   - workerFactory: Creates the data plane's event loops.
     ///   - controlLoop: The event loop for health checks.
     ///   - logger: The operator log.
     ///   - inheritedSockets: The sockets that systemd passed.
-    ///   - stickyKeys: The keys of pools with sticky cookies.
-    ///   - quic: The HTTP/3 keys and node identity.
+    ///   - stickyKeyLoader: The keys of pools with sticky cookies.
+    ///   - quicSharedState: The HTTP/3 keys and node identity.
     ///   - version: The Apus version.
-    ///   - failedToConnect: Called at most once a second per unreachable backend. Must not block.
+    ///   - onBackendConnectFailure: Called at most once a second per unreachable backend. Must not block.
     ///   - now: The monotonic clock for backend health.
     ///   - seed: The seed for all of this node's random choices.
     /// - Throws: An error for invalid pool certificates or sticky cookie keys, or for exhausted descriptors. An access
-    ///   log that cannot be opened is retried, and reported by ``AccessLogManager/reportProblems()``.
+    ///   log that cannot be opened is retried, and reported by ``AccessLogManager/logWriteProblems()``.
     package init(
         configuration: Configuration,
         nodeName: String,
-        loops: WorkerFactory,
+        workerFactory: WorkerFactory,
         controlLoop: any EventLoop,
         logger: Logger,
         inheritedSockets: [InheritedSocket] = [],
-        stickyKeys: @escaping StickyKeyLoader = { _ in [:] },
-        quic: QUICSharedState = QUICSharedState(),
+        stickyKeyLoader: @escaping StickyKeyLoader = { _ in [:] },
+        quicSharedState: QUICSharedState = QUICSharedState(),
         version: String = "",
-        failedToConnect: @escaping ConnectFailureHandler = { _, _ in },
+        onBackendConnectFailure: @escaping ConnectFailureHandler = { _, _ in },
         now: @escaping @Sendable () -> Duration = { PoolSupervisor.now },
         seed: UInt64
     ) throws {
-        (self.stickyKeys, self.quic, self.controlLoop, self.logger) = (stickyKeys, quic, controlLoop, logger)
-        let sessions = OIDCSessionRegistry(keys: quic.keySource, eventLoop: controlLoop, logger: logger)
-        self.resources = ListenerResources(configuration.node, name: nodeName, oidcSessions: sessions)
-        self.authKeys = AuthKeyRefresher(authCache: self.resources.authCache, controlLoop: controlLoop, logger: logger)
-        var (random, counts) = (FastGenerator(seed: seed), LogLossCounters())
+        (self.stickyKeyLoader, self.quicSharedState, self.controlLoop, self.logger) = (
+            stickyKeyLoader, quicSharedState, controlLoop, logger
+        )
+        let sessions = OIDCSessionRegistry(keys: quicSharedState.keySource, eventLoop: controlLoop, logger: logger)
+        self.listenerResources = NodeWideListenerResources(configuration.node, name: nodeName, oidcSessions: sessions)
+        self.authKeyRefresher =
+            AuthKeyRefresher(authCache: self.listenerResources.authCache, controlLoop: controlLoop, logger: logger)
+        var (random, counts) = (FastRandomGenerator(seed: seed), LogLossCounters())
         let accessLog = AccessLog(configuration.log, counts: counts)
-        // Do the throwing work first, while nothing is running that would need to be stopped.
-        let keys = try stickyKeys(configuration)
+        // Run the steps that can throw first, before starting anything that would need cleanup.
+        let keys = try stickyKeyLoader(configuration)
         let secured = try configuration.pools.map { try BackendTLS.make(for: $0, logger: logger) }
         self.spanExporter = SpanExporter(logger: logger)
-        self.collectorFactory = OTLPClientFactory(nodeName: nodeName, version: version, eventLoop: controlLoop)
-        self.spanExporter.setCollector(try self.collectorFactory.makeClient(for: configuration))
-        let workers = try loops.makeWorkers(accessLog, ErrorResponseWriter(nodeName: nodeName), &random)
+        self.otlpClientFactory = OTLPClientFactory(nodeName: nodeName, apusVersion: version, eventLoop: controlLoop)
+        self.spanExporter.setCollector(try self.otlpClientFactory.makeClient(for: configuration))
+        let workers = try workerFactory.makeWorkers(accessLog, ErrorResponseWriter(nodeName: nodeName), &random)
         self.workers = workers
-        self.accessLogs = AccessLogManager(accessLog, losses: counts, workers: workers, logger: logger)
+        self.accessLogs = AccessLogManager(accessLog, lossCounters: counts, workers: workers, logger: logger)
         self.failureLogger = FailureLogger(workers: workers, logger: logger)
         self.certificateMonitor = CertificateFileMonitor(workers: workers, logger: logger)
-        let environment = PoolEnvironment(configuration, nodeName: nodeName, onFailure: failedToConnect, now: now)
-        let supervisorFactory = PoolSupervisorFactory(workers, environment, controlLoop: controlLoop, logger: logger)
-        self.supervisorFactory = supervisorFactory
-        self.cluster = ClusterBridge(
+        let environment =
+            PoolSupervisorDependencies(configuration, nodeName: nodeName, onFailure: onBackendConnectFailure, now: now)
+        let factory = PoolSupervisorFactory(workers, environment, controlLoop: controlLoop, logger: logger)
+        self.supervisorFactory = factory
+        self.clusterBridge = DataPlaneClusterBridge(
             gossipInterval: configuration.cluster?.gossipInterval ?? .milliseconds(100),
-            rateLimitBuckets: self.resources.tokenBuckets,
-            clientConnectionCounts: self.resources.clientConnectionCounts,
+            rateLimitBuckets: self.listenerResources.tokenBuckets,
+            clientConnectionCounts: self.listenerResources.clientConnectionCounts,
             logger: logger
         )
         let supervisors = zip(configuration.pools, secured).map { pool, tls in
-            supervisorFactory.make(pool, tls: tls, seed: random.next(), stickyKeys: keys[pool.name], previous: nil)
+            factory.makeSupervisor(for: pool, tls: tls, seed: random.next(), stickyKeys: keys[pool.name], previous: nil)
         }
         self.overloadMonitor = OverloadMonitor(
             configuration.node,
             workers: workers,
-            cluster: self.cluster,
+            cluster: clusterBridge,
             logger: logger
         )
-        self.sharedSocketPolicy = SharedSocketPolicy(connectionCounter: self.overloadMonitor.connectionCounter)
-        self.opener = ListenerOpener(
+        self.sharedSocketPolicy = SharedSocketAcceptPolicy(connectionCounter: self.overloadMonitor.connectionSemaphore)
+        self.listenerOpener = ListenerOpener(
             inheritedSockets: inheritedSockets,
-            resources: self.resources,
-            quic: quic,
-            acceptState: self.cluster.acceptState,
+            resources: self.listenerResources,
+            quicSharedState: quicSharedState,
+            acceptState: self.clusterBridge.acceptState,
             sharedSocketPolicy: self.sharedSocketPolicy,
             workers: workers,
             logger: logger
         )
-        for worker in workers {
-            worker.spans.exporter = self.spanExporter
-            worker.setPeerWorkers(workers)
-            worker.apply(ListPatch(all: supervisors.map(\.shared)), snapshots: supervisors.snapshots)
-        }
         self.state = NIOLockedValueBox(State(configuration: configuration, supervisors: supervisors, random: random))
-        // Register the pools now, so that persisted overrides apply as soon as they are loaded.
-        self.cluster.setPools(ListPatch(all: supervisors))
+        self.installInitialPools(supervisors)
+    }
+
+    /// Connects the workers to each other, and passes the pools to the workers and the cluster.
+    private func installInitialPools(_ supervisors: [PoolSupervisor]) {
+        for worker in workers {
+            worker.spanBuffer.exporter = self.spanExporter
+            worker.setPeerWorkers(workers)
+            worker.applyPoolChanges(
+                ListPatch(all: supervisors.map(\.sharedPool)),
+                snapshots: supervisors.snapshotsByPoolID
+            )
+        }
+        // Register the pools with the cluster now, so that persisted backend overrides apply as soon as they are
+        // loaded.
+        self.clusterBridge.setPools(ListPatch(all: supervisors))
     }
 
     // MARK: Start
@@ -221,10 +234,10 @@ package final class ProxyServer: Sendable {
     package func bindListeners() async throws {
         do {
             let configuration = self.state.withLockedValue { $0.configuration }
-            try self.resources.load(configuration)
-            self.quic.setKeys(try self.quic.readKeys(for: configuration))
+            try self.listenerResources.loadResources(for: configuration)
+            self.quicSharedState.setKeys(try self.quicSharedState.readKeys(for: configuration))
             for listener in configuration.listeners {
-                let bound = try self.opener.bind(listener)
+                let bound = try self.listenerOpener.bind(listener)
                 self.state.withLockedValue { $0.boundListeners += bound }
             }
         } catch {
@@ -238,7 +251,7 @@ package final class ProxyServer: Sendable {
         // This cannot fail, because the control loop runs until the node exits.
         try? await self.controlLoop.submit {
             for supervisor in supervisors { supervisor.start() }
-            if self.supervisorFactory.environment.isClustered { self.cluster.start(on: self.controlLoop) }
+            if self.supervisorFactory.dependencies.isClustered { self.clusterBridge.start(on: self.controlLoop) }
         }.get()
     }
 
@@ -259,17 +272,17 @@ package final class ProxyServer: Sendable {
 
     /// Opens and records a listener, but closes it again if shutdown has started.
     func open(_ bound: BoundListener) async throws {
-        let open = try await self.opener.open(bound, at: self.state.withLockedValue { $0.listeners.count })
+        let open = try await self.listenerOpener.open(bound, at: self.state.withLockedValue { $0.listeners.count })
         let isClosing = self.state.withLockedValue { state in
             state.openingListener = nil
             if !state.isClosing { state.listeners.append(open) }
             return state.isClosing
         }
-        if isClosing { await open.close { _ = await self.heartbeat() } }
+        if isClosing { await open.close { _ = await self.pingWorkers() } }
     }
 
     /// The listeners' names and the addresses they are bound to, with the ports that the kernel chose.
-    package var listeners: [(name: String, address: Endpoint)] {
+    package var listenerAddresses: [(name: String, address: Endpoint)] {
         self.state.withLockedValue { state in
             let bound = [state.openingListener].compactMap(\.self) + state.boundListeners
             return state.listeners.map { ($0.name, Endpoint($0.address)) }
@@ -278,22 +291,22 @@ package final class ProxyServer: Sendable {
     }
 
     /// The names of listeners whose sockets have failed.
-    package var brokenListeners: [String] {
-        self.state.withLockedValue { $0.listeners }.filter { $0.acceptor?.isBroken ?? false }.map(\.name)
+    package var failedListenerNames: [String] {
+        self.state.withLockedValue { $0.listeners }.filter { $0.acceptor?.hasSocketFailed ?? false }.map(\.name)
     }
 
     /// Waits until every data plane event loop and the control loop have run a task.
     ///
     /// - Returns: Whether all responded. The call does not return while a loop is stuck.
-    package func isAlive() async -> Bool {
-        guard await self.heartbeat() else { return false }
+    package func pingAllEventLoops() async -> Bool {
+        guard await self.pingWorkers() else { return false }
         return (try? await self.controlLoop.submit {}.get()) != nil
     }
 
     /// Waits until every data plane event loop has run a task.
     ///
     /// - Returns: Whether all responded. The call does not return while a loop is stuck.
-    package func heartbeat() async -> Bool {
+    package func pingWorkers() async -> Bool {
         for worker in self.workers {
             guard (try? await worker.eventLoop.submit {}.get()) != nil else { return false }
         }
@@ -314,21 +327,21 @@ package final class ProxyServer: Sendable {
     /// Reloads the certificate files that have changed.
     package func refreshCertificates() async {
         let (listeners, pools) = self.state.withLockedValue { ($0.listeners, $0.pools) }
-        await self.certificateMonitor.refresh(listeners: listeners, pools: pools)
+        await self.certificateMonitor.reloadChangedCertificates(listeners: listeners, pools: pools)
     }
 
     /// Reloads the map files that have changed.
-    package func refreshMaps() async {
-        let (maps, logger) = (self.resources.mapLoader, self.logger)
+    package func refreshVariableMaps() async {
+        let (maps, logger) = (self.listenerResources.mapLoader, self.logger)
         // File I/O blocks, so use the thread pool.
-        try? await NIOThreadPool.singleton.runIfActive { maps.refresh(logger) }
+        try? await NIOThreadPool.singleton.runIfActive { maps.reloadChangedFiles(logger) }
     }
 
     /// Flushes finished spans and starts any export that is due.
     ///
     /// Call it every second.
     package func exportSpans() {
-        for worker in self.workers { worker.eventLoop.execute { worker.spans.flush() } }
+        for worker in self.workers { worker.eventLoop.execute { worker.spanBuffer.flush() } }
         self.spanExporter.exportPending()
     }
 
@@ -345,12 +358,12 @@ package final class ProxyServer: Sendable {
         guard !wasShutDown else { return }
         await self.stopAccepting()
         try? await self.controlLoop.submit {
-            self.cluster.stop()
+            self.clusterBridge.stop()
             for supervisor in supervisors { supervisor.stop() }
         }.get()
         for worker in self.workers {
             try? await worker.eventLoop.submit { worker.stop() }.get()
-            try? await worker.socketLoop.shutdownGracefully()
+            try? await worker.epollLoop.shutdownGracefully()
         }
         await self.accessLogs.close()
         await self.spanExporter.finish()

@@ -1,191 +1,210 @@
 import Statistics
 
-/// Compares the canary nodes with the nodes not yet updated, and with their own baseline.
+/// Detects regressions on the nodes that a rollout has updated, compared with the other nodes and with their own past.
 ///
-/// A regression is a rate that exceeds the baseline by a margin and is statistically significant. The two worst time
-/// slices are ignored, so that one spike cannot decide the result.
+/// A regression is a rate of failed, rejected or slow requests that exceeds the baseline by a statistically significant
+/// margin. The two worst observation intervals are ignored, so that one spike cannot decide the result.
 struct CanaryAnalysis {
-    /// A category of bad requests whose rate must not rise significantly.
+    /// A kind of request outcome (failed, rejected or slow) whose rate must not rise significantly on the canary nodes.
     private struct CanaryMetric {
         let label: String
-        /// The tolerated absolute increase in the share of bad requests.
+        /// How far the canary's fraction of failed, rejected or slow requests may exceed the baseline; 0.02 is 2 percentage points.
         let toleratedIncrease: Double
         /// Whether this metric can only be evaluated by comparison with nodes that still serve the old revision.
         let needsControlGroup: Bool
-        let count: (RequestOutcomes) -> Int
+        let count: (RequestOutcomeCounts) -> Int
     }
 
-    /// The minimum number of time slices needed to pass or fail the canary.
-    private static let minTimeSlices = 4
+    /// The minimum number of observation intervals needed to pass or fail the canary.
+    private static let minTimeSlicesForVerdict = 4
     /// The canary fails after this many consecutive time slices with backends down or an unhealthy node.
-    private static let maxUnhealthySlices = 3
-    /// Thresholds in standard deviations above the limit.
+    private static let maxUnhealthyTimeSlices = 3
+    /// The thresholds for a canary's count of bad requests, in standard deviations above the tolerated count.
     ///
-    /// `worse` fails the canary during observation, and `worseAtLast` once time has run out. Above `doubtful`,
-    /// observation continues.
-    private static let deviationThresholds = (worse: 3.5, worseAtLast: 2.0, doubtful: -1.0)
+    /// Above `fail`, the rollout fails at once. Above `failAtDeadline`, it fails when the observation time runs out.
+    /// Above `inconclusive`, observation continues.
+    private static let zScoreThresholds = (fail: 3.5, failAtDeadline: 2.0, inconclusive: -1.0)
 
-    /// The increase in the share of one kind of response that fails the canary, and the responses needed to measure it.
-    private static let responseChange = (increase: 0.3, minResponses: 50)
+    /// The canary fails if the fraction of one kind of response, such as redirects, rises by more than `increase`.
+    ///
+    /// Fractions are compared only if they are based on at least `minResponses` responses.
+    private static let responseCategorySpikeThreshold = (increase: 0.3, minResponses: 50)
 
-    let canaries: Set<String>
+    let canaryNodeNames: Set<String>
     /// The length of one observation time slice in milliseconds.
     private let timeSliceMilliseconds: UInt64
     private var timeSliceEnd: UInt64
     /// The canary nodes' combined request outcomes per time slice.
     ///
     /// The last slice is still being recorded.
-    private var slices = [RequestOutcomes()]
-    private(set) var canaryOutcomes = RequestOutcomes()
-    /// Whether the last ``add(_:now:)`` closed a slice, so there is new data to evaluate.
+    private var canaryOutcomesByTimeSlice = [RequestOutcomeCounts()]
+    private(set) var canaryOutcomes = RequestOutcomeCounts()
+    /// Whether the last ``addRequestOutcomes(from:now:)`` completed a time slice, so that there are new request outcomes to evaluate.
     private(set) var hasNewTimeSlice = false
     /// The request outcomes of the control group (nodes not yet updated), by host.
-    private var controlOutcomesByHost: [String: RequestOutcomes] = [:]
-    private var lastStatuses: [String: RolloutNodeStatus]
+    private var controlOutcomesByHost: [String: RequestOutcomeCounts] = [:]
+    private var lastStatusesByNode: [String: RolloutNodeStatus]
     private var unhealthyStreak: (slices: Int, text: String) = (0, "")
 
-    /// Starts an analysis from the statuses of the canary and control nodes.
+    /// Starts a canary analysis from the statuses of the updated (canary) and not yet updated (control) nodes.
     init(watching canaries: Set<String>, _ statuses: [String: RolloutNodeStatus], for time: UInt64, now: UInt64) {
-        (self.canaries, lastStatuses) = (canaries, statuses)
+        (self.canaryNodeNames, lastStatusesByNode) = (canaries, statuses)
         timeSliceMilliseconds = min(max(time / 20, 1_000), 5_000)
         timeSliceEnd = now + timeSliceMilliseconds
     }
 
-    /// Adds the outcomes since the last call.
-    mutating func add(_ statuses: [String: RolloutNodeStatus], now: UInt64) {
-        for (name, status) in statuses {
-            guard let former = lastStatuses.updateValue(status, forKey: name) else { continue }
+    /// Adds the request outcomes that the nodes have counted since the last call.
+    mutating func addRequestOutcomes(from statusesByNode: [String: RolloutNodeStatus], now: UInt64) {
+        for (name, status) in statusesByNode {
+            guard let former = lastStatusesByNode.updateValue(status, forKey: name) else { continue }
             guard former.processNonce == status.processNonce else { continue }
-            let added = status.current.outcomes - former.current.outcomes
-            if canaries.contains(name) {
-                slices[slices.count - 1] = slices[slices.count - 1] + added
+            let added = status.currentMetrics.outcomes - former.currentMetrics.outcomes
+            if canaryNodeNames.contains(name) {
+                canaryOutcomesByTimeSlice[canaryOutcomesByTimeSlice.count - 1] =
+                    canaryOutcomesByTimeSlice[canaryOutcomesByTimeSlice.count - 1] + added
                 canaryOutcomes = canaryOutcomes + added
             } else {
                 controlOutcomesByHost[status.host] =
-                    controlOutcomesByHost[status.host, default: RequestOutcomes()] + added
+                    controlOutcomesByHost[status.host, default: RequestOutcomeCounts()] + added
             }
         }
         hasNewTimeSlice = now >= timeSliceEnd
         guard hasNewTimeSlice else { return }
-        slices.append(RequestOutcomes())
+        canaryOutcomesByTimeSlice.append(RequestOutcomeCounts())
         timeSliceEnd = now + timeSliceMilliseconds
         unhealthyStreak = currentHealthProblem.map { (unhealthyStreak.slices + 1, $0) } ?? (0, "")
     }
 
     private var currentHealthProblem: String? {
-        let elsewhere = lastStatuses.filter { !canaries.contains($0.key) }.map(\.value.current.backendsDown).max() ?? 0
-        for (name, node) in lastStatuses.sorted(by: { $0.key < $1.key }) where canaries.contains(name) {
-            if node.baseline.isHealthy, !node.current.isHealthy { return "\(name) is not ready any more" }
-            if node.current.backendsDown > max(elsewhere, node.baseline.backendsDown) {
+        let elsewhere =
+            lastStatusesByNode.filter { !canaryNodeNames.contains($0.key) }.map(\.value.currentMetrics.backendsDown)
+            .max() ?? 0
+        for (name, node) in lastStatusesByNode.sorted(by: { $0.key < $1.key }) where canaryNodeNames.contains(name) {
+            if node.baselineMetrics.isHealthy, !node.currentMetrics.isHealthy { return "\(name) is no longer ready" }
+            if node.currentMetrics.backendsDown > max(elsewhere, node.baselineMetrics.backendsDown) {
                 return
-                    "backends down at \(name): \(node.current.backendsDown), before \(node.baseline.backendsDown), on other hosts \(elsewhere)"
+                    "backends down at \(name): \(node.currentMetrics.backendsDown), before the rollout \(node.baselineMetrics.backendsDown), on other hosts \(elsewhere)"
             }
         }
         return nil
     }
 
-    /// Returns the regressions found, and whether the result is still inconclusive.
+    /// Returns the regressions found on the canary nodes, and whether the result is still inconclusive.
     ///
-    /// `isDue` means that the observation time has elapsed, so fewer slices must suffice. `isLast` means that it cannot
-    /// be extended.
-    func evaluate(isDue: Bool, isLast: Bool, flags: Rollout.Flags) -> (findings: [String], isInDoubt: Bool) {
-        if unhealthyStreak.slices >= Self.maxUnhealthySlices { return ([unhealthyStreak.text], false) }
-        guard slices.count > Self.minTimeSlices || isDue else { return ([], true) }
-        let before = (own: baselineOutcomes(ofWatched: true), others: baselineOutcomes(ofWatched: false))
-        let now = (own: canaryOutcomes, others: controlOutcomesByHost.values.reduce(RequestOutcomes(), +))
+    /// `isObservationOver` means that the planned observation time has elapsed, so even a short sample is evaluated.
+    /// `isFinalEvaluation` means that the observation cannot be extended further.
+    func evaluate(isObservationOver: Bool, isFinalEvaluation: Bool, flags: Rollout.Flags) -> (
+        findings: [String], isInconclusive: Bool
+    ) {
+        if unhealthyStreak.slices >= Self.maxUnhealthyTimeSlices { return ([unhealthyStreak.text], false) }
+        guard canaryOutcomesByTimeSlice.count > Self.minTimeSlicesForVerdict || isObservationOver else {
+            return ([], true)
+        }
+        let before = (own: baselineOutcomes(ofCanaries: true), others: baselineOutcomes(ofCanaries: false))
+        let now = (own: canaryOutcomes, others: controlOutcomesByHost.values.reduce(RequestOutcomeCounts(), +))
         let allowsChange = flags.contains(.allowsResponseChange)
         let signals: [CanaryMetric] = [
             CanaryMetric(label: "failed", toleratedIncrease: 0.005, needsControlGroup: false) { $0.failures },
             CanaryMetric(label: "were refused", toleratedIncrease: 0.02, needsControlGroup: true) {
-                allowsChange ? 0 : $0.rejections
+                allowsChange ? 0 : $0.clientErrors
             },
-            Self.latencyMetric(among: [before.own, now.others]),
+            Self.slowRequestMetric(relativeTo: [before.own, now.others]),
         ]
-        let deviations = signals.map { deviation(by: $0, before: before, controlOutcomesByHost: now.others) }
-        let worse = isLast ? Self.deviationThresholds.worseAtLast : Self.deviationThresholds.worse
-        var found = zip(signals, deviations).filter { $1 > worse }.map { signal, _ in
-            func rate(_ all: RequestOutcomes) -> String {
-                all.requests == 0 ? "no requests" : Self.percent(Self.rate(signal, all))
-            }
-            return "\(signal.count(now.own)) of \(now.own.requests) requests \(signal.label), \(rate(now.own)); "
-                + "on other hosts \(rate(now.others)), and before \(rate(before.own))"
+        let deviations = signals.map {
+            standardDeviationsAboveLimit(of: $0, beforeRollout: before, controlOutcomes: now.others)
         }
-        let reasons = now.own.reasons.sorted { ($0.value, $1.key) > ($1.value, $0.key) }.prefix(4)
+        let fail = isFinalEvaluation ? Self.zScoreThresholds.failAtDeadline : Self.zScoreThresholds.fail
+        var found = zip(signals, deviations).filter { $1 > fail }.map { metric, _ in
+            func rate(_ all: RequestOutcomeCounts) -> String {
+                all.requests == 0 ? "no requests" : Self.formatPercent(Self.rate(of: metric, in: all))
+            }
+            return "\(metric.count(now.own)) of \(now.own.requests) requests \(metric.label), \(rate(now.own)); "
+                + "on other hosts \(rate(now.others)), and before the rollout \(rate(before.own))"
+        }
+        let reasons = now.own.errorCountsByReason.sorted { ($0.value, $1.key) > ($1.value, $0.key) }.prefix(4)
         if !found.isEmpty, !reasons.isEmpty {
             found.append("by reason: " + reasons.map { "\($0.key) \($0.value)" }.joined(separator: ", "))
         }
-        if !allowsChange { found += responseChanges(from: [before.own, now.others]) }
+        if !allowsChange { found += describeResponseCategorySpikes(over: [before.own, now.others]) }
         // Requests that never arrive appear in no failure count, so check for a drop in traffic.
         let expected =
             before.others.requests < 100
             ? 0 : Double(now.others.requests) * Double(before.own.requests) / Double(before.others.requests)
         if !allowsChange, expected >= 200, Double(now.own.requests) < expected / 10 {
             found.append(
-                "\(now.own.requests) requests received; its previous share of traffic predicts \(Int(min(expected, 1e15)))"
+                "traffic dropped: \(now.own.requests) requests received; the canary's earlier share of traffic predicts \(Int(min(expected, 1e15)))"
             )
         }
-        return (found, currentHealthProblem != nil || deviations.contains { $0 > Self.deviationThresholds.doubtful })
+        return (
+            found, currentHealthProblem != nil || deviations.contains { $0 > Self.zScoreThresholds.inconclusive }
+        )
     }
 
-    /// Describes each kind of response whose share is far higher than in all the references.
-    private func responseChanges(from references: [RequestOutcomes]) -> [String] {
-        let kinds: [(label: String, count: (RequestOutcomes) -> Int)] = [
+    /// Describes each response category, such as redirects, whose share on the canaries is far higher than in all
+    /// `baselines`.
+    private func describeResponseCategorySpikes(over baselines: [RequestOutcomeCounts]) -> [String] {
+        let kinds: [(label: String, count: (RequestOutcomeCounts) -> Int)] = [
             ("were redirects", { $0.redirects }), ("did not come from a backend", { $0.localResponses }),
-            ("went to banned clients", { $0.bannedResponses }),
+            ("went to banned clients", { $0.responsesToBannedClients }),
         ]
         return kinds.compactMap { label, count in
-            func share(_ all: RequestOutcomes) -> Double? {
-                all.responses < Self.responseChange.minResponses
+            func share(_ all: RequestOutcomeCounts) -> Double? {
+                all.responses < Self.responseCategorySpikeThreshold.minResponses
                     ? nil : min(1, Double(count(all)) / Double(all.responses))
             }
-            guard let own = share(canaryOutcomes), let usual = references.compactMap(share).max(),
-                own > usual + Self.responseChange.increase
+            guard let own = share(canaryOutcomes), let usual = baselines.compactMap(share).max(),
+                own > usual + Self.responseCategorySpikeThreshold.increase
             else { return nil }
-            return "\(Self.percent(own)) of responses \(label), up from \(Self.percent(usual)); "
+            return "\(Self.formatPercent(own)) of responses \(label), up from \(Self.formatPercent(usual)); "
                 + "if this is intended, use --allow-response-change"
         }
     }
 
-    private func baselineOutcomes(ofWatched isWatched: Bool) -> RequestOutcomes {
-        lastStatuses.filter { canaries.contains($0.key) == isWatched }.reduce(RequestOutcomes()) {
-            $0 + $1.value.baseline.outcomes
+    private func baselineOutcomes(ofCanaries isCanary: Bool) -> RequestOutcomeCounts {
+        lastStatusesByNode.filter { canaryNodeNames.contains($0.key) == isCanary }.reduce(RequestOutcomeCounts()) {
+            $0 + $1.value.baselineMetrics.outcomes
         }
     }
 
-    /// The number of standard deviations by which the canary nodes exceed a metric's limit.
-    private func deviation(
-        by signal: CanaryMetric,
-        before: (own: RequestOutcomes, others: RequestOutcomes),
-        controlOutcomesByHost: RequestOutcomes
+    /// Returns by how many standard deviations the canary nodes' failed, rejected or slow requests exceed the tolerated count.
+    private func standardDeviationsAboveLimit(
+        of metric: CanaryMetric,
+        beforeRollout: (own: RequestOutcomeCounts, others: RequestOutcomeCounts),
+        controlOutcomes: RequestOutcomeCounts
     ) -> Double {
-        let control = before.own.requests + controlOutcomesByHost.requests
-        guard control >= 50 || !signal.needsControlGroup, signal.count(canaryOutcomes) >= 3 else { return -.infinity }
-        let own = Self.conservativeRate(signal, before.own)
-        let baselineGap = max(0, own - Self.rate(signal, before.others))
-        let worstHost = self.controlOutcomesByHost.values.map { Self.conservativeRate(signal, $0) }.max() ?? 0
-        let baseline = min(1, max(own, Self.rate(signal, controlOutcomesByHost) + baselineGap, worstHost))
+        let control = beforeRollout.own.requests + controlOutcomes.requests
+        guard control >= 50 || !metric.needsControlGroup, metric.count(canaryOutcomes) >= 3 else { return -.infinity }
+        let own = Self.rateLowerBound(of: metric, in: beforeRollout.own)
+        let baselineGap = max(0, own - Self.rate(of: metric, in: beforeRollout.others))
+        let worstHost = self.controlOutcomesByHost.values.map { Self.rateLowerBound(of: metric, in: $0) }.max() ?? 0
+        let baseline = min(1, max(own, Self.rate(of: metric, in: controlOutcomes) + baselineGap, worstHost))
         let limit =
-            baseline * 1.25 + signal.toleratedIncrease + 2
+            baseline * 1.25 + metric.toleratedIncrease + 2
             * (baseline * (1 - baseline) / Double(max(1, control))).squareRoot()
-        let kept = slices.map { (found: Double(signal.count($0)), allowed: limit * Double($0.requests)) }
-            .sorted { $0.found - $0.allowed < $1.found - $1.allowed }.dropLast(
-                slices.count > Self.minTimeSlices ? 2 : 0
-            )
-        // Twice the square root of a Poisson count has a standard deviation of one.
+        let kept = canaryOutcomesByTimeSlice.map {
+            (found: Double(metric.count($0)), allowed: limit * Double($0.requests))
+        }
+        .sorted { $0.found - $0.allowed < $1.found - $1.allowed }.dropLast(
+            canaryOutcomesByTimeSlice.count > Self.minTimeSlicesForVerdict ? 2 : 0
+        )
+        // Express the excess of observed over allowed bad requests in standard deviations: for a Poisson count n, 2 *
+        // sqrt(n) has a standard deviation of about 1.
         return 2 * (kept.reduce(0) { $0 + $1.found }.squareRoot() - kept.reduce(0) { $0 + $1.allowed }.squareRoot())
     }
 
-    /// A rate minus one standard deviation, so that a few failures in a small sample do not inflate the baseline.
-    private static func conservativeRate(_ signal: CanaryMetric, _ all: RequestOutcomes) -> Double {
-        let root = max(0, Double(signal.count(all)).squareRoot() - 0.5)
-        return min(1, root * root / Double(max(1, all.requests)))
+    /// Returns a low estimate of the fraction of requests that `metric` counts: the measured one minus a standard deviation.
+    ///
+    /// A few failures in a small sample would otherwise inflate the baseline against which canary nodes are compared.
+    private static func rateLowerBound(of metric: CanaryMetric, in outcomes: RequestOutcomeCounts) -> Double {
+        let root = max(0, Double(metric.count(outcomes)).squareRoot() - 0.5)
+        return min(1, root * root / Double(max(1, outcomes.requests)))
     }
 
     /// The metric that counts requests slower than both twice the baseline's p90 and 25 ms.
-    private static func latencyMetric(among controls: [RequestOutcomes]) -> CanaryMetric {
-        let baseline = controls.map { control -> Int in
-            var rest = control.durations.reduce(0, +) * 9 / 10
-            return control.durations.firstIndex { count in
+    private static func slowRequestMetric(relativeTo baselines: [RequestOutcomeCounts]) -> CanaryMetric {
+        let baseline = baselines.map { control -> Int in
+            var rest = control.durationBucketCounts.reduce(0, +) * 9 / 10
+            return control.durationBucketCounts.firstIndex { count in
                 rest -= count
                 return rest <= 0
             } ?? 0
@@ -197,15 +216,15 @@ struct CanaryAnalysis {
             toleratedIncrease: 0.1,
             needsControlGroup: true
         ) {
-            $0.durations.dropFirst(bound + 1).reduce(0, +)
+            $0.durationBucketCounts.dropFirst(bound + 1).reduce(0, +)
         }
     }
 
-    private static func rate(_ signal: CanaryMetric, _ all: RequestOutcomes) -> Double {
-        all.requests == 0 ? 0 : min(1, Double(signal.count(all)) / Double(all.requests))
+    private static func rate(of metric: CanaryMetric, in outcomes: RequestOutcomeCounts) -> Double {
+        outcomes.requests == 0 ? 0 : min(1, Double(metric.count(outcomes)) / Double(outcomes.requests))
     }
 
-    private static func percent(_ share: Double) -> String {
+    private static func formatPercent(_ share: Double) -> String {
         let tenths = Int((share * 1_000).rounded())
         return "\(tenths / 10).\(tenths % 10) %"
     }

@@ -2,10 +2,10 @@ package import ApusConfiguration
 package import Base
 import Cryptography
 
-/// A shared configuration together with its includes, maps and error pages.
-package struct ConfigurationBundle: Packable, Sendable, Equatable {
-    package struct File: Packable, Sendable, Equatable {
-        /// The path relative to the main file.
+/// The files that a rollout distributes to all hosts: a configuration file with its includes, maps and error pages.
+package struct ConfigurationBundle: BinaryPackable, Sendable, Equatable {
+    package struct File: BinaryPackable, Sendable, Equatable {
+        /// The file's path relative to the main configuration file.
         package var path = ""
         package var bytes: [UInt8] = []
 
@@ -13,20 +13,20 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
 
         init(_ path: String, _ bytes: [UInt8]) { (self.path, self.bytes) = (path, bytes) }
 
-        package mutating func pack(_ packer: inout Packer) {
-            packer.string(&path)
-            packer.data(&bytes)
+        package mutating func pack(_ packer: inout BinaryPacker) {
+            packer.packString(&path)
+            packer.packBytes(&bytes)
         }
     }
 
     /// The files that an `include` pattern matches.
-    private struct GlobMatch: Packable, Equatable {
+    private struct GlobMatch: BinaryPackable, Equatable {
         var pattern = ""
         var paths: [String] = []
 
-        mutating func pack(_ packer: inout Packer) {
-            packer.string(&pattern)
-            packer.strings(&paths)
+        mutating func pack(_ packer: inout BinaryPacker) {
+            packer.packString(&pattern)
+            packer.packStrings(&paths)
         }
     }
 
@@ -34,9 +34,9 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
         package var message: String
     }
 
-    /// The maximum total size in bytes and the maximum number of files.
+    /// A configuration bundle's maximum total size in bytes and maximum number of files.
     package static let limits = (size: 64 << 20, files: 2_000)
-    /// The maximum size of a packed bundle in bytes.
+    /// The maximum size of a serialized configuration bundle in bytes.
     package static let maxPackedSize = limits.size + (2 << 20)
 
     /// The files, starting with the main configuration file.
@@ -55,12 +55,12 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
     /// - Throws: If a file cannot be bundled.
     package init(path: String, in environment: any ConfigurationEnvironment) throws(BundleError) {
         let directory = path.lastIndex(of: "/").map { String(path[...$0]) } ?? ""
-        // Each pending file has the location that references it, and whether it is itself configuration.
-        var waiting: [(path: String, place: String, isYAML: Bool)] = [
+        // The files still to be bundled, each with the source location that references it and whether it is YAML configuration.
+        var waiting: [(path: String, location: String, isYAML: Bool)] = [
             (String(path.dropFirst(directory.count)), "", true)
         ]
         while let (written, location, isYAML) = waiting.popLast() {
-            guard let name = SharedFragment.normalizedPath(written) else {
+            guard let name = RolloutConfigurationFiles.normalizedPath(written) else {
                 throw BundleError(message: "\(location)\(written) is outside the directory of \(path); move it there")
             }
             guard !files.contains(where: { $0.path == name }) else { continue }
@@ -71,8 +71,8 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
                 waiting += paths.filter { !$0.contains { "*?[".contains($0) } }.map { ($0, location, true) }
                 continue
             }
-            do throws(UnreadableFile) {
-                files.append(File(name, try environment.bytes(of: directory + name)))
+            do throws(ConfigurationFileReadError) {
+                files.append(File(name, try environment.readFile(at: directory + name)))
             } catch {
                 let reason = if case .failure(let reason) = error { reason } else { "it is a directory" }
                 throw BundleError(message: "\(location)\(directory + name) cannot be read: \(reason)")
@@ -101,14 +101,14 @@ package struct ConfigurationBundle: Packable, Sendable, Equatable {
         Dictionary(includePatterns.map { ($0.pattern, $0.paths) }) { first, _ in first }
     }
 
-    /// The content hash that identifies a packed bundle.
-    package static func hash(of packed: [UInt8]) -> String {
-        SHA256.hash(packed).prefix(16).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+    /// The content hash that identifies a serialized configuration bundle.
+    package static func contentHash(of packedBundle: [UInt8]) -> String {
+        SHA256.hash(packedBundle).prefix(16).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
     }
 
-    package mutating func pack(_ packer: inout Packer) {
-        packer.list(&files)
-        packer.list(&includePatterns)
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packList(&files)
+        packer.packList(&includePatterns)
     }
 }
 
@@ -136,9 +136,9 @@ extension YAMLDocument {
         let routes = listeners.flatMap { $0["routes"].map { [$0] + $0.children } ?? [] }
         let pages = (listeners + routes).compactMap { $0["error_pages"] }.flatMap(\.children)
         let tables = (self["maps"]?.children ?? []).flatMap { map in
-            ValueMap.Kind.allCases.compactMap { map[$0.rawValue] }
+            VariableMapDefinition.Kind.allCases.compactMap { map[$0.rawValue] }
         }
-        // A map table that is not a string has inline entries and references no file.
+        // A table under `maps` is either a file path or inline entries. Keep only the paths, which are YAML nodes without children.
         return (pages + tables.filter(\.children.isEmpty)).flatMap(\.stringValues)
     }
 }

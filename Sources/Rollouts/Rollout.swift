@@ -1,30 +1,30 @@
 package import Base
 
-/// A version of the shared configuration, numbered after the rollout that introduced it.
-package struct Revision: Packable, Sendable, Hashable {
+/// A version of the configuration that rollouts distribute, with the number of the rollout that introduced it.
+package struct ConfigurationRevision: BinaryPackable, Sendable, Hashable {
     package var number = 0
-    /// The hash of the packed bundle.
-    package var hash = ""
+    /// The content hash of the serialized configuration bundle.
+    package var bundleHash = ""
 
     package init() {}
 
-    package init(number: Int, hash: String) { (self.number, self.hash) = (number, hash) }
+    package init(number: Int, bundleHash: String) { (self.number, self.bundleHash) = (number, bundleHash) }
 
-    package mutating func pack(_ packer: inout Packer) {
-        packer.number(&number)
-        packer.string(&hash)
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packInteger(&number)
+        packer.packString(&bundleHash)
     }
 }
 
-/// One attempt to deploy a revision to all hosts, and its progress.
-package struct Rollout: Packable, Sendable, Equatable {
+/// One attempt to deploy a configuration revision to all hosts, and its progress.
+package struct Rollout: BinaryPackable, Sendable, Equatable {
     package enum State: String, Sendable {
         case running
-        /// The revision is committed.
+        /// The rollout succeeded, and its configuration revision is committed.
         case done
-        /// The rollout was inconclusive and hosts rolled back.
+        /// The rollout could not be completed, for example because hosts stopped responding, and was rolled back.
         ///
-        /// When a network partition heals, a committed copy of the rollout overrides this state.
+        /// If hosts across a network partition completed it, their result replaces this state when the partition heals.
         case abandoned
         /// A node found an error or a regression, or an operator aborted the rollout.
         ///
@@ -33,68 +33,69 @@ package struct Rollout: Packable, Sendable, Equatable {
     }
 
     /// A batch of hosts that are updated together.
-    package struct Step: Packable, Sendable, Equatable {
+    package struct Step: BinaryPackable, Sendable, Equatable {
         package var hosts: [String] = []
-        /// The start time in Unix milliseconds, for display only.
+        /// When the rollout step started, in Unix milliseconds, or 0 if it has not.
         ///
-        /// 0 if the step has not started.
+        /// For display only.
         package var startedAt: UInt64 = 0
 
         package init() {}
 
         init(_ hosts: [String]) { self.hosts = hosts }
 
-        package mutating func pack(_ packer: inout Packer) {
-            packer.strings(&hosts)
-            packer.number(&startedAt)
+        package mutating func pack(_ packer: inout BinaryPacker) {
+            packer.packStrings(&hosts)
+            packer.packInteger(&startedAt)
         }
     }
 
     /// The operator's settings for a rollout.
     package struct Options: Sendable, Equatable {
         /// The minimum time to observe the canary host, in milliseconds.
-        package var observationTime: UInt64 = 60_000
+        package var observationMilliseconds: UInt64 = 60_000
         /// The number of requests that the canary must receive.
-        package var minRequests = 500
+        package var minCanaryRequests = 500
         package var author = ""
         package var note = ""
 
         package init() {}
     }
 
-    /// The flags in a rollout's ID.
+    /// A rollout's option flags, which are stored in bits of its ID.
     package struct Flags: OptionSet, Sendable {
         package let rawValue: UInt64
 
         package init(rawValue: UInt64) { self.rawValue = rawValue }
 
         package static let rollback = Self(rawValue: 1 << 31)
-        /// Canary analysis accepts other kinds of responses, more rejections and less traffic.
+        /// Makes canary analysis tolerate changed response statuses, more rejected requests and lower traffic.
         package static let allowsResponseChange = Self(rawValue: 1 << 30)
     }
 
-    /// The start of the reason that an operator's abort records.
+    /// The prefix of the reason that is recorded when an operator aborts a rollout.
     package static let abortReasonPrefix = "taken back by "
-    /// The start of a rollback's note.
+    /// The prefix of the note that is recorded for a rollback.
     static let rollbackNotePrefix = "back to "
 
-    /// The generation in the high 32 bits, followed by two flags and 30 random bits.
+    /// The rollout's ID, made of its ``generation`` in the high 32 bits, two option flags and 30 random bits.
     ///
-    /// Release 52edda9d drops unknown fields when it relays or stores a rollout, but preserves the ID. The IDs that it
-    /// creates are entirely random.
+    /// The generation and flags are stored here because the older release 52edda9d drops unknown fields but preserves
+    /// the ID. IDs created by that release are entirely random.
     package var id: UInt64 = 0
-    package var revision = Revision()
-    /// The revision served before, or nil if hosts served only their local files.
-    package var baseRevision: Revision?
+    package var revision = ConfigurationRevision()
+    /// The configuration revision served before this rollout, or nil if hosts used only their local configuration
+    /// files.
+    package var baseRevision: ConfigurationRevision?
     package var options = Options()
-    /// The node to which the bundle was uploaded.
-    package var origin = ""
+    /// The node to which the rollout's configuration bundle was uploaded.
+    package var originNode = ""
     package var steps: [Step] = []
-    /// The number of steps started, which is 0 during validation.
+    /// The number of rollout steps (batches of hosts) that have started; 0 during validation.
     package var startedStepCount = 0
     package var state = State.running
     /// The reasons the rollout failed.
-    package var reasons: [String] = []
+    package var failureReasons: [String] = []
     /// The rollout's start and end times in Unix milliseconds, for display only.
     package var times: (began: UInt64, ended: UInt64) = (0, 0)
 
@@ -103,8 +104,8 @@ package struct Rollout: Packable, Sendable, Equatable {
     package static func == (one: Self, other: Self) -> Bool {
         (one.id, one.state, one.startedStepCount, one.revision, one.baseRevision)
             == (other.id, other.state, other.startedStepCount, other.revision, other.baseRevision)
-            && (one.options, one.origin, one.steps, one.reasons) == (
-                other.options, other.origin, other.steps, other.reasons
+            && (one.options, one.originNode, one.steps, one.failureReasons) == (
+                other.options, other.originNode, other.steps, other.failureReasons
             )
             && one.times == other.times
     }
@@ -113,38 +114,39 @@ package struct Rollout: Packable, Sendable, Equatable {
         UInt64(generation) << 32 | flags.rawValue | random & (1 << 30 - 1)
     }
 
-    private var hasStructuredID: Bool { id >> 32 > 0 && id >> 32 <= revision.number }
+    private var idEncodesGeneration: Bool { id >> 32 > 0 && id >> 32 <= revision.number }
 
-    /// The revision's position in its chain of commits, which failed attempts do not advance.
+    /// The rollout's position in the sequence of successful rollouts; unlike the revision number, it does not count failed ones.
     ///
-    /// A rollout from release 52edda9d uses its number, which exceeds the generations of all its ancestors.
-    var generation: Int { hasStructuredID ? Int(id >> 32) : revision.number }
+    /// The older release 52edda9d records no generation, so its rollouts use their revision number, which exceeds the
+    /// generations of all their predecessors.
+    var generation: Int { idEncodesGeneration ? Int(id >> 32) : revision.number }
 
     var flags: Flags {
-        if hasStructuredID { return Flags(rawValue: id).intersection([.rollback, .allowsResponseChange]) }
-        return options.observationTime == 0 && options.note.hasPrefix(Self.rollbackNotePrefix) ? .rollback : []
+        if idEncodesGeneration { return Flags(rawValue: id).intersection([.rollback, .allowsResponseChange]) }
+        return options.observationMilliseconds == 0 && options.note.hasPrefix(Self.rollbackNotePrefix) ? .rollback : []
     }
 
     /// Whether an operator aborted the rollout, or it failed after a host had been updated.
     var wasRolledBack: Bool {
         state != .running && state != .done
-            && (startedStepCount > 0 || reasons.first?.hasPrefix(Self.abortReasonPrefix) == true)
+            && (startedStepCount > 0 || failureReasons.first?.hasPrefix(Self.abortReasonPrefix) == true)
     }
 
-    /// The hosts of the steps that have started.
+    /// The hosts that the rollout has updated or started to update.
     var updatedHosts: [String] { steps.prefix(startedStepCount).flatMap(\.hosts) }
 
     private var hostCount: Int { steps.reduce(0) { $0 + $1.hosts.count } }
 
     package var hosts: [String] { steps.flatMap(\.hosts) }
 
-    /// The sort key of attempts; only the highest attempt may run.
-    var attemptOrder: (Int, Int, UInt64) { (revision.number, hostCount, id) }
+    /// The priority of this rollout among competing ones, of which only the highest may run.
+    var priorityAmongCompetingRollouts: (Int, Int, UInt64) { (revision.number, hostCount, id) }
 
-    /// The sort key of commits; hosts serve the highest commit.
-    var commitOrder: (Int, Int, UInt64) { (generation, hostCount, id) }
+    /// The key that orders committed rollouts; hosts serve the one with the highest key.
+    var priorityAmongCommittedRollouts: (Int, Int, UInt64) { (generation, hostCount, id) }
 
-    /// Combines two copies of the same rollout, without relying on clocks.
+    /// Merges two nodes' records of the same rollout, preferring the one that has progressed further.
     func merged(with other: Self) -> Self {
         func progress(_ copy: Self) -> (Int, Int) {
             switch copy.state {
@@ -159,24 +161,24 @@ package struct Rollout: Packable, Sendable, Equatable {
         first.startedStepCount = max(startedStepCount, other.startedStepCount)
         second.startedStepCount = first.startedStepCount
         guard progress(self) == progress(other) else { return progress(self) > progress(other) ? first : second }
-        return Packer.bytes(second).lexicographicallyPrecedes(Packer.bytes(first)) ? first : second
+        return BinaryPacker.encode(second).lexicographicallyPrecedes(BinaryPacker.encode(first)) ? first : second
     }
 
-    package mutating func pack(_ packer: inout Packer) {
-        packer.number(&id)
-        packer.number(&revision.number)
-        packer.string(&revision.hash)
-        packer.optional(&baseRevision)
-        packer.number(&options.observationTime)
-        packer.number(&options.minRequests)
-        packer.string(&options.author)
-        packer.string(&options.note)
-        packer.string(&origin)
-        packer.list(&steps)
-        packer.number(&startedStepCount)
-        packer.name(&state, unknown: .abandoned)
-        packer.strings(&reasons)
-        packer.number(&times.began)
-        packer.number(&times.ended)
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packInteger(&id)
+        packer.packInteger(&revision.number)
+        packer.packString(&revision.bundleHash)
+        packer.packOptional(&baseRevision)
+        packer.packInteger(&options.observationMilliseconds)
+        packer.packInteger(&options.minCanaryRequests)
+        packer.packString(&options.author)
+        packer.packString(&options.note)
+        packer.packString(&originNode)
+        packer.packList(&steps)
+        packer.packInteger(&startedStepCount)
+        packer.packEnum(&state, fallback: .abandoned)
+        packer.packStrings(&failureReasons)
+        packer.packInteger(&times.began)
+        packer.packInteger(&times.ended)
     }
 }

@@ -1,11 +1,12 @@
 package import Base
 
-/// A cluster's recent attempts and commits.
+/// A cluster's recent rollouts, whether running, failed or committed (successful).
 ///
-/// Only commits decide which revision is stable. Histories converge regardless of the order in which nodes merge them.
-package struct RolloutHistory: Packable, Sendable, Equatable {
+/// Only committed rollouts determine the configuration that hosts serve between rollouts. Histories converge regardless
+/// of the order in which nodes merge them.
+package struct RolloutHistory: BinaryPackable, Sendable, Equatable {
     package static let maxRolloutCount = 10
-    /// The number of different committed bundles that are retained however many rollouts follow.
+    /// How many of the latest successfully deployed configurations stay in the history, however many failed rollouts follow.
     private static let retainedBundleCount = 4
 
     /// The rollouts, starting with the latest attempt.
@@ -13,50 +14,57 @@ package struct RolloutHistory: Packable, Sendable, Equatable {
 
     package init() {}
 
-    /// The latest attempt.
-    package var current: Rollout? { rollouts.first }
+    /// The most recent rollout attempt, running or finished.
+    package var latestAttempt: Rollout? { rollouts.first }
 
-    /// The committed rollouts, starting with the one in force.
-    package var commits: [Rollout] { rollouts.filter { $0.state == .done }.sorted { $0.commitOrder > $1.commitOrder } }
-
-    /// The commit in force.
-    package private(set) var head: Rollout?
-
-    /// The configuration revision served by all hosts that a running rollout has not updated yet.
-    package var stableRevision: Revision? { head?.revision ?? committedRevisions.first }
-
-    /// The rollout in progress, unless a later attempt or another commit has superseded it.
-    package var running: Rollout? {
-        current.flatMap { $0.state == .running && $0.baseRevision == stableRevision ? $0 : nil }
+    /// The committed rollouts, starting with the one currently in effect.
+    package var committedRollouts: [Rollout] {
+        rollouts.filter { $0.state == .done }.sorted {
+            $0.priorityAmongCommittedRollouts > $1.priorityAmongCommittedRollouts
+        }
     }
 
-    /// The revision that a host should serve.
-    package func revision(for host: String) -> Revision? {
-        running.flatMap { $0.updatedHosts.contains(host) ? $0.revision : nil } ?? stableRevision
+    /// The committed rollout whose revision is currently in effect.
+    package private(set) var committedRolloutInEffect: Rollout?
+
+    /// The configuration revision served by all hosts that a running rollout has not updated yet.
+    package var stableRevision: ConfigurationRevision? {
+        committedRolloutInEffect?.revision ?? committedRevisions.first
+    }
+
+    /// The rollout in progress, unless a later attempt or another committed rollout has superseded it.
+    package var runningRollout: Rollout? {
+        latestAttempt.flatMap { $0.state == .running && $0.baseRevision == stableRevision ? $0 : nil }
+    }
+
+    /// The configuration revision that a host should serve.
+    package func desiredRevision(forHost host: String) -> ConfigurationRevision? {
+        runningRollout.flatMap { $0.updatedHosts.contains(host) ? $0.revision : nil } ?? stableRevision
     }
 
     /// Whether the last change was a rollback of any kind: a command, an abort or an automatic one.
     var endsWithRollback: Bool {
-        head?.flags.contains(.rollback) == true
+        committedRolloutInEffect?.flags.contains(.rollback) == true
             || rollouts.contains { $0.wasRolledBack && $0.baseRevision == stableRevision }
     }
 
-    /// The last committed revision that differs in content from the stable one and was not rolled back.
-    package var previousRevision: Revision? {
-        guard var commit = head else { return nil }
-        var (earlier, excluded) = (commits, Set([commit.revision.hash]))
+    /// The default rollback target: the last successful revision that differs from the current one and was not rolled back.
+    package var previousRevision: ConfigurationRevision? {
+        guard var commit = committedRolloutInEffect else { return nil }
+        var (earlier, excluded) = (committedRollouts, Set([commit.revision.bundleHash]))
         while let base = commit.baseRevision {
             earlier.removeAll { $0.generation >= commit.generation }
             var parent = earlier.first { $0.revision == base }
             if commit.flags.contains(.rollback) {
-                // Continue at the restored revision, skipping everything that the rollback undid.
-                excluded.insert(base.hash)
-                parent = earlier.first { $0.revision.hash == commit.revision.hash }
-            } else if !excluded.contains(base.hash), !rollouts.contains(where: { $0.revision == base }) {
+                // This rollout was itself a rollback. Exclude the configuration that it undid, and search backward from
+                // the one that it restored.
+                excluded.insert(base.bundleHash)
+                parent = earlier.first { $0.revision.bundleHash == commit.revision.bundleHash }
+            } else if !excluded.contains(base.bundleHash), !rollouts.contains(where: { $0.revision == base }) {
                 return base
             }
             guard let next = parent ?? earlier.first else { return nil }
-            if !excluded.contains(next.revision.hash) { return next.revision }
+            if !excluded.contains(next.revision.bundleHash) { return next.revision }
             commit = next
         }
         return nil
@@ -64,31 +72,34 @@ package struct RolloutHistory: Packable, Sendable, Equatable {
 
     /// The hashes of the configuration bundles that the history references, which nodes must retain.
     package var bundleHashes: Set<String> {
-        Set(rollouts.flatMap { [$0.revision, $0.baseRevision] }.compactMap { $0?.hash })
+        Set(rollouts.flatMap { [$0.revision, $0.baseRevision] }.compactMap { $0?.bundleHash })
     }
 
-    /// The revisions that are known to have been committed.
-    package var committedRevisions: [Revision] {
+    /// The configuration revisions whose rollouts are known to have succeeded.
+    package var committedRevisions: [ConfigurationRevision] {
         let recorded = rollouts.map(\.revision)
-        return commits.map(\.revision) + rollouts.compactMap(\.baseRevision).filter { !recorded.contains($0) }
+        return committedRollouts.map(\.revision) + rollouts.compactMap(\.baseRevision).filter { !recorded.contains($0) }
     }
 
-    /// Looks up a revision by number.
+    /// Looks up a configuration revision by number.
     ///
-    /// If concurrent rollouts share the number, the highest commit is used.
-    package func revision(_ number: Int) -> Revision? {
+    /// If concurrent rollouts used the same number, the successful one that takes precedence is returned.
+    package func revision(numbered number: Int) -> ConfigurationRevision? {
         (committedRevisions + rollouts.map(\.revision)).first { $0.number == number }
     }
 
-    /// Whether both histories come from the same cluster.
-    func isRelated(to other: Self) -> Bool {
-        rollouts.contains { own in other.rollouts.contains { $0.id == own.id } } || continues(other)
-            || other.continues(self)
+    /// Whether both rollout histories come from the same cluster.
+    func isFromSameCluster(as other: Self) -> Bool {
+        rollouts.contains { own in other.rollouts.contains { $0.id == own.id } } || isContinuation(of: other)
+            || other.isContinuation(of: self)
     }
 
-    /// Whether this history covers some of the same hosts, and begins after the other one ends.
-    private func continues(_ other: Self) -> Bool {
-        guard let oldest = commits.last, let last = other.head, oldest.baseRevision != nil else { return false }
+    /// Whether this rollout history shares some hosts with `other` and begins after `other` ends.
+    private func isContinuation(of other: Self) -> Bool {
+        guard let oldest = committedRollouts.last, let last = other.committedRolloutInEffect, oldest.baseRevision != nil
+        else {
+            return false
+        }
         return oldest.generation > last.generation && !Set(last.hosts).isDisjoint(with: rollouts.flatMap(\.hosts))
     }
 
@@ -101,48 +112,57 @@ package struct RolloutHistory: Packable, Sendable, Equatable {
                 rollouts.append(other)
             }
         }
-        rollouts.sort { $0.attemptOrder > $1.attemptOrder }
-        head = commits.first
+        rollouts.sort { $0.priorityAmongCompetingRollouts > $1.priorityAmongCompetingRollouts }
+        committedRolloutInEffect = committedRollouts.first
         if rollouts.count > Self.maxRolloutCount { removeOldRollouts() }
     }
 
-    /// Removes old rollouts, except those that determine the stable revision and the result of a rollback.
+    /// Removes old rollouts, except those that determine the current committed configuration revision and the one that
+    /// a rollback would restore.
     private mutating func removeOldRollouts() {
-        let commits = commits
+        let commits = committedRollouts
         var hashes: Set<String> = []
         var retained = Array(rollouts.prefix(Self.maxRolloutCount) + commits.prefix(2))
-        retained += commits.filter { hashes.insert($0.revision.hash).inserted }.prefix(Self.retainedBundleCount)
+        retained += commits.filter { hashes.insert($0.revision.bundleHash).inserted }.prefix(Self.retainedBundleCount)
         let oldest = retained.filter { $0.state == .done }.map(\.generation).min() ?? 0
         retained += commits.filter { $0.flags.contains(.rollback) && $0.generation > oldest }.prefix(
             Self.maxRolloutCount
         )
-        // An absent host may still hold one of these rollouts as committed.
-        retained += rollouts.filter { $0.wasRolledBack && $0.generation >= head?.generation ?? 0 }.prefix(
-            Self.maxRolloutCount
-        )
+        // Keep the records of recent rollouts that were rolled back, to correct any unreachable host that still
+        // considers one of them successful.
+        retained += rollouts.filter { $0.wasRolledBack && $0.generation >= committedRolloutInEffect?.generation ?? 0 }
+            .prefix(
+                Self.maxRolloutCount
+            )
         let ids = Set(retained.map(\.id))
         rollouts.removeAll { !ids.contains($0.id) }
     }
 
-    /// Records the outcome of a conflict as an empty attempt, if the latest attempt is on the losing side.
+    /// Appends a placeholder rollout that names the winning revision if the latest rollout lost to a concurrent one.
     ///
-    /// Release 52edda9d serves the base of the latest attempt if that attempt failed, so it follows the outcome too. All
-    /// nodes derive the same record.
-    mutating func recordConflictOutcome() {
-        guard let current, let head, current.revision.number < .max,
-            (current.state == .done ? current.revision : current.baseRevision) != head.revision
+    /// The older release 52edda9d looks only at the latest rollout, and serves its base revision if it failed. The
+    /// placeholder is therefore marked as failed, with the winner as its base. All nodes derive the same placeholder.
+    mutating func addPlaceholderForWinningRevision() {
+        guard let latestAttempt, let committedRolloutInEffect, latestAttempt.revision.number < .max,
+            (latestAttempt.state == .done ? latestAttempt.revision : latestAttempt.baseRevision)
+                != committedRolloutInEffect.revision
         else { return }
         var record = Rollout()
-        record.revision = Revision(number: current.revision.number + 1, hash: head.revision.hash)
-        (record.baseRevision, record.state, record.times) = (head.revision, .abandoned, current.times)
-        record.id = (current.id &* 0x9E37_79B9_7F4A_7C15) ^ head.id
+        record.revision = ConfigurationRevision(
+            number: latestAttempt.revision.number + 1,
+            bundleHash: committedRolloutInEffect.revision.bundleHash
+        )
+        (record.baseRevision, record.state, record.times) = (
+            committedRolloutInEffect.revision, .abandoned, latestAttempt.times
+        )
+        record.id = (latestAttempt.id &* 0x9E37_79B9_7F4A_7C15) ^ committedRolloutInEffect.id
         record.options.author = "apus"
-        record.options.note = "conflict resolved in favor of revision \(head.revision.number)"
+        record.options.note = "conflict resolved in favor of revision \(committedRolloutInEffect.revision.number)"
         merge([record])
     }
 
-    package mutating func pack(_ packer: inout Packer) {
-        packer.list(&rollouts)
-        if packer.isReading { head = commits.first }
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packList(&rollouts)
+        if packer.isDecoding { committedRolloutInEffect = committedRollouts.first }
     }
 }

@@ -2,133 +2,134 @@ package import Base
 import Statistics
 
 /// Counts of a node's request outcomes, since startup or within an interval.
-package struct RequestOutcomes: Packable, Sendable, Equatable {
+package struct RequestOutcomeCounts: BinaryPackable, Sendable, Equatable {
     package var requests = 0
     /// Requests that failed because of the node or a backend.
     package var failures = 0
     /// Requests with a 4xx status, and failed TLS handshakes.
-    package var rejections = 0
-    /// The responses that were classified by kind; 0 from release 52edda9d.
+    package var clientErrors = 0
+    /// The total number of responses, used to compute the fraction of each kind, such as redirects.
+    ///
+    /// It is 0 for nodes on the older release 52edda9d, which do not report it.
     package var responses = 0
     package var redirects = 0
     /// Responses with a 2xx status that Apus generated.
     package var localResponses = 0
-    package var bannedResponses = 0
+    package var responsesToBannedClients = 0
     /// Failures and rejections by status and by reason, for display.
-    package var reasons: [String: Int] = [:]
-    /// A latency histogram with the buckets of ``TrafficStats/bounds`` plus an overflow bucket.
-    package var durations = [Int](repeating: 0, count: TrafficStats.durationBucketBounds.count + 1)
+    package var errorCountsByReason: [String: Int] = [:]
+    /// A latency histogram with the buckets of ``TrafficStats/durationBucketBounds`` plus an overflow bucket.
+    package var durationBucketCounts = [Int](repeating: 0, count: TrafficStats.durationBucketBounds.count + 1)
 
     package init() {}
 
     package static func + (one: Self, other: Self) -> Self { one.combined(with: other, by: &+) }
 
-    /// The increase since an earlier count, clamped to zero because a removed pool's counts are lost.
+    /// Subtracts earlier request counts, clamping each result to zero, since removing a pool can lower a node's totals.
     package static func - (one: Self, other: Self) -> Self { one.combined(with: other) { max(0, $0 - $1) } }
 
     private func combined(with other: Self, by combine: (Int, Int) -> Int) -> Self {
         var result = Self()
         (result.requests, result.failures) = (combine(requests, other.requests), combine(failures, other.failures))
-        result.rejections = combine(rejections, other.rejections)
+        result.clientErrors = combine(clientErrors, other.clientErrors)
         result.responses = combine(responses, other.responses)
         result.redirects = combine(redirects, other.redirects)
         result.localResponses = combine(localResponses, other.localResponses)
-        result.bannedResponses = combine(bannedResponses, other.bannedResponses)
-        for name in Set(reasons.keys).union(other.reasons.keys) {
-            let count = combine(reasons[name] ?? 0, other.reasons[name] ?? 0)
-            if count > 0 { result.reasons[name] = count }
+        result.responsesToBannedClients = combine(responsesToBannedClients, other.responsesToBannedClients)
+        for name in Set(errorCountsByReason.keys).union(other.errorCountsByReason.keys) {
+            let count = combine(errorCountsByReason[name] ?? 0, other.errorCountsByReason[name] ?? 0)
+            if count > 0 { result.errorCountsByReason[name] = count }
         }
-        result.durations = zip(durations, other.durations).map(combine)
+        result.durationBucketCounts = zip(durationBucketCounts, other.durationBucketCounts).map(combine)
         return result
     }
 
-    private struct Reason: Packable {
+    private struct Reason: BinaryPackable {
         var name = ""
         var count = 0
 
-        mutating func pack(_ packer: inout Packer) {
-            packer.string(&name)
-            packer.number(&count)
+        mutating func pack(_ packer: inout BinaryPacker) {
+            packer.packString(&name)
+            packer.packInteger(&count)
         }
     }
 
-    package mutating func pack(_ packer: inout Packer) {
-        packer.number(&requests)
-        packer.number(&failures)
-        packer.number(&rejections)
-        for index in durations.indices { packer.number(&durations[index]) }
-        var list = reasons.map { Reason(name: $0.key, count: $0.value) }
-        packer.list(&list)
-        reasons = Dictionary(list.map { ($0.name, $0.count) }, uniquingKeysWith: &+)
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packInteger(&requests)
+        packer.packInteger(&failures)
+        packer.packInteger(&clientErrors)
+        for index in durationBucketCounts.indices { packer.packInteger(&durationBucketCounts[index]) }
+        var list = errorCountsByReason.map { Reason(name: $0.key, count: $0.value) }
+        packer.packList(&list)
+        errorCountsByReason = Dictionary(list.map { ($0.name, $0.count) }, uniquingKeysWith: &+)
     }
 }
 
 /// The health indicators of a node that canary analysis compares.
-package struct NodeCondition: Packable, Sendable, Equatable {
-    package var outcomes = RequestOutcomes()
+package struct CanaryHealthMetrics: BinaryPackable, Sendable, Equatable {
+    package var outcomes = RequestOutcomeCounts()
     package var backendsDown = 0
     /// Whether the node is ready or deliberately draining.
     package var isHealthy = true
 
     package init() {}
 
-    package mutating func pack(_ packer: inout Packer) {
+    package mutating func pack(_ packer: inout BinaryPacker) {
         outcomes.pack(&packer)
-        packer.number(&backendsDown)
-        packer.flag(&isHealthy)
-        // The outcomes have no length prefix, so their newer fields go here.
-        packer.number(&outcomes.responses)
-        packer.number(&outcomes.redirects)
-        packer.number(&outcomes.localResponses)
-        packer.number(&outcomes.bannedResponses)
+        packer.packInteger(&backendsDown)
+        packer.packBool(&isHealthy)
+        // Serialize the newer counters of `outcomes` last. Next to its other counters, they would shift the fields that
+        // older releases read.
+        packer.packInteger(&outcomes.responses)
+        packer.packInteger(&outcomes.redirects)
+        packer.packInteger(&outcomes.localResponses)
+        packer.packInteger(&outcomes.responsesToBannedClients)
     }
 }
 
 /// The rollout status that a node reports to other members.
-package struct RolloutNodeStatus: Packable, Sendable, Equatable {
+package struct RolloutNodeStatus: BinaryPackable, Sendable, Equatable {
     package var host = ""
     package var zone = ""
     /// A random per-process value that reveals restarts.
     package var processNonce: UInt64 = 0
     /// Whether the host's configuration has a `rollout` section.
-    package var isParticipating = false
+    package var hasRolloutsEnabled = false
     package var isReady = false
     package var hasListeners = false
     /// The rolled-out revision that the node serves, or nil if it uses only its local configuration file.
-    package var servedRevision: Revision?
-    /// The ID of the last rollout validated.
-    ///
-    /// `errors` holds its errors, or those of the revision that the node should serve.
-    package var validatedRolloutID: UInt64 = 0
+    package var servedRevision: ConfigurationRevision?
+    /// The ID of the last rollout whose configuration this node has checked, whether or not it found errors.
+    package var lastCheckedRolloutID: UInt64 = 0
     package var errors: [String] = []
     /// The node's current health and its request outcomes since startup.
-    package var current = NodeCondition()
+    package var currentMetrics = CanaryHealthMetrics()
     /// The node's health and request outcomes in the minutes before the rollout.
-    package var baseline = NodeCondition()
-    /// The leader's progress message, for display.
-    package var progress: String?
-    /// Whether the node's history has changes that are not on disk.
+    package var baselineMetrics = CanaryHealthMetrics()
+    /// The rollout leader's description of the rollout's progress, for display.
+    package var progressDescription: String?
+    /// Whether the node's rollout history has changes that are not saved to disk.
     package var hasUnsavedHistory = false
-    /// The reason the last attempt to save the history failed.
+    /// The reason the last attempt to save the rollout history to disk failed.
     package var storageError: String?
 
     package init() {}
 
-    package mutating func pack(_ packer: inout Packer) {
-        packer.string(&host)
-        packer.string(&zone)
-        packer.number(&processNonce)
-        packer.flag(&isParticipating)
-        packer.flag(&isReady)
-        packer.flag(&hasListeners)
-        packer.optional(&servedRevision)
-        packer.number(&validatedRolloutID)
-        packer.strings(&errors)
-        var conditions = [current, baseline]
-        packer.list(&conditions)
-        if conditions.count >= 2 { (current, baseline) = (conditions[0], conditions[1]) }
-        packer.string(&progress)
-        packer.flag(&hasUnsavedHistory)
-        packer.string(&storageError)
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packString(&host)
+        packer.packString(&zone)
+        packer.packInteger(&processNonce)
+        packer.packBool(&hasRolloutsEnabled)
+        packer.packBool(&isReady)
+        packer.packBool(&hasListeners)
+        packer.packOptional(&servedRevision)
+        packer.packInteger(&lastCheckedRolloutID)
+        packer.packStrings(&errors)
+        var conditions = [currentMetrics, baselineMetrics]
+        packer.packList(&conditions)
+        if conditions.count >= 2 { (currentMetrics, baselineMetrics) = (conditions[0], conditions[1]) }
+        packer.packString(&progressDescription)
+        packer.packBool(&hasUnsavedHistory)
+        packer.packString(&storageError)
     }
 }

@@ -5,12 +5,12 @@ package enum UnifiedDiff {
     private static let maxLines = 20_000
 
     /// Returns the lines of all hunks, or none if the files are equal.
-    package static func lines(from old: [UInt8], to new: [UInt8]) -> [String] {
+    package static func hunkLines(from oldContents: [UInt8], to newContents: [UInt8]) -> [String] {
         func split(_ bytes: [UInt8]) -> [ArraySlice<UInt8>] {
             bytes.isEmpty
                 ? [] : bytes.dropLast(bytes.last == 10 ? 1 : 0).split(separator: 10, omittingEmptySubsequences: false)
         }
-        let (before, after) = (split(old), split(new))
+        let (before, after) = (split(oldContents), split(newContents))
         let head = zip(before, after).prefix { $0 == $1 }.count
         let tail = zip(before[head...].reversed(), after[head...].reversed()).prefix { $0 == $1 }.count
         let middle = (Array(before[head...].dropLast(tail)), Array(after[head...].dropLast(tail)))

@@ -1,32 +1,32 @@
 import Base
 
-/// The file format: a header line, then pages with a four-byte length prefix each.
+/// A shared table's file consists of a header line and pages (batches of records), each with a four-byte length prefix.
 ///
-/// A reader merges the pages, so changes can be appended. A page ends with a checksum and a marker, which release
-/// 52edda9d neither writes nor reads.
+/// Loading merges all pages, so changes can be appended. A page ends with a checksum and an end marker, which the older
+/// release 52edda9d neither writes nor reads.
 extension SharedTable {
     private static let fileHeader = Array("apus entries 1\n".utf8)
-    /// Lets a reader find the page that follows a damaged one.
+    /// The bytes that end each page (batch of records) in the file, so that reading can resume after a corrupt page.
     private static let pageEndMarker: [UInt8] = [0xF5, 0x70, 0x67, 0xFA]
     private static let trailerSize = 8 + pageEndMarker.count
 
-    private struct FilePage: Packable {
+    private struct FilePage: BinaryPackable {
         var records: [SharedTableRecord] = []
 
-        mutating func pack(_ packer: inout Packer) {
-            packer.list(&records)
-            // Release 52edda9d stores a cursor and a flag here, all zero.
-            for var unused in [0, 0, 0] { packer.number(&unused) }
+        mutating func pack(_ packer: inout BinaryPacker) {
+            packer.packList(&records)
+            // Write zeros for three unused fields that the older release 52edda9d expects after the records.
+            for var unused in [0, 0, 0] { packer.packInteger(&unused) }
         }
     }
 
     var serializedFile: [UInt8] { Self.fileHeader + serializedPages(after: 0) }
 
-    /// Returns the pages for all keys that have changed since ``writeCount`` had the given value.
+    /// Serializes, for appending to the table's file, the entries of all keys that changed after the given sequence number.
     func serializedPages(after sequenceNumber: UInt64) -> [UInt8] {
         var bytes: [UInt8] = []
         forEachBatch(after: sequenceNumber) { records in
-            let page = Packer.bytes(FilePage(records: records))
+            let page = BinaryPacker.encode(FilePage(records: records))
             bytes += withUnsafeBytes(of: UInt32(page.count + Self.trailerSize).bigEndian) { Array($0) }
             bytes += page
             bytes += Self.checksum(of: page[...]) + Self.pageEndMarker
@@ -37,7 +37,7 @@ extension SharedTable {
     /// Merges a file's entries.
     ///
     /// Returns false for another format version, and for a damaged file, whose intact pages are still merged.
-    package func read(file bytes: [UInt8], now: UInt64) -> Bool {
+    package func mergeEntries(fromFile bytes: [UInt8], now: UInt64) -> Bool {
         var isIntact = bytes.starts(with: Self.fileHeader)
         if !isIntact, bytes.starts(with: Self.fileHeader.dropLast(2)) { return false }
         var rest = bytes.dropFirst(Self.fileHeader.count)
@@ -57,10 +57,10 @@ extension SharedTable {
     }
 
     private static func records(inPage bytes: ArraySlice<UInt8>) -> [SharedTableRecord]? {
-        guard let page = Packer.value(FilePage.self, in: Array(bytes)) else { return nil }
+        guard let page = BinaryPacker.decode(FilePage.self, in: Array(bytes)) else { return nil }
         let matchesChecksum = bytes.suffix(trailerSize).starts(with: checksum(of: bytes.dropLast(trailerSize)))
-        // A page without a trailer must consist of exactly its records.
-        return matchesChecksum || Packer.bytes(page)[...] == bytes ? page.records : nil
+        // The older release 52edda9d writes no checksum, so also accept a page whose records re-encode to exactly the same bytes.
+        return matchesChecksum || BinaryPacker.encode(page)[...] == bytes ? page.records : nil
     }
 
     private static func checksum(of bytes: ArraySlice<UInt8>) -> [UInt8] {

@@ -14,18 +14,17 @@ package final class SharedTable: Sendable {
     private struct Contents {
         var slots: [SharedTableKey: Slot] = [:]
         var bytes = 0
-        /// The number of slots without a manual entry.
-        var automaticCount = 0
+        /// The number of keys whose entries were all written automatically, rather than by a person's action such as `apus ban`.
+        var automaticKeyCount = 0
         var lastSequenceNumber: UInt64 = 0
-        /// The most recently stored content.
-        ///
-        /// Thousands of entries have equal content and share this storage.
+        /// The content of the most recently stored entry, kept so that the many entries with equal content can share
+        /// its storage.
         var lastContent: [UInt8] = []
 
         mutating func remove(_ key: SharedTableKey) {
             guard let value = slots.removeValue(forKey: key)?.value else { return }
             bytes -= value.contentSize
-            if !value.hasManualEntry { automaticCount -= 1 }
+            if !value.hasManualEntry { automaticKeyCount -= 1 }
         }
     }
 
@@ -35,9 +34,9 @@ package final class SharedTable: Sendable {
     }
 
     private static let shardCount = 32
-    /// The approximate page size in bytes, bounded because members respond on the gossip event loop.
-    private static let pageSize = 512 << 10
-    private static let recordSize = 48
+    /// The approximate size in bytes of one batch of replicated records, bounded so that it does not stall the gossip event loop.
+    private static let targetPageBytes = 512 << 10
+    private static let recordOverheadBytes = 48
 
     private let shards: [Shard] = (0..<SharedTable.shardCount).map { _ in Shard() }
     private let limits: (entries: Int, bytes: Int)
@@ -45,8 +44,8 @@ package final class SharedTable: Sendable {
     private let changeCount = Atomic<UInt64>(0)
     private let unsentRecords = Mutex<[SharedTableRecord]>([])
     /// Yields when there are local changes to send.
-    package let updates: AsyncStream<Void>
-    private let updateContinuation: AsyncStream<Void>.Continuation
+    package let localChangeSignals: AsyncStream<Void>
+    private let localChangeContinuation: AsyncStream<Void>.Continuation
 
     /// Creates a table limited to `entries` entries and `bytes` of content.
     ///
@@ -54,7 +53,7 @@ package final class SharedTable: Sendable {
     package init(entries: Int, bytes: Int, seed: UInt64) {
         limits = (max(1, entries / Self.shardCount), bytes / Self.shardCount)
         tableID = seed
-        (updates, updateContinuation) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
+        (localChangeSignals, localChangeContinuation) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
     }
 
     /// The total number of writes, or 0 if the table has always been empty.
@@ -67,7 +66,7 @@ package final class SharedTable: Sendable {
         writeCount == 0 ? nil : shard(of: key).contents.withLock { $0.slots[key]?.value }
     }
 
-    /// The ``writeCount`` at the key's last change, or 0 if the key is absent.
+    /// The table's total write count when the key last changed, or 0 if the key is absent.
     func sequenceNumber(of key: SharedTableKey) -> UInt64 {
         shard(of: key).contents.withLock { $0.slots[key]?.sequenceNumber ?? 0 }
     }
@@ -82,57 +81,61 @@ package final class SharedTable: Sendable {
     ///
     /// The new entry becomes the latest regardless of clock skew.
     @discardableResult
-    package func update(_ key: SharedTableKey, _ make: (SharedTableValue?) -> SharedTableEntry?) -> SharedTableEntry? {
-        let made = shard(of: key).contents.withLock { contents -> SharedTableEntry? in
+    package func update(_ key: SharedTableKey, _ makeEntry: (SharedTableValue?) -> SharedTableEntry?)
+        -> SharedTableEntry?
+    {
+        let newEntry = shard(of: key).contents.withLock { contents -> SharedTableEntry? in
             let present = contents.slots[key]?.value
-            guard var entry = make(present) else { return nil }
-            if let present { entry.order(after: present.latest) }
+            guard var entry = makeEntry(present) else { return nil }
+            if let present { entry.advanceTimestamps(past: present.latest) }
             store(entry, at: key, in: &contents)
             return entry
         }
-        guard let made else { return nil }
-        enqueue([SharedTableRecord(key, made)])
-        return made
+        guard let newEntry else { return nil }
+        enqueueForReplication([SharedTableRecord(key, newEntry)])
+        return newEntry
     }
 
-    /// Writes an entry whose `inlineValue` is a revision, unless the table has a higher revision.
+    /// Writes a versioned entry unless the table has a higher revision of it; `inlineValue` holds the revision number.
     ///
-    /// The write time is not raised above the stored entry's, or a repeated revision would outrank the next one.
-    package func writeRevision(_ entry: SharedTableEntry, at key: SharedTableKey) -> [SharedTableRecord] {
+    /// Members resolve conflicts by write time. That time is raised at most to the stored entry's, so that rewriting an
+    /// old revision does not overtake a newer one from another member.
+    package func writeUnlessRevisionIsOlder(_ entry: SharedTableEntry, at key: SharedTableKey) -> [SharedTableRecord] {
         var entry = entry
         let isWritten = shard(of: key).contents.withLock { contents in
             let present = contents.slots[key]?.value.latest ?? entry
             guard present.inlineValue <= entry.inlineValue else { return false }
-            entry.time = max(entry.time, present.time)
+            entry.writtenAt = max(entry.writtenAt, present.writtenAt)
             store(entry, at: key, in: &contents)
             return true
         }
         let records = isWritten ? [SharedTableRecord(key, entry)] : []
-        enqueue(records)
+        enqueueForReplication(records)
         return records
     }
 
     /// Merges local records without changing their write times, and pushes them to the other members.
-    package func publish(_ records: [SharedTableRecord], now: UInt64) {
+    package func mergeAndReplicate(_ records: [SharedTableRecord], now: UInt64) {
         merge(records, now: now)
-        enqueue(records)
+        enqueueForReplication(records)
     }
 
-    private func enqueue(_ records: [SharedTableRecord]) {
+    private func enqueueForReplication(_ records: [SharedTableRecord]) {
         // If the send queue is full, the change is not pushed. Peers fetch it later when they pull from this table.
         unsentRecords.withLock { $0 += records.prefix(8_192 - $0.count) }
-        signalUpdate()
+        signalLocalChange()
     }
 
-    /// Wakes the consumer of ``updates``.
-    package func signalUpdate() { updateContinuation.yield() }
+    /// Wakes the consumer of ``localChangeSignals``.
+    package func signalLocalChange() { localChangeContinuation.yield() }
 
     /// Merges records from another member or from a file.
     package func merge(_ records: [SharedTableRecord], now: UInt64) {
         for record in records {
             shard(of: record.key).contents.withLock { contents in
-                // An expired entry may still supersede a stored one.
-                guard record.entry.expiry > now || contents.slots[record.key] != nil else { return }
+                // An expired incoming entry is still merged if its key exists, because it may supersede the stored
+                // entry.
+                guard record.entry.retainedUntil > now || contents.slots[record.key] != nil else { return }
                 store(record.entry, at: record.key, in: &contents)
             }
         }
@@ -149,23 +152,30 @@ package final class SharedTable: Sendable {
         let value = present?.merging(entry) ?? SharedTableValue(entry)
         guard value != present else { return }
         contents.remove(key)
-        // Automatic entries may use an eighth of the limit even if manual entries fill the table.
-        let countsTowardLimit = present == nil && (entry.isManual || contents.automaticCount > limits.entries / 8)
+        // Reserve an eighth of the entry limit for automatic entries, so that manual ones, such as an operator's bans,
+        // cannot crowd them out.
+        let countsTowardLimit = present == nil && (entry.isManual || contents.automaticKeyCount > limits.entries / 8)
         if countsTowardLimit && contents.slots.count >= limits.entries
             || contents.bytes + value.contentSize > limits.bytes
         {
-            Self.evict(manual: entry.isManual && contents.automaticCount == 0, in: &contents)
+            Self.evictSoonestExpiring(
+                amongManualEntries: entry.isManual && contents.automaticKeyCount == 0,
+                in: &contents
+            )
         }
         contents.lastSequenceNumber = changeCount.add(1, ordering: .relaxed).newValue
         contents.slots[key] = Slot(value: value, sequenceNumber: contents.lastSequenceNumber)
         contents.bytes += value.contentSize
-        if !value.hasManualEntry { contents.automaticCount += 1 }
+        if !value.hasManualEntry { contents.automaticKeyCount += 1 }
     }
 
-    /// Evicts up to one eighth of a shard's keys, choosing the manual or automatic ones whose validity ends soonest.
-    private static func evict(manual: Bool, in contents: inout Contents) {
+    /// Evicts about one eighth of a shard's keys, starting with those that expire soonest.
+    ///
+    /// If `manualEntries` is true, only keys with an entry made by a person, such as an operator's ban, are evicted; otherwise
+    /// only the rest.
+    private static func evictSoonestExpiring(amongManualEntries manualEntries: Bool, in contents: inout Contents) {
         let candidates = contents.slots.compactMap { key, slot in
-            slot.value.hasManualEntry == manual ? (key: key, end: slot.value.end) : nil
+            slot.value.hasManualEntry == manualEntries ? (key: key, end: slot.value.validUntil) : nil
         }
         for (key, _) in candidates.sorted(by: { $0.end < $1.end }).prefix(contents.slots.count / 8 + 1) {
             contents.remove(key)
@@ -178,7 +188,7 @@ package final class SharedTable: Sendable {
         var didRemove = false
         for shard in shards {
             shard.contents.withLock { contents in
-                for key in contents.slots.compactMap({ $0.value.value.latest.expiry <= now ? $0.key : nil }) {
+                for key in contents.slots.compactMap({ $0.value.value.latest.retainedUntil <= now ? $0.key : nil }) {
                     contents.remove(key)
                     didRemove = true
                 }
@@ -194,20 +204,22 @@ package final class SharedTable: Sendable {
     package func takeUnsentRecords() -> [SharedTableRecord] {
         unsentRecords.withLock { unsentRecords in
             let taken = Array(
-                unsentRecords.prefix(Self.recordCount(fitting: unsentRecords.lazy.map(\.entry.content.count)))
+                unsentRecords.prefix(
+                    Self.recordCountFittingInPage(contentSizes: unsentRecords.lazy.map(\.entry.content.count))
+                )
             )
             unsentRecords.removeFirst(taken.count)
-            if !unsentRecords.isEmpty { signalUpdate() }
+            if !unsentRecords.isEmpty { signalLocalChange() }
             return taken
         }
     }
 
     /// The number of records with these content sizes that fit in a page, at least one.
-    private static func recordCount(fitting sizes: some Sequence<Int>) -> Int {
+    private static func recordCountFittingInPage(contentSizes: some Sequence<Int>) -> Int {
         var (count, size) = (0, 0)
-        for next in sizes {
-            if size >= pageSize { break }
-            (count, size) = (count + 1, size + recordSize + next)
+        for next in contentSizes {
+            if size >= targetPageBytes { break }
+            (count, size) = (count + 1, size + recordOverheadBytes + next)
         }
         return count
     }
@@ -225,7 +237,7 @@ package final class SharedTable: Sendable {
             }
         }
         found.sort { $0.change < $1.change }
-        let taken = found.prefix(Self.recordCount(fitting: found.lazy.map(\.size)))
+        let taken = found.prefix(Self.recordCountFittingInPage(contentSizes: found.lazy.map(\.size)))
         var page = SharedTablePage(taken.flatMap { value(for: $0.key)?.records(for: $0.key) ?? [] })
         page.hasMore = taken.count < found.count
         page.cursor.tableID = tableID
@@ -233,7 +245,7 @@ package final class SharedTable: Sendable {
         return page
     }
 
-    /// Passes the records changed after a ``writeCount`` to `body` in batches, without holding a lock.
+    /// Passes the records changed after the given sequence number to `body` in batches, without holding a lock.
     ///
     /// The records of one key are adjacent, oldest first.
     package func forEachBatch(after sequenceNumber: UInt64 = 0, _ body: ([SharedTableRecord]) -> Void) {
@@ -242,7 +254,7 @@ package final class SharedTable: Sendable {
             shard.contents.withLock { contents in
                 guard contents.lastSequenceNumber > sequenceNumber else { return }
                 for (key, slot) in contents.slots where slot.sequenceNumber > sequenceNumber {
-                    for entry in slot.value.earlier { records.append(SharedTableRecord(key, entry)) }
+                    for entry in slot.value.earlierEntries { records.append(SharedTableRecord(key, entry)) }
                     records.append(SharedTableRecord(key, slot.value.latest))
                 }
             }

@@ -1,34 +1,36 @@
-/// The entries of one key that no other entry supersedes.
+/// The state of one key in a replicated table: the entries that remain after conflicting writes are resolved.
 ///
-/// Most keys have one entry. Merging is commutative, associative and idempotent. All entries share the latest expiry
-/// of anything merged, so that an entry is retained for as long as a member may still hold one that it superseded.
+/// Most keys have one entry. Merging is commutative, associative and idempotent. Merged entries all take the latest
+/// deletion time, so that none is deleted while another member may still hold an entry that it superseded.
 package struct SharedTableValue: Sendable, Equatable {
     package private(set) var latest: SharedTableEntry
-    /// The other entries, oldest first.
-    package private(set) var earlier: [SharedTableEntry] = []
+    /// All of the key's entries except the latest, oldest first.
+    package private(set) var earlierEntries: [SharedTableEntry] = []
 
     package init(_ entry: SharedTableEntry) { latest = entry }
 
     /// All entries, oldest first.
-    package var entries: [SharedTableEntry] { earlier + [latest] }
+    package var entries: [SharedTableEntry] { earlierEntries + [latest] }
 
-    /// Whether an entry is manual, which only the oldest can be.
-    var hasManualEntry: Bool { (earlier.first ?? latest).isManual }
+    /// Whether the key has an entry made by a person, such as an operator's ban.
+    ///
+    /// Only the oldest entry needs checking, since a manual entry replaces all earlier ones.
+    var hasManualEntry: Bool { (earlierEntries.first ?? latest).isManual }
 
-    var end: UInt64 { earlier.reduce(latest.end) { max($0, $1.end) } }
+    var validUntil: UInt64 { earlierEntries.reduce(latest.validUntil) { max($0, $1.validUntil) } }
 
-    var contentSize: Int { earlier.reduce(latest.content.count) { $0 + $1.content.count } }
+    var contentSize: Int { earlierEntries.reduce(latest.content.count) { $0 + $1.content.count } }
 
     package func merging(_ entry: SharedTableEntry) -> Self {
         guard entry != latest else { return self }
         var all = entries
         if !all.contains(where: { $0.supersedes(entry) }) {
             all.removeAll(where: entry.supersedes)
-            all.insert(entry, at: all.firstIndex(where: entry.precedes) ?? all.count)
+            all.insert(entry, at: all.firstIndex(where: entry.isOlder) ?? all.count)
         }
-        for index in all.indices { all[index].expiry = max(latest.expiry, entry.expiry) }
+        for index in all.indices { all[index].retainedUntil = max(latest.retainedUntil, entry.retainedUntil) }
         var merged = Self(all.removeLast())
-        if !all.isEmpty { merged.earlier = all }
+        if !all.isEmpty { merged.earlierEntries = all }
         return merged
     }
 
@@ -39,17 +41,17 @@ package struct SharedTableValue: Sendable, Equatable {
 
 extension SharedTableEntry {
     /// Orders entries by write time, and breaks ties identically on all members.
-    fileprivate func precedes(_ other: Self) -> Bool {
-        let left = (time, isManual ? 1 : 0, end, inlineValue)
-        let right = (other.time, other.isManual ? 1 : 0, other.end, other.inlineValue)
+    fileprivate func isOlder(than other: Self) -> Bool {
+        let left = (writtenAt, isManual ? 1 : 0, validUntil, inlineValue)
+        let right = (other.writtenAt, other.isManual ? 1 : 0, other.validUntil, other.inlineValue)
         return left == right ? content.lexicographicallyPrecedes(other.content) : left < right
     }
 
     /// Whether this entry makes `other` redundant.
     ///
-    /// A manual entry supersedes all earlier entries. An automatic entry supersedes only the earlier automatic entries
-    /// that it outlasts.
+    /// An entry made by a person, such as an operator's ban, replaces all earlier entries. An automatic entry replaces
+    /// only the earlier automatic entries that expire no later than it does.
     fileprivate func supersedes(_ other: Self) -> Bool {
-        !precedes(other) && (isManual || !other.isManual && end >= other.end)
+        !isOlder(than: other) && (isManual || !other.isManual && validUntil >= other.validUntil)
     }
 }

@@ -1,39 +1,41 @@
 package import Base
 
 /// The requests that replicas of a table send to each other.
-package enum TableTopic: String, Sendable {
-    /// Pushes a ``SharedTablePage``; the response is a ``SaveReceipt``.
+package enum ReplicationRequestKind: String, Sendable {
+    /// Sends a batch of changed records to a member, which responds with whether it has saved them to disk.
     case push = "news"
-    /// Sends a ``SharedTableCursor``; the response is the next page.
+    /// Requests the next batch of records that changed after a given position in a member's table.
     case pull = "changes"
-    /// Sends a ``SharedTableKey``; the response is a page with that key's entries.
+    /// Requests a member's entries for one key.
     case lookup
 }
 
 /// Whether a member has written pushed records to disk.
-package struct SaveReceipt: Packable, Sendable, Equatable {
-    /// The member's time, or 0 from release 52edda9d, which saves within seconds and does not confirm it.
-    package var clock: UInt64 = 0
-    package var isPending = false
+package struct ReplicaDiskWriteStatus: BinaryPackable, Sendable, Equatable {
+    /// The responding member's clock in Unix milliseconds.
+    ///
+    /// It is 0 for the older release 52edda9d, which saves records within seconds but never confirms that it has.
+    package var wallMilliseconds: UInt64 = 0
+    package var isWritePending = false
     package var error: String?
 
     package init() {}
 
-    /// The reason the records are not known to be on disk, if any.
-    package var problem: String? {
-        if clock == 0 { return "runs an earlier release, which does not confirm writes" }
-        return isPending ? "the write has not finished yet" : error
+    /// Why the member has not confirmed writing the pushed records to disk, or nil if it has.
+    package var unsavedReason: String? {
+        if wallMilliseconds == 0 { return "runs an earlier release, which does not confirm writes" }
+        return isWritePending ? "the disk write has not finished yet" : error
     }
 
-    package mutating func pack(_ packer: inout Packer) {
-        packer.number(&clock)
-        packer.flag(&isPending)
-        packer.string(&error)
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packInteger(&wallMilliseconds)
+        packer.packBool(&isWritePending)
+        packer.packString(&error)
     }
 }
 
 /// How far a member has read another member's table.
-package struct SharedTableCursor: Packable, Sendable, Equatable {
+package struct SharedTableCursor: BinaryPackable, Sendable, Equatable {
     /// A random ID of the peer's table, used to detect that the peer has restarted.
     var tableID: UInt64 = 0
     /// The number of the last change that was read.
@@ -41,35 +43,35 @@ package struct SharedTableCursor: Packable, Sendable, Equatable {
 
     package init() {}
 
-    package mutating func pack(_ packer: inout Packer) {
-        packer.number(&tableID)
-        packer.number(&lastSequenceNumber)
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packInteger(&tableID)
+        packer.packInteger(&lastSequenceNumber)
     }
 }
 
 /// A batch of a table's records.
-package struct SharedTablePage: Packable, Sendable, Equatable {
+package struct SharedTablePage: BinaryPackable, Sendable, Equatable {
     package var records: [SharedTableRecord]
     /// Where the next page begins.
     package var cursor = SharedTableCursor()
     package var hasMore = false
     /// In a push, whether the receiver should save the records at once.
-    var requestsSave = false
-    /// In response to a pull, the sender's time, or 0 from release 52edda9d.
-    var clock: UInt64 = 0
-    /// In response to a pull, whether the sender has yet to copy the cluster's entries itself.
-    var isSenderStarting = false
+    var requestsImmediateDiskWrite = false
+    /// In a response to a pull, the sender's wall-clock time; 0 if it runs release 52edda9d, which sends none.
+    var wallMilliseconds: UInt64 = 0
+    /// In a response to a pull, whether the sender has not yet finished its own initial sync of the table.
+    var isSenderInInitialSync = false
 
     package init() { self.init([]) }
 
     package init(_ records: [SharedTableRecord]) { self.records = records }
 
-    package mutating func pack(_ packer: inout Packer) {
-        packer.list(&records)
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packList(&records)
         cursor.pack(&packer)
-        packer.flag(&hasMore)
-        packer.flag(&requestsSave)
-        packer.number(&clock)
-        packer.flag(&isSenderStarting)
+        packer.packBool(&hasMore)
+        packer.packBool(&requestsImmediateDiskWrite)
+        packer.packInteger(&wallMilliseconds)
+        packer.packBool(&isSenderInInitialSync)
     }
 }

@@ -5,18 +5,18 @@ package import Base
 /// A new property needs one line in each output: `NodeReport+Packing` (other members), `PoolReport+JSON` in `Control`
 /// (admin API), `Metrics` in `Node` and `pools.js` in `Dashboard`.
 package struct BackendReport: Sendable, Equatable {
-    /// The name, which is unique within the pool.
+    /// The backend's name, which is unique within its pool.
     package var name = ""
-    /// The name of the configured backend that expanded to this and other backends.
+    /// The name of the configured entry, such as a DNS name with several addresses, from which this backend was discovered.
     ///
-    /// Commands that use this name apply to all of them.
-    package var entry: String?
-    /// The configured address, or the resolved one for a backend expanded from an entry.
+    /// Commands that use this name apply to all backends of the entry.
+    package var configuredEntryName: String?
+    /// The configured address, or the resolved address if one configured backend expanded to several.
     package var address = ""
     package var zone: String?
     package var state = State.draining
     /// The reason and duration if the backend is down.
-    @Boxed package var down: Down?
+    @Boxed package var downStatus: DownStatus?
     /// The effective weight, 0 to 256: the override or else the configured weight.
     package var weight = 0
     package var configuredWeight = 0
@@ -26,26 +26,26 @@ package struct BackendReport: Sendable, Equatable {
     /// An operator's override of whether the backend is draining.
     @Boxed package var drainOverride: ActiveOverride<Bool>?
     /// Whether the backend still serves its sticky sessions although it receives no new ones.
-    package var keepsSessions = false
-    /// The sticky sessions seen in the last minute or two, if the backend receives no new ones.
-    @Boxed package var sessions: SessionCount?
+    package var servesStickySessions = false
+    /// An estimate of the sticky sessions active in the last minute or two; set only while the backend accepts no new sessions.
+    @Boxed package var recentStickySessions: StickySessionCountEstimator?
     /// When the backend last served a request successfully or passed a health check, in Unix seconds.
-    package var lastSuccess: Int?
+    package var lastSuccessUnixSeconds: Int?
     /// The backend's traffic statistics, in which each retry counts as a request.
     package var traffic = TrafficStats()
 
     // MARK: Local node only
 
-    package var inFlight = InFlight()
-    package var counts = Counts()
+    package var inFlight = InFlightCounts()
+    package var counts = CumulativeCounters()
     package var idleConnections = 0
     /// The drain deadline for remaining sticky sessions and TCP streams, in Unix seconds; nil if there is none.
-    package var sessionsClosedAt: Int?
+    package var drainDeadlineUnixSeconds: Int?
 
     // MARK: Cluster totals only
 
     /// The members that see the backend in a different state.
-    package var differingStates: [DifferingState]?
+    package var differingStates: [MemberBackendState]?
 
     package init() {}
 
@@ -60,20 +60,20 @@ package struct BackendReport: Sendable, Equatable {
     }
 
     /// Why and for how long a backend has been down.
-    package struct Down: Sendable, Equatable, Codable {
+    package struct DownStatus: Sendable, Equatable, Codable {
         package var reason: String
-        package var seconds: Double
+        package var elapsedSeconds: Double
 
-        private enum CodingKeys: String, CodingKey { case reason, seconds }
+        private enum CodingKeys: String, CodingKey { case reason, elapsedSeconds = "seconds" }
 
-        package init(reason: String, seconds: Double) {
+        package init(reason: String, elapsedSeconds: Double) {
             self.reason = reason
-            self.seconds = seconds
+            self.elapsedSeconds = elapsedSeconds
         }
     }
 
     /// The requests in flight on this node and in the whole cluster.
-    package struct InFlight: Sendable, Equatable, Codable {
+    package struct InFlightCounts: Sendable, Equatable, Codable {
         package var local = 0
         package var cluster = 0
 
@@ -85,9 +85,9 @@ package struct BackendReport: Sendable, Equatable {
         }
     }
 
-    /// Counters since the node started.
-    package struct Counts: Sendable, Equatable {
-        /// Requests sent, repeated attempts included.
+    /// The backend's counters since the node started.
+    package struct CumulativeCounters: Sendable, Equatable {
+        /// The number of requests sent to the backend, including retries.
         package var requests = 0
         /// Refused or broken connections, timeouts, invalid responses and 5xx statuses.
         package var failures = 0
@@ -96,32 +96,33 @@ package struct BackendReport: Sendable, Equatable {
         /// Requests retried on any backend after an attempt on this one failed.
         package var retries = 0
         package var ejections = 0
-        package var checkSuccesses = 0
-        package var checkFailures = 0
+        package var healthCheckSuccesses = 0
+        package var healthCheckFailures = 0
 
         package init() {}
     }
 
     /// An operator override that is in effect.
     package struct ActiveOverride<Value: Codable & Sendable & Equatable>: Sendable, Equatable {
-        /// The overriding value; nil in other members' reports, where weight and state reflect it.
+        /// The override's value; nil in reports from other members, where the backend's weight and state already
+        /// reflect it.
         package var value: Value?
         /// The node on which the override was set.
-        package var origin = ""
+        package var originNode = ""
         /// Seconds until the override expires, or nil for never.
-        package var expiresSeconds: Double?
+        package var secondsUntilExpiry: Double?
 
         package init() {}
 
-        package init(value: Value, origin: String, expiresSeconds: Double? = nil) {
+        package init(value: Value, originNode: String, secondsUntilExpiry: Double? = nil) {
             self.value = value
-            self.origin = origin
-            self.expiresSeconds = expiresSeconds
+            self.originNode = originNode
+            self.secondsUntilExpiry = secondsUntilExpiry
         }
     }
 
     /// One member's differing view of a backend's state.
-    package struct DifferingState: Sendable, Codable, Equatable {
+    package struct MemberBackendState: Sendable, Codable, Equatable {
         package var member: String
         package var state: State
         package var reason: String?
@@ -130,21 +131,21 @@ package struct BackendReport: Sendable, Equatable {
     }
 }
 
-// Accessors for the format that members exchange and `/v1/cluster` returns.
+// Derived properties for serializing a backend report, both for other cluster members and for the `/v1/cluster` endpoint.
 extension BackendReport {
-    package var reason: String? {
-        get { down?.reason }
-        set { down = newValue.map { Down(reason: $0, seconds: down?.seconds ?? 0) } }
+    package var downReason: String? {
+        get { downStatus?.reason }
+        set { downStatus = newValue.map { DownStatus(reason: $0, elapsedSeconds: downStatus?.elapsedSeconds ?? 0) } }
     }
 
     /// The whole seconds since the backend went down.
     package var downSeconds: UInt32 {
-        get { UInt32(clamping: down?.seconds ?? 0) }
-        set { down?.seconds = Double(newValue) }
+        get { UInt32(clamping: downStatus?.elapsedSeconds ?? 0) }
+        set { downStatus?.elapsedSeconds = Double(newValue) }
     }
 
-    /// The drain override, if it drains the backend.
-    package var activeDrain: ActiveOverride<Bool>? {
+    /// The operator's override that drains the backend; nil if there is none or the override undrains it.
+    package var activeDrainOverride: ActiveOverride<Bool>? {
         get { drainOverride?.value == false ? nil : drainOverride }
         set { drainOverride = newValue }
     }

@@ -1,114 +1,114 @@
 package import Base
 
-/// The wire format of reports between members.
+/// The wire format in which cluster members exchange their statistics.
 ///
 /// New fields must be appended.
 
-extension NodeReport: Packable {
-    package mutating func pack(_ packer: inout Packer) {
+extension NodeReport: BinaryPackable {
+    package mutating func pack(_ packer: inout BinaryPacker) {
         traffic.pack(&packer)
-        packer.list(&pools)
-        packer.list(&listeners)
-        packer.list(&certificates)
-        packer.list(&messages)
-        packer.list(&originErrors)
+        packer.packList(&pools)
+        packer.packList(&listeners)
+        packer.packList(&certificates)
+        packer.packList(&recentLogMessages)
+        packer.packList(&sourceDiagnostics)
     }
 }
 
-extension PoolReport: Packable {
-    package mutating func pack(_ packer: inout Packer) {
-        packer.string(&name)
-        packer.string(&algorithm)
-        packer.number(&waiting)
+extension PoolReport: BinaryPackable {
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packString(&name)
+        packer.packString(&algorithm)
+        packer.packInteger(&queuedRequestCount)
         traffic.pack(&packer)
-        packer.list(&backends)
-        packer.string(&origin)
+        packer.packList(&backends)
+        packer.packString(&configurationSource)
     }
 }
 
-extension BackendReport: Packable {
-    package mutating func pack(_ packer: inout Packer) {
-        packer.string(&name)
-        packer.string(&entry)
-        packer.string(&address)
-        packer.string(&zone)
-        packer.name(&state, unknown: .down)
-        packer.string(&reason)
-        packer.number(&downSeconds)
-        packer.number(&weight)
-        packer.number(&configuredWeight)
-        packer.number(&slowStartPercent)
-        packer.optional(&weightOverride)
-        packer.optional(&activeDrain)
-        packer.flag(&keepsSessions)
+extension BackendReport: BinaryPackable {
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packString(&name)
+        packer.packString(&configuredEntryName)
+        packer.packString(&address)
+        packer.packString(&zone)
+        packer.packEnum(&state, fallback: .down)
+        packer.packString(&downReason)
+        packer.packInteger(&downSeconds)
+        packer.packInteger(&weight)
+        packer.packInteger(&configuredWeight)
+        packer.packInteger(&slowStartPercent)
+        packer.packOptional(&weightOverride)
+        packer.packOptional(&activeDrainOverride)
+        packer.packBool(&servesStickySessions)
         traffic.pack(&packer)
-        packer.number(&lastSuccess)
-        packer.optional(&sessions)
+        packer.packInteger(&lastSuccessUnixSeconds)
+        packer.packOptional(&recentStickySessions)
     }
 }
 
-extension BackendReport.ActiveOverride: Packable {
-    /// An expiry of 0 seconds encodes "never".
-    package mutating func pack(_ packer: inout Packer) {
-        packer.string(&origin)
-        var seconds = expiresSeconds.map { max(1, UInt64(clamping: $0)) } ?? 0
-        packer.number(&seconds)
-        expiresSeconds = seconds == 0 ? nil : Double(seconds)
+extension BackendReport.ActiveOverride: BinaryPackable {
+    /// Packs the override, encoding "never expires" as an expiry of 0 seconds.
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packString(&originNode)
+        var seconds = secondsUntilExpiry.map { max(1, UInt64(clamping: $0)) } ?? 0
+        packer.packInteger(&seconds)
+        secondsUntilExpiry = seconds == 0 ? nil : Double(seconds)
     }
 }
 
-extension ListenerReport: Packable {
-    package mutating func pack(_ packer: inout Packer) {
-        packer.string(&name)
-        packer.string(&address)
-        packer.string(&kind)
-        packer.flag(&isSecure)
+extension ListenerReport: BinaryPackable {
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packString(&name)
+        packer.packString(&address)
+        packer.packString(&protocolName)
+        packer.packBool(&usesTLS)
         traffic.pack(&packer)
-        packer.string(&limit)
-        packer.list(&routes)
-        var counts = versions ?? []
-        packer.list(&counts)
-        versions = counts.isEmpty ? nil : counts
+        packer.packString(&clientLimitDescription)
+        packer.packList(&routes)
+        var counts = requestsByHTTPVersion ?? []
+        packer.packList(&counts)
+        requestsByHTTPVersion = counts.isEmpty ? nil : counts
     }
 }
 
-extension ListenerReport.VersionCount: Packable {
-    package mutating func pack(_ packer: inout Packer) {
-        packer.string(&version)
-        packer.number(&requests)
+extension ListenerReport.HTTPVersionCount: BinaryPackable {
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packString(&version)
+        packer.packInteger(&requests)
     }
 }
 
-extension RouteReport: Packable {
-    package mutating func pack(_ packer: inout Packer) {
-        packer.string(&match)
-        packer.string(&target)
-        packer.string(&limit)
+extension RouteReport: BinaryPackable {
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packString(&matchDescription)
+        packer.packString(&targetDescription)
+        packer.packString(&rateLimitDescription)
         traffic.pack(&packer)
     }
 }
 
-extension CertificateInUse: Packable {
-    package mutating func pack(_ packer: inout Packer) {
-        packer.string(&user)
-        packer.string(&file)
-        packer.number(&expiry)
+extension CertificateInUse: BinaryPackable {
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packString(&presentedBy)
+        packer.packString(&file)
+        packer.packInteger(&expiryUnixSeconds)
     }
 }
 
-extension OriginDiagnostic: Packable {
-    package mutating func pack(_ packer: inout Packer) {
-        packer.string(&origin)
-        packer.string(&level)
-        packer.string(&text)
+extension ConfigurationSourceDiagnostic: BinaryPackable {
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packString(&sourceName)
+        packer.packString(&level)
+        packer.packString(&text)
     }
 }
 
-extension LoggedMessage: Packable {
-    /// The member name is not packed, since the sender is known.
-    package mutating func pack(_ packer: inout Packer) {
-        packer.number(&time)
-        packer.string(&level)
-        packer.string(&text)
+extension LoggedMessage: BinaryPackable {
+    /// Serializes the value without the member name, since the receiver knows the sender.
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packInteger(&unixSeconds)
+        packer.packString(&level)
+        packer.packString(&text)
     }
 }

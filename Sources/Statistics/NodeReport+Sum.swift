@@ -2,11 +2,12 @@ extension NodeReport {
     /// The maximum number of log messages in a cluster report.
     private static let maxLogMessages = 50
     /// Identical log messages from different members within this many seconds are treated as one event.
-    private static let duplicateWindowSeconds: Int64 = 30
+    private static let logDeduplicationSeconds: Int64 = 30
 
-    /// Prepares one member's report as the base to which the others are added.
-    package mutating func beginClusterTotal(as member: String) {
-        for index in messages.indices { messages[index].member = member }
+    /// Prepares one member's statistics report as the start of a cluster total, to which the other members' reports are
+    /// added.
+    package mutating func beginClusterTotal(firstMember member: String) {
+        for index in recentLogMessages.indices { recentLogMessages[index].member = member }
         for pool in pools.indices {
             for backend in pools[pool].backends.indices {
                 pools[pool].backends[backend].inFlight.local = Int(pools[pool].backends[backend].traffic.inFlight)
@@ -15,49 +16,53 @@ extension NodeReport {
     }
 
     /// Adds the report of another member, whose configuration may differ.
-    package mutating func add(_ other: NodeReport, of member: String) {
+    package mutating func add(_ other: NodeReport, fromMember member: String) {
         traffic += other.traffic
-        merge(&pools, other.pools, by: \.name) { $0.add($1, of: member) }
+        merge(&pools, other.pools, by: \.name) { $0.add($1, fromMember: member) }
         merge(&listeners, other.listeners, by: \.name) { $0.add($1) }
-        merge(&certificates, other.certificates, by: { $0.user + " " + $0.file }) { own, new in
-            guard own.expiry != new.expiry else { return }
-            own.differingExpiries = (own.differingExpiries ?? []) + [.init(member: member, expiry: new.expiry)]
+        merge(&certificates, other.certificates, by: { $0.presentedBy + " " + $0.file }) { own, new in
+            guard own.expiryUnixSeconds != new.expiryUnixSeconds else { return }
+            own.differingExpiries =
+                (own.differingExpiries ?? []) + [.init(member: member, expiryUnixSeconds: new.expiryUnixSeconds)]
         }
-        // Several hosts may report errors for the same container.
-        let known = Set(originErrors)
-        originErrors += other.originErrors.filter { !known.contains($0) }
-        for message in other.messages { add(message, of: member) }
-        messages.sort { ($0.time, $0.member) < ($1.time, $1.member) }
-        messages.removeFirst(max(0, messages.count - Self.maxLogMessages))
+        // Deduplicate configuration errors and warnings, since several hosts may report them for the same container.
+        let known = Set(sourceDiagnostics)
+        sourceDiagnostics += other.sourceDiagnostics.filter { !known.contains($0) }
+        for message in other.recentLogMessages { add(message, fromMember: member) }
+        recentLogMessages.sort { ($0.unixSeconds, $0.member) < ($1.unixSeconds, $1.member) }
+        recentLogMessages.removeFirst(max(0, recentLogMessages.count - Self.maxLogMessages))
     }
 
     /// Adds another member's log message, merging messages about the same event.
-    private mutating func add(_ message: LoggedMessage, of member: String) {
-        let same = messages.lastIndex { known in
-            abs(known.time - message.time) <= Self.duplicateWindowSeconds && known.text == message.text
+    private mutating func add(_ message: LoggedMessage, fromMember member: String) {
+        let same = recentLogMessages.lastIndex { known in
+            abs(known.unixSeconds - message.unixSeconds) <= Self.logDeduplicationSeconds && known.text == message.text
                 && known.member != member && known.otherMembers?.contains(member) != true
         }
         guard let same else {
             var message = message
             message.member = member
-            messages.append(message)
+            recentLogMessages.append(message)
             return
         }
-        messages[same].otherMembers = (messages[same].otherMembers ?? []) + [member]
+        recentLogMessages[same].otherMembers = (recentLogMessages[same].otherMembers ?? []) + [member]
     }
 }
 
 extension PoolReport {
-    fileprivate mutating func add(_ other: PoolReport, of member: String) {
-        waiting &+= other.waiting
+    fileprivate mutating func add(_ other: PoolReport, fromMember member: String) {
+        queuedRequestCount &+= other.queuedRequestCount
         traffic += other.traffic
         merge(&backends, other.backends, by: \.name) { own, new in
             own.traffic += new.traffic
-            if let sessions = new.sessions { own.sessions = own.sessions?.merged(with: sessions) ?? sessions }
-            own.lastSuccess = [own.lastSuccess, new.lastSuccess].compactMap(\.self).max()
+            if let sessions = new.recentStickySessions {
+                own.recentStickySessions = own.recentStickySessions?.merged(with: sessions) ?? sessions
+            }
+            own.lastSuccessUnixSeconds = [own.lastSuccessUnixSeconds, new.lastSuccessUnixSeconds].compactMap(\.self)
+                .max()
             guard own.state != new.state else { return }
             own.differingStates =
-                (own.differingStates ?? []) + [.init(member: member, state: new.state, reason: new.down?.reason)]
+                (own.differingStates ?? []) + [.init(member: member, state: new.state, reason: new.downStatus?.reason)]
         }
     }
 }
@@ -65,13 +70,15 @@ extension PoolReport {
 extension ListenerReport {
     fileprivate mutating func add(_ other: ListenerReport) {
         traffic += other.traffic
-        if let theirs = other.versions {
-            var sum = versions ?? []
+        if let theirs = other.requestsByHTTPVersion {
+            var sum = requestsByHTTPVersion ?? []
             merge(&sum, theirs, by: \.version) { $0.requests &+= $1.requests }
-            versions = sum
+            requestsByHTTPVersion = sum
         }
         // Routes have no names, so their counters can be summed only if both members have the same route list.
-        guard routes.count == other.routes.count, zip(routes, other.routes).allSatisfy({ $0.match == $1.match }) else {
+        guard routes.count == other.routes.count,
+            zip(routes, other.routes).allSatisfy({ $0.matchDescription == $1.matchDescription })
+        else {
             return
         }
         for index in routes.indices { routes[index].traffic += other.routes[index].traffic }

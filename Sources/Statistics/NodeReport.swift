@@ -11,9 +11,9 @@ package struct NodeReport: Sendable, Equatable {
     /// The certificates used by listeners and pools.
     package var certificates: [CertificateInUse] = []
     /// The last messages of the node's log, the oldest first.
-    package var messages: [LoggedMessage] = []
-    /// The problems in configuration from sources other than the file.
-    package var originErrors: [OriginDiagnostic] = []
+    package var recentLogMessages: [LoggedMessage] = []
+    /// The errors and warnings from configuration sources other than the main file, such as containers.
+    package var sourceDiagnostics: [ConfigurationSourceDiagnostic] = []
 
     // MARK: Local node only
 
@@ -24,7 +24,7 @@ package struct NodeReport: Sendable, Equatable {
     /// Bytes of access log lines that had to be dropped.
     package var accessLogDroppedBytes = 0
     /// Writes of the access log that failed.
-    package var accessLogFailures = 0
+    package var accessLogWriteFailures = 0
     /// Diagnostic log lines dropped because the destination was too slow.
     package var droppedLogLines = 0
     /// Regex matches that exceeded their budget and were treated as no match.
@@ -32,7 +32,7 @@ package struct NodeReport: Sendable, Equatable {
     /// The number of trace spans that were exported to a collector.
     package var exportedSpans = 0
     /// Spans that were not exported, by reason.
-    package var lostSpans: [String: Int] = [:]
+    package var droppedSpansByReason: [String: Int] = [:]
 
     package init() {}
 
@@ -42,67 +42,69 @@ package struct NodeReport: Sendable, Equatable {
 /// A certificate that a node presents to clients or backends.
 package struct CertificateInUse: Sendable, Equatable, Codable {
     /// The listener or pool that presents the certificate, as `listener NAME` or `pool NAME`.
-    package var user = ""
+    package var presentedBy = ""
     package var file = ""
-    /// The expiry in Unix seconds.
-    package var expiry = 0
+    /// When the certificate expires, in Unix seconds.
+    package var expiryUnixSeconds = 0
     /// The members whose certificate has a different expiry.
-    package var differingExpiries: [DifferingExpiry]?
+    package var differingExpiries: [MemberCertificateExpiry]?
 
-    private enum CodingKeys: String, CodingKey { case user, file, expiry, differingExpiries = "elsewhere" }
+    private enum CodingKeys: String, CodingKey {
+        case presentedBy = "user", file, expiryUnixSeconds = "expiry", differingExpiries = "elsewhere"
+    }
 
     package init() {}
 
-    package init(user: String, file: String, expiry: Int) {
-        self.user = user
+    package init(presentedBy: String, file: String, expiryUnixSeconds: Int) {
+        self.presentedBy = presentedBy
         self.file = file
-        self.expiry = expiry
+        self.expiryUnixSeconds = expiryUnixSeconds
     }
 
-    package struct DifferingExpiry: Sendable, Codable, Equatable {
+    package struct MemberCertificateExpiry: Sendable, Codable, Equatable {
         package var member: String
-        package var expiry: Int
+        package var expiryUnixSeconds: Int
 
-        private enum CodingKeys: String, CodingKey { case member, expiry }
+        private enum CodingKeys: String, CodingKey { case member, expiryUnixSeconds = "expiry" }
     }
 }
 
 /// An error or warning in configuration from an external source, such as a container.
-package struct OriginDiagnostic: Sendable, Hashable, Codable {
+package struct ConfigurationSourceDiagnostic: Sendable, Hashable, Codable {
     /// The configuration source, such as `container shop-web-1`.
-    package var origin = ""
-    /// `error`, or `warning` if the source's routes are still served.
+    package var sourceName = ""
+    /// The severity: `error`, or `warning` if the routes from this configuration source are still served.
     package var level = ""
-    /// The message, including location and remedy.
+    /// The text of the configuration error or warning, including its location and remedy.
     package var text = ""
 
-    private enum CodingKeys: String, CodingKey { case origin, level, text }
+    private enum CodingKeys: String, CodingKey { case sourceName = "origin", level, text }
 
     package init() {}
 
-    package init(origin: String, level: String, text: String) {
-        (self.origin, self.level, self.text) = (origin, level, text)
+    package init(sourceName: String, level: String, text: String) {
+        (self.sourceName, self.level, self.text) = (sourceName, level, text)
     }
 }
 
 /// A message of a node's log.
 package struct LoggedMessage: Sendable, Equatable, Codable {
-    /// The member that logged it; empty until the reports of several members are summed up.
+    /// The member that logged the message; empty until the reports of several members are merged.
     package var member = ""
     /// The other cluster members that logged the same message at about the same time.
     package var otherMembers: [String]?
     /// When the message was logged, in Unix seconds.
-    package var time: Int64 = 0
-    /// `notice`, `warning`, `error` or `critical`.
+    package var unixSeconds: Int64 = 0
+    /// The log level: `notice`, `warning`, `error` or `critical`.
     package var level = ""
     package var text = ""
 
-    private enum CodingKeys: String, CodingKey { case member, otherMembers = "also", time, level, text }
+    private enum CodingKeys: String, CodingKey { case member, otherMembers = "also", unixSeconds = "time", level, text }
 
     package init() {}
 
-    package init(time: Int64, level: String, text: String) {
-        self.time = time
+    package init(unixSeconds: Int64, level: String, text: String) {
+        self.unixSeconds = unixSeconds
         self.level = level
         self.text = text
     }

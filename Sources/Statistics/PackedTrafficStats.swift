@@ -4,16 +4,16 @@ import Base
 ///
 /// A node may have tens of thousands of them.
 package struct PackedTrafficStats: Sequence, Sendable {
-    private var writer = Packer([], isReading: false)
+    private var writer = BinaryPacker([], isDecoding: false)
 
     package struct Iterator: IteratorProtocol {
-        fileprivate var reader: Packer
+        fileprivate var reader: BinaryPacker
 
         /// The byte offset of the next element; see ``PackedTrafficStats/subscript(at:)``.
-        var position: Int { reader.position }
+        var position: Int { reader.readOffset }
 
         package mutating func next() -> TrafficStats? {
-            guard reader.position < reader.bytes.count else { return nil }
+            guard reader.readOffset < reader.bytes.count else { return nil }
             var counters = TrafficStats()
             counters.pack(&reader)
             return counters
@@ -26,15 +26,17 @@ package struct PackedTrafficStats: Sequence, Sendable {
         for counters in elements { append(counters) }
     }
 
-    init(joining lists: [PackedTrafficStats]) { writer = Packer(lists.flatMap(\.writer.bytes), isReading: false) }
+    init(joining lists: [PackedTrafficStats]) {
+        writer = BinaryPacker(lists.flatMap(\.writer.bytes), isDecoding: false)
+    }
 
     mutating func append(_ counters: consuming TrafficStats) { counters.pack(&writer) }
 
-    package func makeIterator() -> Iterator { Iterator(reader: Packer(writer.bytes, isReading: true)) }
+    package func makeIterator() -> Iterator { Iterator(reader: BinaryPacker(writer.bytes, isDecoding: true)) }
 
-    /// The element at a byte offset obtained from an iterator.
+    /// Decodes the traffic statistics at a byte offset obtained from an iterator's `position`.
     subscript(at position: Int) -> TrafficStats {
-        var rest = Iterator(reader: Packer(writer.bytes, isReading: true, position: position))
+        var rest = Iterator(reader: BinaryPacker(writer.bytes, isDecoding: true, readOffset: position))
         return rest.next() ?? TrafficStats()
     }
 }

@@ -6,13 +6,13 @@ package struct PoolReport: Sendable, Equatable {
     /// The load balancing algorithm, as named in the configuration.
     package var algorithm = ""
     /// The pool's source, such as `container shop-web-1`, or nil for the configuration file.
-    package var origin: String?
+    package var configurationSource: String?
     /// The backends in list order, followed by removed ones with requests in flight.
     package var backends: [BackendReport] = []
-    /// Whether a cluster query wants only backend counts by state.
+    /// Whether the report gives only the number of backends in each state, because the query did not select this pool.
     package var omitsBackends = false
     /// The number of queued requests.
-    package var waiting = 0
+    package var queuedRequestCount = 0
     /// The traffic as clients see it, counting each request once regardless of retries.
     package var traffic = TrafficStats()
 
@@ -21,33 +21,33 @@ package struct PoolReport: Sendable, Equatable {
     /// Whether connections to backends use TLS and certificates are checked: `verified` or `unverified`; nil without TLS.
     package var tlsVerification: String?
     /// Whether `max_connections` is `exact` or `approximate` across the cluster; nil if the pool has no limit.
-    package var limitMode: String?
-    /// Why the limits are approximate, such as `member_unreachable`.
-    package var limitModeReason: String?
+    package var connectionLimitMode: String?
+    /// Why `max_connections` is enforced only approximately, such as `member_unreachable`.
+    package var approximateLimitReason: String?
     /// The service discovery sources, such as files and DNS names; nil if an older node does not report them.
-    package var sources: [Source]?
+    package var discoverySources: [DiscoverySource]?
     /// The counters of removed backends, which keep the pool's totals monotonic.
-    package var removedBackendCounts = BackendReport.Counts()
+    package var removedBackendCounts = BackendReport.CumulativeCounters()
     /// Responses by status code.
-    package var responses: [String: Int] = [:]
+    package var responsesByStatus: [String: Int] = [:]
     /// Local error responses and aborted requests, by reason.
     package var errorsByReason: [String: Int] = [:]
     /// Rejected backend responses, by the rule they violated.
-    package var invalidResponses: [String: Int] = [:]
+    package var invalidResponsesByRule: [String: Int] = [:]
     /// Seconds from the end of a request's head to the end of its response.
-    package var duration = Histogram()
+    package var requestDurations = Histogram()
     /// Request body bytes.
     package var requestBytes = 0
     /// Response bytes, including heads.
     package var responseBytes = 0
     /// Requests by sticky routing outcome.
-    package var stickyOutcomes: [String: Int] = [:]
+    package var requestsByStickyOutcome: [String: Int] = [:]
     /// Requests mirrored to this pool.
     package var mirroredRequests = 0
     package var droppedMirrorRequests = 0
-    /// Retries that the pool's budget or limit forbade.
+    /// The number of retries that the pool's retry budget or retry limit prevented.
     package var retriesRejected = 0
-    /// Picks that `hash_balance_factor` diverted from their key's backend; nil without that setting.
+    /// How often `hash_balance_factor` diverted a request from the backend that it hashed to; nil without that setting.
     package var hashOverflows: Int?
 
     package init() {}
@@ -58,21 +58,22 @@ package struct PoolReport: Sendable, Equatable {
     }
 
     /// A service discovery source of a pool.
-    package struct Source: Sendable, Equatable {
-        /// `host`, `srv`, `file` or `url`.
+    package struct DiscoverySource: Sendable, Equatable {
+        /// The kind of service discovery: `host`, `srv`, `file` or `url`.
         package var kind = ""
         /// The host name, SRV name, file path, or URL with its query redacted.
         package var name = ""
-        /// `current`, `held` (a stale list is in use), `missing`, or `unknown` before the first result.
+        /// The state of the service discovery source: `current`, `held` (a stale backend list is in use), `missing`, or
+        /// `unknown` before the first result.
         package var state = ""
-        /// The number of addresses, records or backends.
-        package var entries = 0
-        /// Seconds since the last successful lookup, if any.
-        package var ageSeconds: Double?
-        /// Failed lookups since the node started.
-        package var failures = 0
-        /// Why the last look-up failed; nil when it did not.
-        package var error: String?
+        /// The number of addresses, SRV records or backends from this service discovery source.
+        package var entryCount = 0
+        /// Seconds since the last successful service discovery lookup, if any.
+        package var secondsSinceLastSuccess: Double?
+        /// The number of failed service discovery lookups since the node started.
+        package var failedLookupCount = 0
+        /// The error of the last service discovery lookup, or nil if it succeeded.
+        package var lastLookupError: String?
 
         package init() {}
     }
@@ -80,9 +81,9 @@ package struct PoolReport: Sendable, Equatable {
 
 /// A histogram with explicit bucket bounds.
 package struct Histogram: Sendable, Equatable {
-    /// Inclusive upper bounds in ascending order.
+    /// The inclusive upper bounds of the histogram's buckets, in ascending order.
     ///
-    /// Infinity is implied.
+    /// A final bound of infinity is implied.
     package var bounds: [Double] = []
     /// The non-cumulative count of each bucket.
     ///
@@ -101,22 +102,22 @@ package struct Histogram: Sendable, Equatable {
 }
 
 extension [BackendReport] {
-    /// Looks up a backend by name, or aggregates the backends of a configuration entry.
+    /// Returns the named backend's report, or a combined report of all backends discovered from the configured entry `name`.
     ///
-    /// An entry is draining if all its backends are. Otherwise it has the state of the first that is not.
+    /// The combined state is that of the first backend that is not draining, or draining if all are.
     package func named(_ name: String) -> BackendReport? {
         if let backend = self.first(where: { $0.name == name }) { return backend }
-        let parts = self.filter { $0.entry == name }
+        let parts = self.filter { $0.configuredEntryName == name }
         guard var whole = parts.first(where: { $0.state != .draining }) ?? parts.first else { return nil }
         whole.name = name
-        whole.entry = nil
+        whole.configuredEntryName = nil
         whole.address = parts.map(\.address).joined(separator: ", ")
         whole.inFlight.local = parts.reduce(0) { $0 + $1.inFlight.local }
         whole.inFlight.cluster = parts.reduce(0) { $0 + $1.inFlight.cluster }
         whole.counts.requests = parts.reduce(0) { $0 + $1.counts.requests }
         whole.counts.failures = parts.reduce(0) { $0 + $1.counts.failures }
-        whole.keepsSessions = parts.contains(where: \.keepsSessions)
-        whole.sessionsClosedAt = parts.compactMap(\.sessionsClosedAt).max()
+        whole.servesStickySessions = parts.contains(where: \.servesStickySessions)
+        whole.drainDeadlineUnixSeconds = parts.compactMap(\.drainDeadlineUnixSeconds).max()
         return whole
     }
 }

@@ -1,52 +1,58 @@
 package import Base
 
 /// A request for another member's statistics.
-package struct StatisticsQuery: Packable, Sendable, Equatable {
+package struct StatisticsQuery: BinaryPackable, Sendable, Equatable {
     package enum Content: UInt8, Sendable {
-        /// Requests a ``NodeReport``.
+        /// Requests the member's current status and traffic statistics, as a ``NodeReport``.
         case report = 1
-        /// Requests a ``TimeSeriesSet``.
+        /// Requests the member's recent traffic history as time series.
         case timeSeries = 2
     }
 
     /// The raw value of the requested ``Content``.
     ///
     /// 0 and unknown values request nothing.
-    private var code: UInt8 = 0
+    private var requestedContentRawValue: UInt8 = 0
     /// The pool of the requested backend, or nil for the time series of the node and all pools.
     package var pool: String?
     package var backend: String?
-    /// The number of the last five-second history step that the requester already has.
-    package var after: UInt64 = 0
+    /// The number of the last five-second interval of traffic history that the requester has; only later ones are returned.
+    package var lastKnownTimeStep: UInt64 = 0
     /// The requester's clock in Unix milliseconds.
     ///
     /// Earlier releases send 0.
-    private var requesterTime: UInt64 = 0
+    private var requesterUnixMilliseconds: UInt64 = 0
 
     package init() {}
 
-    package init(_ content: Content, backend: TrafficSubject? = nil, after: UInt64 = 0, requesterTime: UInt64 = 0) {
-        code = content.rawValue
+    package init(
+        _ content: Content,
+        backend: TrafficStatsKey? = nil,
+        afterStep: UInt64 = 0,
+        requesterUnixMilliseconds: UInt64 = 0
+    ) {
+        requestedContentRawValue = content.rawValue
         pool = backend?.name
         self.backend = backend?.backendOrRoute
-        self.after = after
-        self.requesterTime = requesterTime
+        self.lastKnownTimeStep = afterStep
+        self.requesterUnixMilliseconds = requesterUnixMilliseconds
     }
 
-    /// Returns by how many five-second history steps the requester's clock is ahead of `now` (Unix milliseconds).
-    package func stepsAhead(of now: UInt64) -> Int64 {
-        guard requesterTime > 0 else { return 0 }
-        return TrafficHistory.clockOffsetInSteps(from: now, to: requesterTime)
+    /// Returns the number of five-second intervals by which the requester's clock is ahead of `now` (Unix
+    /// milliseconds).
+    package func requesterClockOffsetInSteps(now: UInt64) -> Int64 {
+        guard requesterUnixMilliseconds > 0 else { return 0 }
+        return TrafficHistory.clockOffsetInSteps(from: now, to: requesterUnixMilliseconds)
     }
 
-    /// The requested content, or nil if this release does not know the code.
-    package var content: Content? { Content(rawValue: code) }
+    /// The kind of statistics requested, or nil if this release does not recognize the query's code.
+    package var requestedContent: Content? { Content(rawValue: requestedContentRawValue) }
 
-    package mutating func pack(_ packer: inout Packer) {
-        packer.number(&code)
-        packer.string(&pool)
-        packer.string(&backend)
-        packer.number(&after)
-        packer.number(&requesterTime)
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packInteger(&requestedContentRawValue)
+        packer.packString(&pool)
+        packer.packString(&backend)
+        packer.packInteger(&lastKnownTimeStep)
+        packer.packInteger(&requesterUnixMilliseconds)
     }
 }

@@ -1,29 +1,29 @@
 package import Base
 
-/// The traffic time series of one subject, such as a pool.
+/// The traffic time series of one node, pool or backend.
 package struct TrafficTimeSeries: Sendable, Equatable {
     /// The traffic during one five-second step of the history.
     package struct Point: Sendable, Equatable {
-        package var step: UInt64
-        /// The traffic per minute.
-        package var counters: TrafficStats
+        package var stepNumber: UInt64
+        /// The traffic during this five-second interval, scaled to a rate per minute.
+        package var trafficPerMinute: TrafficStats
 
-        package init() { self.init(step: 0, counters: TrafficStats()) }
+        package init() { self.init(stepNumber: 0, trafficPerMinute: TrafficStats()) }
 
-        package init(step: UInt64, counters: TrafficStats) {
-            self.step = step
-            self.counters = counters
+        package init(stepNumber: UInt64, trafficPerMinute: TrafficStats) {
+            self.stepNumber = stepNumber
+            self.trafficPerMinute = trafficPerMinute
         }
     }
 
-    /// The pool; nil for the whole node.
+    /// The name of the pool that the time series measures, or nil for the whole node.
     package var pool: String?
-    /// The backend; nil for the whole pool.
+    /// The name of the backend that the time series measures, or nil for the whole pool.
     package var backend: String?
     /// The data points, oldest first.
     package var points: [Point] = []
 
-    package init(_ subject: TrafficSubject) {
+    package init(_ subject: TrafficStatsKey) {
         pool = subject.kind == .node ? nil : subject.name
         backend = subject.backendOrRoute.isEmpty ? nil : subject.backendOrRoute
     }
@@ -32,24 +32,25 @@ package struct TrafficTimeSeries: Sendable, Equatable {
 /// The traffic time series of a node, its pools or a backend, which can be summed across nodes.
 package struct TimeSeriesSet: Sendable, Equatable {
     /// One time series per node, pool or backend.
-    package var list: [TrafficTimeSeries] = []
+    package var allSeries: [TrafficTimeSeries] = []
 
     package init() {}
 
     /// Adds another node's time series point by point.
     package mutating func add(_ other: TimeSeriesSet) {
-        for series in other.list {
-            guard let index = list.firstIndex(where: { $0.pool == series.pool && $0.backend == series.backend }) else {
-                list.append(series)
+        for series in other.allSeries {
+            guard let index = allSeries.firstIndex(where: { $0.pool == series.pool && $0.backend == series.backend })
+            else {
+                allSeries.append(series)
                 continue
             }
-            list[index].points = Self.sum(list[index].points, series.points)
+            allSeries[index].points = Self.sum(allSeries[index].points, series.points)
         }
     }
 
-    /// Removes the data points at and after the given five-second history step.
-    package mutating func truncate(from step: UInt64) {
-        for index in list.indices { list[index].points.removeAll { $0.step >= step } }
+    /// Removes the data points of the given five-second interval and all later ones.
+    package mutating func removePoints(fromTimeStep step: UInt64) {
+        for index in allSeries.indices { allSeries[index].points.removeAll { $0.stepNumber >= step } }
     }
 
     private static func sum(_ one: [TrafficTimeSeries.Point], _ other: [TrafficTimeSeries.Point]) -> [TrafficTimeSeries
@@ -58,11 +59,16 @@ package struct TimeSeriesSet: Sendable, Equatable {
         var sum: [TrafficTimeSeries.Point] = []
         var (one, other) = (one[...], other[...])
         while let first = one.first, let second = other.first {
-            if first.step == second.step {
-                sum.append(.init(step: first.step, counters: first.counters + second.counters))
+            if first.stepNumber == second.stepNumber {
+                sum.append(
+                    .init(
+                        stepNumber: first.stepNumber,
+                        trafficPerMinute: first.trafficPerMinute + second.trafficPerMinute
+                    )
+                )
                 one.removeFirst()
                 other.removeFirst()
-            } else if first.step < second.step {
+            } else if first.stepNumber < second.stepNumber {
                 sum.append(one.removeFirst())
             } else {
                 sum.append(other.removeFirst())
@@ -72,23 +78,23 @@ package struct TimeSeriesSet: Sendable, Equatable {
     }
 }
 
-extension TimeSeriesSet: Packable {
-    package mutating func pack(_ packer: inout Packer) { packer.list(&list) }
+extension TimeSeriesSet: BinaryPackable {
+    package mutating func pack(_ packer: inout BinaryPacker) { packer.packList(&allSeries) }
 }
 
-extension TrafficTimeSeries: Packable {
+extension TrafficTimeSeries: BinaryPackable {
     package init() { self.init(.node) }
 
-    package mutating func pack(_ packer: inout Packer) {
-        packer.string(&pool)
-        packer.string(&backend)
-        packer.list(&points)
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packString(&pool)
+        packer.packString(&backend)
+        packer.packList(&points)
     }
 }
 
-extension TrafficTimeSeries.Point: Packable {
-    package mutating func pack(_ packer: inout Packer) {
-        packer.number(&step)
-        counters.pack(&packer)
+extension TrafficTimeSeries.Point: BinaryPackable {
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packInteger(&stepNumber)
+        trafficPerMinute.pack(&packer)
     }
 }

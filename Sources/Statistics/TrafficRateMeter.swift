@@ -1,35 +1,35 @@
 /// A snapshot of a node's traffic counters.
-package struct CounterSample: Sendable {
-    /// The monotonic time.
+package struct TrafficCounterSample: Sendable {
+    /// When the counters were sampled, on the monotonic clock.
     package var time: Duration
-    package var subjects: TrafficSubjectList
-    /// The counters since startup of the node and each pool, backend, listener and route, in the order of `subjects`.
+    package var statsKeys: TrafficStatsKeyList
+    /// The counters since startup of the node and each pool, backend, listener and route, in the order of `statsKeys`.
     package var counts: PackedTrafficStats
 
-    package init(time: Duration, subjects: TrafficSubjectList, counts: PackedTrafficStats) {
+    package init(time: Duration, subjects: TrafficStatsKeyList, counts: PackedTrafficStats) {
         self.time = time
-        self.subjects = subjects
+        self.statsKeys = subjects
         self.counts = counts
     }
 
     /// Returns the traffic per minute since an earlier sample.
     ///
-    /// New subjects are counted from zero.
-    package func perMinute(since earlier: CounterSample) -> PackedTrafficStats {
+    /// Counters that the earlier sample lacks start from zero.
+    package func ratesPerMinute(since earlier: TrafficCounterSample) -> PackedTrafficStats {
         let seconds = (time - earlier.time) / .seconds(1)
-        guard subjects !== earlier.subjects else {
+        guard statsKeys !== earlier.statsKeys else {
             return PackedTrafficStats(
-                zip(counts, earlier.counts).lazy.map { $0.perMinute(since: $1, seconds: seconds) }
+                zip(counts, earlier.counts).lazy.map { $0.ratesPerMinute(since: $1, seconds: seconds) }
             )
         }
         var (positions, former) = ([Int: Int](), earlier.counts.makeIterator())
-        for hash in earlier.subjects.hashes {
+        for hash in earlier.statsKeys.keyHashes {
             let position = former.position
             if former.next() != TrafficStats() { positions[hash] = position }
         }
         return PackedTrafficStats(
-            zip(subjects.hashes, counts).lazy.map { hash, count in
-                count.perMinute(
+            zip(statsKeys.keyHashes, counts).lazy.map { hash, count in
+                count.ratesPerMinute(
                     since: positions[hash].map { earlier.counts[at: $0] } ?? TrafficStats(),
                     seconds: seconds
                 )
@@ -44,95 +44,104 @@ package struct TrafficRateMeter: Sendable {
     ///
     /// A shorter one would be too noisy.
     private static let window = Duration.seconds(5)
-    /// How much shorter the window may be, to allow for sampling jitter.
+    /// How much shorter than `window` a rate measurement may be, to allow for sampling jitter.
     private static let windowTolerance = Duration.milliseconds(500)
 
-    private var samples: [CounterSample] = []
-    /// The current traffic per minute, in the order of the last sample's subjects.
+    private var samples: [TrafficCounterSample] = []
+    /// The current traffic per minute of the node and each pool, backend, listener and route, in the order of the last
+    /// sample.
     package private(set) var currentRates = PackedTrafficStats()
 
     package init() {}
 
-    package var latestSample: CounterSample? { samples.last }
+    package var latestSample: TrafficCounterSample? { samples.last }
 
-    package mutating func add(_ sample: CounterSample) {
-        // Only the newest sample outside the window is needed.
+    package mutating func add(_ sample: TrafficCounterSample) {
+        // Of the samples older than the rate measurement window, only the newest is needed.
         let start = samples.lastIndex { sample.time - $0.time >= Self.window - Self.windowTolerance } ?? 0
         samples.removeFirst(min(start, samples.count))
         currentRates =
-            samples.first.map { sample.perMinute(since: $0) }
+            samples.first.map { sample.ratesPerMinute(since: $0) }
             ?? PackedTrafficStats(sample.counts.lazy.map { _ in TrafficStats() })
         samples.append(sample)
     }
 
     /// Records the counters collected from a complete node report as a new sample.
-    package mutating func add(_ counted: CounterSampleBuilder, at time: Duration) {
-        let all = counted.subjects
-        let subjects = latestSample.flatMap { $0.subjects.hashes == all.hashes ? $0.subjects : nil } ?? all
-        add(CounterSample(time: time, subjects: subjects, counts: PackedTrafficStats(joining: counted.counts)))
+    package mutating func add(_ builder: TrafficCounterSampleBuilder, at time: Duration) {
+        let all = builder.statsKeys
+        let subjects = latestSample.flatMap { $0.statsKeys.keyHashes == all.keyHashes ? $0.statsKeys : nil } ?? all
+        add(
+            TrafficCounterSample(
+                time: time,
+                subjects: subjects,
+                counts: PackedTrafficStats(joining: builder.countersByKind)
+            )
+        )
     }
 
-    /// Replaces the counters in the most recently added report with the current rates.
-    package func applyRates(into report: inout NodeReport) {
+    /// Replaces a report's cumulative traffic counters with the current per-minute rates.
+    ///
+    /// `report` must be the one sampled last, since rates are matched to counters by position.
+    package func applyRates(to report: inout NodeReport) {
         var rates = currentRates.makeIterator()
         report.visitTraffic { _, traffic in traffic = rates.next() ?? TrafficStats() }
     }
 }
 
-/// Collects a report's counters incrementally.
-package struct CounterSampleBuilder: Sendable {
-    /// The subject hashes, grouped by kind.
-    private var hashes = [[Int]](repeating: [], count: TrafficSubject.Kind.allCases.count)
-    fileprivate var counts = [PackedTrafficStats](
+/// Builds a snapshot of a node's traffic counters from a report that arrives in batches.
+package struct TrafficCounterSampleBuilder: Sendable {
+    /// The hashes that identify the node, pools, backends, listeners and routes, grouped by ``TrafficStatsKey/Kind``.
+    private var statsKeyHashesByKind = [[Int]](repeating: [], count: TrafficStatsKey.Kind.allCases.count)
+    fileprivate var countersByKind = [PackedTrafficStats](
         repeating: PackedTrafficStats(),
-        count: TrafficSubject.Kind.allCases.count
+        count: TrafficStatsKey.Kind.allCases.count
     )
-    private var pools: [TrafficSubject] = []
+    private var poolKeys: [TrafficStatsKey] = []
 
     package init() {}
 
-    fileprivate var subjects: TrafficSubjectList {
-        let recorded = hashes[...TrafficSubject.Kind.backend.rawValue].reduce(0) { $0 + $1.count }
-        return TrafficSubjectList(
-            hashes: hashes.flatMap(\.self),
-            nodeAndPools: [.node] + pools,
+    fileprivate var statsKeys: TrafficStatsKeyList {
+        let recorded = statsKeyHashesByKind[...TrafficStatsKey.Kind.backend.rawValue].reduce(0) { $0 + $1.count }
+        return TrafficStatsKeyList(
+            hashes: statsKeyHashesByKind.flatMap(\.self),
+            nodeAndPools: [.node] + poolKeys,
             subjectsWithHistoryCount: recorded
         )
     }
 
     /// Adds the traffic counters of the next batch of pools.
-    package mutating func add(_ pools: [PoolReport]) { add(NodeReport(pools: pools), hasNode: false) }
+    package mutating func add(_ pools: [PoolReport]) { add(NodeReport(pools: pools), includesNodeTotal: false) }
 
     /// Adds the node report's remaining traffic counters, after the batches of pools.
-    package mutating func add(_ report: NodeReport) { add(report, hasNode: true) }
+    package mutating func add(_ report: NodeReport) { add(report, includesNodeTotal: true) }
 
-    private mutating func add(_ report: consuming NodeReport, hasNode: Bool) {
+    private mutating func add(_ report: consuming NodeReport, includesNodeTotal: Bool) {
         report.visitTraffic { subject, traffic in
-            guard hasNode || subject.kind != .node else { return }
-            if subject.kind == .pool { pools.append(subject) }
-            hashes[subject.kind.rawValue].append(subject.hashValue)
-            counts[subject.kind.rawValue].append(traffic)
+            guard includesNodeTotal || subject.kind != .node else { return }
+            if subject.kind == .pool { poolKeys.append(subject) }
+            statsKeyHashesByKind[subject.kind.rawValue].append(subject.hashValue)
+            countersByKind[subject.kind.rawValue].append(traffic)
         }
     }
 }
 
 extension NodeReport {
-    /// Visits all traffic counters in ``TrafficSubjectList`` order.
-    fileprivate mutating func visitTraffic(_ visit: (TrafficSubject, inout TrafficStats) -> Void) {
+    /// Visits the traffic counters of the node, its pools, backends, listeners and routes, in that order.
+    fileprivate mutating func visitTraffic(_ visit: (TrafficStatsKey, inout TrafficStats) -> Void) {
         visit(.node, &traffic)
-        for index in pools.indices { visit(TrafficSubject(.pool, pools[index].name), &pools[index].traffic) }
+        for index in pools.indices { visit(TrafficStatsKey(.pool, pools[index].name), &pools[index].traffic) }
         for pool in pools.indices {
             for index in pools[pool].backends.indices {
-                let subject = TrafficSubject(.backend, pools[pool].name, pools[pool].backends[index].name)
+                let subject = TrafficStatsKey(.backend, pools[pool].name, pools[pool].backends[index].name)
                 visit(subject, &pools[pool].backends[index].traffic)
             }
         }
         for index in listeners.indices {
-            visit(TrafficSubject(.listener, listeners[index].name), &listeners[index].traffic)
+            visit(TrafficStatsKey(.listener, listeners[index].name), &listeners[index].traffic)
         }
         for listener in listeners.indices {
             for index in listeners[listener].routes.indices {
-                let subject = TrafficSubject(.route, listeners[listener].name, "\(index)")
+                let subject = TrafficStatsKey(.route, listeners[listener].name, "\(index)")
                 visit(subject, &listeners[listener].routes[index].traffic)
             }
         }

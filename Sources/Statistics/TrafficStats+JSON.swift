@@ -13,8 +13,8 @@ extension TrafficStats: Codable {
             requestsPerSecond: try container.decode(Double.self, forKey: .requests),
             failuresPerSecond: try container.decode(Double.self, forKey: .failures),
             inFlight: try container.decode(UInt32.self, forKey: .inFlight),
-            median: try container.decodeIfPresent(Double.self, forKey: .median),
-            p99: try container.decodeIfPresent(Double.self, forKey: .p99)
+            medianSeconds: try container.decodeIfPresent(Double.self, forKey: .median),
+            p99Seconds: try container.decodeIfPresent(Double.self, forKey: .p99)
         )
     }
 
@@ -24,19 +24,23 @@ extension TrafficStats: Codable {
         try container.encode(requestsPerSecond, forKey: .requests)
         try container.encode(failuresPerSecond, forKey: .failures)
         try container.encode(inFlight, forKey: .inFlight)
-        try container.encodeIfPresent(median.map(Self.rounded), forKey: .median)
-        try container.encodeIfPresent(p99.map(Self.rounded), forKey: .p99)
+        try container.encodeIfPresent(medianSeconds.map(Self.roundedToMicroseconds), forKey: .median)
+        try container.encodeIfPresent(p99Seconds.map(Self.roundedToMicroseconds), forKey: .p99)
     }
 
     /// Requests per second, rounded to two decimals.
-    package var requestsPerSecond: Double { Self.perSecond(requests) }
+    package var requestsPerSecond: Double { Self.ratePerSecond(fromPerMinute: requests) }
     /// Failures per second, rounded to two decimals.
-    package var failuresPerSecond: Double { Self.perSecond(failures) }
+    package var failuresPerSecond: Double { Self.ratePerSecond(fromPerMinute: failures) }
 
-    private static func perSecond(_ count: UInt32) -> Double { (Double(count) / 60 * 100).rounded() / 100 }
+    private static func ratePerSecond(fromPerMinute count: UInt32) -> Double {
+        (Double(count) / 60 * 100).rounded() / 100
+    }
 
     /// Rounds seconds to microseconds.
-    private static func rounded(_ seconds: Double) -> Double { (seconds * 1_000_000).rounded() / 1_000_000 }
+    private static func roundedToMicroseconds(_ seconds: Double) -> Double {
+        (seconds * 1_000_000).rounded() / 1_000_000
+    }
 }
 
 /// Time series as JSON, in parallel arrays as scripts and charts expect.
@@ -62,25 +66,25 @@ package struct TimeSeriesDocument: Encodable {
     }
 
     private var stepSeconds = TrafficHistory.stepSeconds
-    private var courses: [Entry]
+    private var allSeries: [Entry]
 
     private enum CodingKeys: String, CodingKey {
-        case courses
+        case allSeries = "courses"
         case stepSeconds = "step_seconds"
     }
 
-    package init(_ courses: TimeSeriesSet) {
-        self.courses = courses.list.map { series in
-            let tallies = series.points.map(\.counters)
+    package init(_ seriesSet: TimeSeriesSet) {
+        self.allSeries = seriesSet.allSeries.map { series in
+            let stats = series.points.map(\.trafficPerMinute)
             return Entry(
                 pool: series.pool,
                 backend: series.backend,
-                times: series.points.map { ($0.step &+ 1) &* UInt64(TrafficHistory.stepSeconds) },
-                requests: tallies.map(\.requestsPerSecond),
-                failures: tallies.map(\.failuresPerSecond),
-                inFlight: tallies.map(\.inFlight),
-                median: tallies.map(\.median),
-                p99: tallies.map(\.p99)
+                times: series.points.map { ($0.stepNumber &+ 1) &* UInt64(TrafficHistory.stepSeconds) },
+                requests: stats.map(\.requestsPerSecond),
+                failures: stats.map(\.failuresPerSecond),
+                inFlight: stats.map(\.inFlight),
+                median: stats.map(\.medianSeconds),
+                p99: stats.map(\.p99Seconds)
             )
         }
     }

@@ -7,14 +7,14 @@ import Glibc
 /// too.
 package struct InheritedSocket: Sendable, Equatable {
     package enum Kind: Sendable, Equatable {
-        /// A stream socket that listens.
+        /// A listening stream socket.
         case stream
         case datagram
     }
 
     /// The unit's `FileDescriptorName=`, which defaults to the unit name.
     package var name: String
-    /// The descriptor, closed on exec.
+    /// The socket's file descriptor, with close-on-exec set.
     package var descriptor: CInt
     package var kind: Kind
 
@@ -42,22 +42,22 @@ package enum InheritedSockets {
     ///
     /// - Returns: The sockets; none when the process was not started with any.
     /// - Throws: ``Failure`` for a descriptor that is no IP or Unix socket, or a stream socket that does not listen.
-    package static func take() throws(Failure) -> [InheritedSocket] {
+    package static func takeFromSystemd() throws(Failure) -> [InheritedSocket] {
         var names: UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>?
         let count = sd_listen_fds_with_names(1, &names)
         guard count >= 0 else {
             throw Failure(description: "inherited sockets: \(String(cString: strerror(-count)))")
         }
-        defer { Self.free(names, count: Int(count)) }
+        defer { Self.freeSocketNames(names, count: Int(count)) }
         var sockets: [InheritedSocket] = []
         for index in 0..<Int(count) {
             let name = names?[index].map { String(cString: $0) } ?? "unknown"
-            sockets.append(try self.verify(name: name, descriptor: SD_LISTEN_FDS_START + CInt(index)))
+            sockets.append(try self.validatedSocket(name: name, descriptor: SD_LISTEN_FDS_START + CInt(index)))
         }
         return sockets
     }
 
-    static func verify(name: String, descriptor: CInt) throws(Failure) -> InheritedSocket {
+    static func validatedSocket(name: String, descriptor: CInt) throws(Failure) -> InheritedSocket {
         let isKnownFamily = [AF_INET, AF_INET6, AF_UNIX].contains { sd_is_socket(descriptor, $0, 0, -1) > 0 }
         guard isKnownFamily else {
             throw Failure(description: "inherited socket \(name): neither an IP nor a Unix socket")
@@ -74,7 +74,7 @@ package enum InheritedSockets {
         )
     }
 
-    private static func free(_ names: UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>?, count: Int) {
+    private static func freeSocketNames(_ names: UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>?, count: Int) {
         guard let names else { return }
         for index in 0..<count { Glibc.free(names[index]) }
         Glibc.free(names)

@@ -14,6 +14,6 @@ package enum BackendSNI {
         var name = host.lowercased()
         if let colon = name.lastIndex(of: ":") { name.removeSubrange(colon...) }
         if name.hasSuffix(".") { name.removeLast() }
-        return NameSyntax.isDomain(name) && ScopedAddress(v4: name) == nil ? name : nil
+        return NameSyntax.isDomain(name) && ScopedIPAddress(v4: name) == nil ? name : nil
     }
 }

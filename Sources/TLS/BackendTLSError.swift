@@ -16,9 +16,9 @@ package struct BackendTLSError {
 
     package let kind: Kind
     /// A one-line log message.
-    package let text: String
+    package let logMessage: String
 
-    /// Returns nil for non-TLS errors and for a close without close_notify.
+    /// Classifies a backend TLS error; nil for non-TLS errors and for a close without close_notify.
     ///
     /// NIOSSL exposes the kind of error only through BoringSSL's error name.
     package init?(_ error: any Error) {
@@ -27,24 +27,24 @@ package struct BackendTLSError {
         let text = "\(error)"
         if error as? NIOSSLExtraError == .failedToValidateHostname {
             self.kind = .name
-            self.text = "TLS: backend certificate does not match the requested name or address"
+            self.logMessage = "TLS: backend certificate does not match the requested name or address"
         } else if text.contains("CERTIFICATE_VERIFY_FAILED") {
             self.kind = .certificate
-            self.text = "TLS: backend certificate is expired, not yet valid or issued by an untrusted CA"
+            self.logMessage = "TLS: backend certificate is expired, not yet valid or issued by an untrusted CA"
         } else if let alert = Self.alertName(in: text) {
             self.kind = .alert
-            self.text = "TLS: backend sent alert \(alert)\(Self.remedy(alert))"
+            self.logMessage = "TLS: backend sent alert \(alert)\(Self.remedy(forAlert: alert))"
         } else if text.contains("EOF during handshake") {
             self.kind = .version
-            self.text = Self.closedDuringHandshakeMessage
+            self.logMessage = Self.closedDuringHandshakeMessage
         } else {
             self.kind = .version
-            self.text = "TLS: not supported by the backend, or no version or cipher suite in common"
+            self.logMessage = "TLS: backend does not support TLS, or has no version or cipher suite in common"
         }
     }
 
     /// Describes a handshake that ended without a TLS error.
-    static func text(ofEnd error: (any Error)?) -> String {
+    static func handshakeAbortMessage(for error: (any Error)?) -> String {
         if case ChannelError.connectTimeout? = error {
             return "TLS: handshake timed out; this port may not use TLS"
         }
@@ -55,7 +55,7 @@ package struct BackendTLSError {
         "TLS: connection closed during the handshake; this port may not use TLS"
 
     /// Returns the usual cause and remedy of an alert, or an empty string if it is self-explanatory.
-    private static func remedy(_ alert: String) -> String {
+    private static func remedy(forAlert alert: String) -> String {
         switch alert {
         case "handshake_failure":
             ": there may be no cipher suite in common; an old server may need the pool's tls.ciphers"

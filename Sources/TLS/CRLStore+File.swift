@@ -5,29 +5,28 @@ package import NIOSSL
 
 /// Loads and validates CRL files.
 extension CRLStore {
-    /// The size limit in bytes.
+    /// The maximum size of a CRL file in bytes.
     ///
     /// CRLs with a million entries take about 64 MB in PEM.
     private static let maxFileSize = 64 << 20
 
     /// Loads a listener's CRL file, or returns nil if none is configured; blocks.
-    package init?(_ clients: Listener.ClientCertificates, _ authorities: [NIOSSLCertificate]) throws(TLSFileError) {
+    package init?(_ clients: Listener.ClientCertificates, _ caCertificates: [NIOSSLCertificate]) throws(TLSFileError) {
         guard let path = clients.crlFile else { return nil }
-        try self.init(path: path, authorities, of: clients.caFile)
+        try self.init(path: path, caCertificates, of: clients.caFile)
     }
 
-    private init(path: String, _ authorities: [NIOSSLCertificate], of file: String) throws(TLSFileError) {
-        let content = try FileContent(path: path, maxSize: Self.maxFileSize)
-        // A DER file is binary, and starts with the tag of a sequence.
-        let bytes = content.bytes.first == 0x30 ? content.bytes : TextFile.normalized(content.bytes)
-        try self.init(bytes, path: path, authorities, of: file)
+    private init(path: String, _ caCertificates: [NIOSSLCertificate], of file: String) throws(TLSFileError) {
+        let content = try TLSFileContents(path: path, maxSize: Self.maxFileSize)
+        let bytes = Self.isDER(content.bytes) ? content.bytes : PEMNormalizer.normalized(content.bytes)
+        try self.init(bytes, path: path, caCertificates, of: file)
     }
 
-    private init(_ bytes: [UInt8], path: String, _ authorities: [NIOSSLCertificate], of file: String)
+    private init(_ bytes: [UInt8], path: String, _ caCertificates: [NIOSSLCertificate], of file: String)
         throws(TLSFileError)
     {
         do throws(LoadError) {
-            try self.init(bytes, of: authorities.compactMap { try? $0.toDERBytes() })
+            try self.init(bytes, of: caCertificates.compactMap { try? $0.toDERBytes() })
         } catch {
             switch error {
             case .invalidCRL:
@@ -39,48 +38,60 @@ extension CRLStore {
         }
     }
 
-    /// Reports partial CRLs and CAs without a valid CRL.
+    /// Reports the CRLs that cover only part of their CA's revocations, and the CAs without a valid CRL.
     ///
     /// Throws if the file cannot be loaded.
-    static func problems(of path: String, authorities file: String, now: Int, isStrict: Bool) throws(TLSFileError)
-        -> [FileProblem]
+    static func problems(ofCRLFile path: String, caFile: String, now: Int, isStrict: Bool) throws(TLSFileError)
+        -> [ReferencedFileDiagnostic]
     {
         // Errors in the CA file are reported when that file is checked.
-        guard let authorities = try? TLSIdentity.readChain(of: file) else { return [] }
-        let lists = try Self(path: path, authorities, of: file)
-        return lists.caStatuses.flatMap { authority in
-            let limits = authority.incompleteReasons.map { limit in
-                FileProblem(
-                    "\(path): a CRL of \(authority.name) \(limit.text), so it is not a full CRL",
+        guard let caCertificates = try? TLSIdentity.readChain(of: caFile) else { return [] }
+        let lists = try Self(path: path, caCertificates, of: caFile)
+        return lists.caStatuses.flatMap { caStatus in
+            let limits = caStatus.incompleteReasons.map { limit in
+                ReferencedFileDiagnostic(
+                    "\(path): a CRL of \(caStatus.name) \(limit.scopeLimitDescription), so it is not a full CRL",
                     isWarning: true
                 )
             }
-            let rejection = authority.clientRejectionReason(at: now).map { reason in
-                FileProblem("\(path): \(reason)", isWarning: !isStrict || authority.nextUpdate == nil)
+            let rejection = caStatus.clientRejectionReason(at: now).map { reason in
+                ReferencedFileDiagnostic("\(path): \(reason)", isWarning: !isStrict || caStatus.nextUpdate == nil)
             }
             return limits + [rejection].compactMap(\.self)
         }
     }
 
-    /// Reports the CAs of a policy whose clients are all rejected.
+    /// Reports the CAs of a client certificate policy whose clients are all rejected for lack of a valid CRL.
     ///
     /// Throws if the CAs or CRLs cannot be loaded.
-    static func problems(of policy: ClientCertificatePolicy, now: Int) throws(TLSFileError) -> [FileProblem] {
-        let authorities = try policy.trust.anchors ?? []
+    static func problems(of policy: ClientCertificatePolicy, now: Int) throws(TLSFileError)
+        -> [ReferencedFileDiagnostic]
+    {
+        let caCertificates = try policy.trustedCASettings.trustAnchors ?? []
         guard let crl = policy.crl else { return [] }
-        let name = "ca.crl in \(policy.trust.name)"
-        let lists = try Self(crl, path: name, authorities, of: "ca.crt")
-        return lists.clientRejectionReasons(at: now).map { FileProblem("\(name): \($0)", isWarning: true) }
+        let name = "ca.crl in \(policy.trustedCASettings.name)"
+        let lists = try Self(crl, path: name, caCertificates, of: "ca.crt")
+        return lists.clientRejectionReasons(at: now).map { ReferencedFileDiagnostic("\(name): \($0)", isWarning: true) }
     }
 
-    /// Returns the reasons why all clients of some CA are rejected at `now`, in Unix seconds.
+    /// Returns a message for each CA whose CRL is missing or expired at `now` (Unix seconds), which normally rejects its clients.
     package func clientRejectionReasons(at now: Int) -> [String] {
         self.caStatuses.filter { !$0.skipsRevocationCheck }.compactMap { $0.clientRejectionReason(at: now) }
     }
 }
 
+extension ClientCertificatePolicy {
+    /// The time at which the next CRL expires, if any; times are Unix seconds.
+    package func nextCRLExpiry(from now: Int) -> Int? {
+        guard let crl, let anchors = try? trustedCASettings.trustAnchors,
+            let lists = try? CRLStore(crl, of: anchors.compactMap { try? $0.toDERBytes() })
+        else { return nil }
+        return lists.caStatuses.compactMap(\.nextUpdate).filter { $0 >= now }.min()
+    }
+}
+
 extension CRLStore.CAStatus {
-    /// Returns why all clients of this CA are rejected, or nil if they are not.
+    /// Describes the effect on clients if this CA has no valid CRL, or returns nil if it has one.
     fileprivate func clientRejectionReason(at now: Int) -> String? {
         guard self.nextUpdate ?? 0 < now else { return nil }
         if self.skipsRevocationCheck {
@@ -89,7 +100,7 @@ extension CRLStore.CAStatus {
         }
         let problem =
             if let end = self.nextUpdate {
-                "the CRL of \(self.name) expired on \(UTCDateFormat.format(end))"
+                "the CRL of \(self.name) expired on \(UTCDateFormat.format(unixSeconds: end))"
             } else {
                 "there is no \(self.incompleteReasons.isEmpty ? "" : "full ")CRL of \(self.name)"
             }
@@ -99,7 +110,7 @@ extension CRLStore.CAStatus {
 
 extension CRLStore.IncompleteReason {
     /// Describes how the CRL's scope is limited.
-    fileprivate var text: String {
+    fileprivate var scopeLimitDescription: String {
         switch self {
         case .delta: "lists only changes since an earlier one (delta)"
         case .onlyCACerts: "covers only CA certificates"

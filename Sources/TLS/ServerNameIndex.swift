@@ -2,7 +2,7 @@ import Base
 
 /// Looks up a certificate by SNI name: first an exact match, then a wildcard, then the longest domain suffix.
 package struct ServerNameIndex: Sendable, Equatable {
-    private var exact: [String: Int] = [:]
+    private var indexByExactName: [String: Int] = [:]
     /// Certificate indices, keyed by the part of a wildcard name after `*.`.
     private var indexByWildcardSuffix: [String: Int] = [:]
     /// Certificate indices for names such as `.example.com`, which match subdomains of any depth.
@@ -10,7 +10,7 @@ package struct ServerNameIndex: Sendable, Equatable {
     /// The first certificate for an IP address, used for clients that send no SNI.
     private var ipCertificateIndex: Int?
 
-    /// Takes each certificate's lowercase names.
+    /// Builds the index from each certificate's lowercase host names.
     ///
     /// If two certificates share a name, the first wins.
     package init(_ names: [[String]]) {
@@ -23,7 +23,7 @@ package struct ServerNameIndex: Sendable, Equatable {
                     self.indexByDomainSuffix[name] = self.indexByDomainSuffix[name] ?? index
                 } else {
                     if self.ipCertificateIndex == nil, IPAddress(name) != nil { self.ipCertificateIndex = index }
-                    self.exact[name] = self.exact[name] ?? index
+                    self.indexByExactName[name] = self.indexByExactName[name] ?? index
                 }
             }
         }
@@ -42,7 +42,7 @@ package struct ServerNameIndex: Sendable, Equatable {
     package func index(for name: String) -> Int? {
         var name = name.lowercased()
         if name.hasSuffix(".") { name.removeLast() }
-        if let index = self.exact[name] { return index }
+        if let index = self.indexByExactName[name] { return index }
         if let dot = name.firstIndex(of: "."), dot != name.startIndex,
             let index = self.indexByWildcardSuffix[String(name[name.index(after: dot)...])]
         {

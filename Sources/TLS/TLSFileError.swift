@@ -3,7 +3,7 @@ import Glibc
 /// Why a file cannot be used for TLS, and what to do about it.
 package struct TLSFileError: Error, Sendable, Equatable, CustomStringConvertible {
     let file: String
-    /// A one-line message without the file name.
+    /// A one-line error message, without the file name.
     let message: String
 
     package init(_ file: String, _ message: String) {
@@ -15,11 +15,11 @@ package struct TLSFileError: Error, Sendable, Equatable, CustomStringConvertible
     package var description: String { "\(self.file): \(self.message)" }
 
     /// Returns the error, with a remedy, for a failed read with this errno.
-    static func unreadable(_ file: String, _ code: CInt) -> TLSFileError {
+    static func unreadable(_ file: String, errno code: CInt) -> TLSFileError {
         let remedy =
             switch code {
             case EACCES: "grant read access to the user that runs apus"
-            case EMFILE: "allow this process more open files (LimitNOFILE= of its unit)"
+            case EMFILE: "allow this process more open files (LimitNOFILE= in its systemd unit)"
             case ENFILE: "allow this host more open files (sysctl fs.file-max)"
             default: "check the path"
             }
@@ -30,7 +30,7 @@ package struct TLSFileError: Error, Sendable, Equatable, CustomStringConvertible
 /// Formats dates in UTC for messages.
 enum UTCDateFormat {
     /// Formats Unix seconds like `2026-11-26 00:12 UTC`.
-    static func format(_ seconds: Int) -> String {
+    static func format(unixSeconds seconds: Int) -> String {
         var seconds = time_t(seconds)
         var parts = tm()
         gmtime_r(&seconds, &parts)

@@ -14,7 +14,7 @@ package enum TLSFileValidator {
     ///   - isStrict: Whether an expired or not yet valid certificate is an error, as in a configuration check; a
     ///     starting node only warns, since it has other certificates to serve.
     /// - Returns: The problems, each with its remedy.
-    package static func problems(of file: ConfiguredFile, now: Int, isStrict: Bool) -> [FileProblem] {
+    package static func problems(of file: ReferencedFile, now: Int, isStrict: Bool) -> [ReferencedFileDiagnostic] {
         do throws(TLSFileError) {
             switch file {
             case .certificate(let path):
@@ -22,12 +22,12 @@ package enum TLSFileValidator {
                     + self.chainOrderProblems(of: path, isStrict: isStrict)
             case .caFile(let path):
                 return try self.validityProblems(of: path, now: now, isStrict: false)
-            case .crlFile(let path, let authorities):
-                return try CRLStore.problems(of: path, authorities: authorities, now: now, isStrict: isStrict)
+            case .crlFile(let path, let caPath):
+                return try CRLStore.problems(ofCRLFile: path, caFile: caPath, now: now, isStrict: isStrict)
             case .suppliedCertificate(let supplied):
                 return self.problems(of: supplied, now: now)
             case .suppliedTrust(let supplied):
-                _ = try (supplied.identity, supplied.anchors)
+                _ = try (supplied.identity, supplied.trustAnchors)
                 return []
             case .clientPolicy(let policy):
                 return try CRLStore.problems(of: policy, now: now)
@@ -35,80 +35,97 @@ package enum TLSFileValidator {
                 .passwordHash, .directory, .map:
                 return []
             case .key(let path, let certificate):
-                // Errors in the certificate are reported when its file is checked.
+                // If the certificate file is unreadable, do not compare the key with it. That error is reported when
+                // the certificate file is checked.
                 guard (try? TLSIdentity.readChain(of: certificate)) != nil else {
                     _ = try TLSIdentity.readPrivateKey(of: path)
                     return []
                 }
-                _ = try TLSIdentity(CertificateFiles(certificate: certificate, key: path))
-                return FileStamp(path: path)?.isWorldReadable == true
-                    ? [FileProblem("\(path): private key is world-readable; run chmod o-r on it", isWarning: true)]
+                _ = try TLSIdentity(CertificateFiles(certificatePath: certificate, privateKeyPath: path))
+                return FileChangeStamp(path: path)?.isWorldReadable == true
+                    ? [
+                        ReferencedFileDiagnostic(
+                            "\(path): private key is world-readable; run chmod o-r on it",
+                            isWarning: true
+                        )
+                    ]
                     : []
             }
         } catch {
-            return [FileProblem(error.description)]
+            return [ReferencedFileDiagnostic(error.description)]
         }
     }
 
     /// Checks the validity period of each certificate in a file.
     private static func validityProblems(of path: String, now: Int, isStrict: Bool) throws(TLSFileError)
-        -> [FileProblem]
+        -> [ReferencedFileDiagnostic]
     {
         let chain = try TLSIdentity.readChain(of: path)
-        var problems: [FileProblem] = []
+        var problems: [ReferencedFileDiagnostic] = []
         for (index, certificate) in chain.enumerated() {
-            guard let text = certificate.validityError(path, at: now)?.message else { continue }
-            problems.append(FileProblem("\(chain.name(of: index, in: path)): \(text)", isWarning: !isStrict))
+            guard let text = certificate.validityError(forFile: path, at: now)?.message else { continue }
+            problems.append(
+                ReferencedFileDiagnostic("\(chain.name(of: index, in: path)): \(text)", isWarning: !isStrict)
+            )
         }
         return problems
     }
 
     /// Checks that a chain starts with the leaf and that each certificate is followed by its issuer.
-    private static func chainOrderProblems(of path: String, isStrict: Bool) throws(TLSFileError) -> [FileProblem] {
+    private static func chainOrderProblems(of path: String, isStrict: Bool) throws(TLSFileError)
+        -> [ReferencedFileDiagnostic]
+    {
         let chain = try TLSIdentity.readChain(of: path)
         let issuers = chain.map(\.issuerName)
-        // The leaf is the one that has issued none of the others.
+        // The leaf is the certificate that issued no other certificate in the file.
         let leaf = chain.firstIndex { one in
             !chain.contains { $0 != one && $0.issuerName == one.subjectName }
         }
         if let leaf, leaf != 0, issuers[leaf] != chain[leaf].subjectName {
             let text = "wrong chain order: certificate \(leaf + 1) (\(chain[leaf].displayName)) must be the first"
             return [
-                FileProblem("\(path): \(text), followed by its intermediates", isWarning: !isStrict)
+                ReferencedFileDiagnostic("\(path): \(text), followed by its intermediates", isWarning: !isStrict)
             ]
         }
         for index in chain.indices.dropFirst() where issuers[index - 1] != chain[index].subjectName {
             let text = "certificate \(index + 1) (\(chain[index].displayName)) did not issue the one before it"
-            return [FileProblem("\(path): \(text); each must be followed by its issuer", isWarning: true)]
+            return [ReferencedFileDiagnostic("\(path): \(text); each must be followed by its issuer", isWarning: true)]
         }
         return []
     }
 
     /// Validates a TLS file at the current time.
-    package static func problems(of file: ConfiguredFile, isStrict: Bool) -> [FileProblem] {
+    package static func problems(of file: ReferencedFile, isStrict: Bool) -> [ReferencedFileDiagnostic] {
         self.problems(of: file, now: Int(time(nil)), isStrict: isStrict)
     }
 }
 
 extension NIOSSLCertificate {
     /// Returns an error if the certificate is expired or not yet valid.
-    fileprivate func validityError(_ path: String, at now: Int) -> TLSFileError? {
-        TLSIdentity.validityError(path, from: Int(self.notValidBefore), to: Int(self.notValidAfter), at: now)
+    fileprivate func validityError(forFile path: String, at now: Int) -> TLSFileError? {
+        TLSIdentity.validityError(
+            forFile: path,
+            notBefore: Int(self.notValidBefore),
+            notAfter: Int(self.notValidAfter),
+            at: now
+        )
     }
 }
 
 extension TLSFileValidator {
-    private static func problems(of supplied: SuppliedCertificate, now: Int) -> [FileProblem] {
-        guard let identity = TLSIdentity(supplied), let leaf = identity.chain.first else {
-            return [FileProblem("is not used: it needs a PEM certificate and its matching key")]
+    private static func problems(of inMemoryCertificate: InMemoryCertificate, now: Int) -> [ReferencedFileDiagnostic] {
+        guard let identity = TLSIdentity(inMemoryCertificate), let leaf = identity.chain.first else {
+            return [ReferencedFileDiagnostic("is not used: it needs a PEM certificate and its matching key")]
         }
         if identity.hasWeakRSAKey {
-            return [FileProblem("is not used: its RSA key is too short; use at least 2048 bits")]
+            return [ReferencedFileDiagnostic("is not used: its RSA key is too short; use at least 2048 bits")]
         }
-        let names = ServerNameIndex([identity.names])
-        var texts = supplied.hosts.filter { !identity.names.contains($0) && names.index(for: $0) == nil }
-            .map { "does not cover \($0), so browsers will reject it" }
+        let names = ServerNameIndex([identity.coveredNames])
+        var texts = inMemoryCertificate.hosts.filter {
+            !identity.coveredNames.contains($0) && names.index(for: $0) == nil
+        }
+        .map { "does not cover \($0), so browsers will reject it" }
         if !leaf.isValid(at: now) { texts.append("has expired or is not valid yet; renew it") }
-        return texts.map { FileProblem($0, isWarning: true) }
+        return texts.map { ReferencedFileDiagnostic($0, isWarning: true) }
     }
 }

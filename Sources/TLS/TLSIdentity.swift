@@ -12,8 +12,8 @@ package struct TLSIdentity: Sendable {
     /// The lowercase names, including wildcards, that the certificate covers.
     ///
     /// An ACME certificate may also cover IP addresses.
-    package var names: [String]
-    /// The expiry in Unix seconds.
+    package var coveredNames: [String]
+    /// The certificate's expiry time, in Unix seconds.
     package let notAfter: Int
     package let keyType: CertificateKeyTypes
 
@@ -22,12 +22,12 @@ package struct TLSIdentity: Sendable {
     /// - Throws: ``TLSFileError`` when a file is unusable or the key is another certificate's.
     package init(_ files: CertificateFiles) throws(TLSFileError) {
         self.files = files
-        self.chain = try Self.readChain(of: files.certificate)
-        self.key = try Self.readPrivateKey(of: files.key)
-        guard let leaf = self.chain.first else { throw Self.noCertificateError(files.certificate) }
-        self.names = leaf.hostNames
+        self.chain = try Self.readChain(of: files.certificatePath)
+        self.key = try Self.readPrivateKey(of: files.privateKeyPath)
+        guard let leaf = self.chain.first else { throw Self.noCertificateError(files.certificatePath) }
+        self.coveredNames = leaf.hostNames
         (self.notAfter, self.keyType) = (Int(leaf.notValidAfter), leaf.keyType)
-        try self.verifyKeyMatches()
+        try self.verifyKeyMatchesCertificate()
     }
 
     /// Loads an in-memory certificate, or returns nil if it is invalid.
@@ -37,36 +37,37 @@ package struct TLSIdentity: Sendable {
         self.init(displayName: "auto:\(name)", chain: chain, key: key)
     }
 
-    /// Loads an inline certificate, or returns nil if it is invalid.
-    package init?(_ supplied: SuppliedCertificate) {
-        self.init(displayName: supplied.name, chain: supplied.chain, key: supplied.key)
+    /// Loads an in-memory PEM certificate chain and key; nil if either is invalid.
+    package init?(_ supplied: InMemoryCertificate) {
+        self.init(displayName: supplied.name, chain: supplied.chainPEM, key: supplied.privateKeyPEM)
     }
 
     private init?(displayName name: String, chain: [UInt8], key: [UInt8]) {
-        guard let chain = try? NIOSSLCertificate.fromPEMBytes(chain), let leaf = chain.first,
-            let key = try? NIOSSLPrivateKey(bytes: key, format: .pem)
+        guard let chain = try? NIOSSLCertificate.all(inPEM: chain), let leaf = chain.first,
+            let key = try? NIOSSLPrivateKey(bytes: PEMNormalizer.normalized(key), format: .pem)
         else { return nil }
-        self.files = CertificateFiles(certificate: name, key: name)
+        self.files = CertificateFiles(certificatePath: name, privateKeyPath: name)
         self.chain = chain
         self.key = key
-        let addresses = leaf.addresses
-        self.names = addresses.isEmpty ? leaf.hostNames : leaf.alternativeHostNames + addresses
+        let alternativeIPAddresses = leaf.alternativeIPAddresses
+        self.coveredNames =
+            alternativeIPAddresses.isEmpty ? leaf.hostNames : leaf.alternativeHostNames + alternativeIPAddresses
         (self.notAfter, self.keyType) = (Int(leaf.notValidAfter), leaf.keyType)
-        do { try self.verifyKeyMatches() } catch { return nil }
+        do { try self.verifyKeyMatchesCertificate() } catch { return nil }
     }
 
     /// Reads the certificates of a PEM file, which must contain at least one.
     package static func readChain(of path: String) throws(TLSFileError) -> [NIOSSLCertificate] {
-        let content = try FileContent(path: path)
-        let chain = (try? NIOSSLCertificate.fromPEMBytes(TextFile.normalized(content.bytes))) ?? []
+        let content = try TLSFileContents(path: path)
+        let chain = (try? NIOSSLCertificate.all(inPEM: content.bytes)) ?? []
         guard !chain.isEmpty else { throw self.noCertificateError(path) }
         return chain
     }
 
     /// The private key of a PEM file.
     static func readPrivateKey(of path: String) throws(TLSFileError) -> NIOSSLPrivateKey {
-        let content = try FileContent(path: path)
-        guard let key = try? NIOSSLPrivateKey(bytes: TextFile.normalized(content.bytes), format: .pem) else {
+        let content = try TLSFileContents(path: path)
+        guard let key = try? NIOSSLPrivateKey(bytes: PEMNormalizer.normalized(content.bytes), format: .pem) else {
             throw TLSFileError(path, "contains no readable PEM private key; use one without a passphrase")
         }
         return key
@@ -77,10 +78,10 @@ package struct TLSIdentity: Sendable {
     }
 
     /// Verifies that the key matches the certificate by building a TLS context from both.
-    private func verifyKeyMatches() throws(TLSFileError) {
+    private func verifyKeyMatchesCertificate() throws(TLSFileError) {
         let mismatch = TLSFileError(
-            self.files.key,
-            "does not match the certificate in \(self.files.certificate); use that certificate's private key"
+            self.files.privateKeyPath,
+            "does not match the certificate in \(self.files.certificatePath); use that certificate's private key"
         )
         let together = TLSConfiguration.makeServerConfiguration(
             certificateChain: self.chain.map { .certificate($0) },
@@ -91,25 +92,31 @@ package struct TLSIdentity: Sendable {
 
     /// Whether the key is an RSA key well below 1,024 bits, which clients reject.
     var hasWeakRSAKey: Bool {
-        // A 1,024-bit key takes at least 160 bytes as SubjectPublicKeyInfo.
+        // The DER SubjectPublicKeyInfo of a 1,024-bit RSA key has at least 160 bytes, so a shorter one means a smaller
+        // key.
         self.keyType == .rsa && (try? self.chain.first?.extractPublicKey().toSPKIBytes().count) ?? 0 < 160
     }
 
     /// The chain in NIOSSL's format.
     package var certificateSources: [NIOSSLCertificateSource] { self.chain.map { .certificate($0) } }
 
-    /// Whether names, certificates and key are the same, whatever files they are in.
+    /// Whether both identities have the same host names, certificates and private key, ignoring file paths.
     package func hasSameContent(as other: TLSIdentity) -> Bool {
-        self.names == other.names && self.chain == other.chain && self.key == other.key
+        self.coveredNames == other.coveredNames && self.chain == other.chain && self.key == other.key
     }
 
     /// Returns an error if a certificate is expired or not yet valid.
     ///
     /// Times are Unix seconds.
-    static func validityError(_ path: String, from notBefore: Int, to notAfter: Int, at now: Int) -> TLSFileError? {
-        if now > notAfter { return TLSFileError(path, "expired on \(UTCDateFormat.format(notAfter)); renew it") }
+    static func validityError(forFile path: String, notBefore: Int, notAfter: Int, at now: Int) -> TLSFileError? {
+        if now > notAfter {
+            return TLSFileError(path, "expired on \(UTCDateFormat.format(unixSeconds: notAfter)); renew it")
+        }
         if now < notBefore {
-            return TLSFileError(path, "is not valid before \(UTCDateFormat.format(notBefore)); check the system clock")
+            return TLSFileError(
+                path,
+                "is not valid before \(UTCDateFormat.format(unixSeconds: notBefore)); check the system clock"
+            )
         }
         return nil
     }
@@ -124,14 +131,19 @@ extension NIOSSLCertificate {
     var alternativeHostNames: [String] {
         self._subjectAlternativeNames().filter { $0.nameType == .dnsName }
             .map { String(decoding: $0.contents, as: UTF8.self).lowercased() }
-            // `ServerNameIndex` would read such an invalid name as a domain suffix.
+            // Drop invalid names with a leading dot, which `ServerNameIndex` would treat as matching all subdomains.
             .filter { !$0.hasPrefix(".") }
     }
 
     /// Whether the subject alternative names cover one of these DNS names or URIs.
-    func hasAlternativeName(among names: [String]) -> Bool {
+    ///
+    /// With `expandsWildcards`, a leading `*` in `names` matches any one label.
+    func hasAlternativeName(among names: [String], expandsWildcards: Bool) -> Bool {
         let hosts = ServerNameIndex([self.alternativeHostNames])
         return names.contains { name in
+            if expandsWildcards, name.hasPrefix("*.") {
+                return self.alternativeHostNames.contains { host in host.drop { $0 != "." } == name.dropFirst() }
+            }
             guard name.contains(":") else { return hosts.index(for: name) != nil }
             return self._subjectAlternativeNames().contains {
                 $0.nameType == .uri && $0.contents.elementsEqual(name.utf8)
@@ -139,15 +151,15 @@ extension NIOSSLCertificate {
         }
     }
 
-    package var addresses: [String] {
+    package var alternativeIPAddresses: [String] {
         self._subjectAlternativeNames().filter { $0.nameType == .ipAddress }
-            .compactMap { ScopedAddress(bytes: Array($0.contents))?.text }
+            .compactMap { ScopedIPAddress(bytes: Array($0.contents))?.text }
     }
 
     /// Whether the certificate is valid at `now`, in Unix seconds.
     package func isValid(at now: Int) -> Bool { Int(self.notValidBefore) <= now && now <= Int(self.notValidAfter) }
 
-    /// DNS names of the certificate, lower case; its common name where it has none.
+    /// The certificate's DNS names in lowercase, or its common name if it has none.
     var hostNames: [String] {
         let alternatives = self.alternativeHostNames
         if !alternatives.isEmpty { return alternatives }
@@ -155,16 +167,23 @@ extension NIOSSLCertificate {
     }
 }
 
-extension SuppliedCertificate {
+extension InMemoryCertificate {
     /// The names that the leaf certificate covers, or nil if the chain or key is unusable.
-    package var coveredNames: [String]? { TLSIdentity(self)?.names }
+    package var coveredNames: [String]? { TLSIdentity(self)?.coveredNames }
+
+    /// The last second before the leaf certificate becomes valid or expires, if any; times are Unix seconds.
+    package func nextValidityChange(from now: Int) -> Int? {
+        guard let chain = try? NIOSSLCertificate.all(inPEM: self.chainPEM), let leaf = chain.first else { return nil }
+        let times: [Int] = [Int(leaf.notValidBefore) - 1, Int(leaf.notValidAfter)]
+        return times.first { $0 >= now }
+    }
 }
 
-extension SuppliedBackendTLS {
+extension InMemoryBackendTLSMaterial {
     /// The client certificate presented to backends, if any.
     var identity: TLSIdentity? {
         get throws(TLSFileError) {
-            guard let certificate = self.certificate else { return nil }
+            guard let certificate = self.clientCertificate else { return nil }
             guard let identity = TLSIdentity(certificate) else {
                 throw TLSFileError(self.name, "needs a PEM certificate and its matching key; provide both")
             }
@@ -173,10 +192,10 @@ extension SuppliedBackendTLS {
     }
 
     /// The trusted CA certificates, if any.
-    var anchors: [NIOSSLCertificate]? {
+    var trustAnchors: [NIOSSLCertificate]? {
         get throws(TLSFileError) {
             guard let text = self.caCertificates else { return nil }
-            guard let all = try? NIOSSLCertificate.fromPEMBytes(text), !all.isEmpty else {
+            guard let all = try? NIOSSLCertificate.all(inPEM: text), !all.isEmpty else {
                 throw TLSFileError(self.name, "contains no PEM CA certificate; add one")
             }
             return all

@@ -19,9 +19,19 @@ extension MinimumTLSVersion {
 }
 
 extension TrustAnchors {
-    /// Returns nil if NIOSSL can verify against these CAs itself, unless `isNeeded`.
-    package convenience init?(_ caCertificates: [NIOSSLCertificate], isNeeded: Bool = false, depth: Int?) {
-        self.init(caCertificates.compactMap { try? $0.toDERBytes() }, isNeeded: isNeeded, depth: depth)
+    /// Creates trust anchors for custom verification.
+    ///
+    /// Returns nil if NIOSSL can verify against these CAs itself, unless `forcesCustomVerification` is set.
+    package convenience init?(
+        _ caCertificates: [NIOSSLCertificate],
+        forcesCustomVerification: Bool = false,
+        depth: Int?
+    ) {
+        self.init(
+            caCertificates.compactMap { try? $0.toDERBytes() },
+            forcesCreation: forcesCustomVerification,
+            maxIntermediateCAs: depth
+        )
     }
 
     /// Whether the chain's leaf certificate is currently valid and trusted.

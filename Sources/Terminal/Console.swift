@@ -8,13 +8,19 @@ package enum Console {
     /// Whether stdout is a terminal.
     package static var isTerminal: Bool { isatty(STDOUT_FILENO) == 1 }
 
+    /// Whether stdout is a pipe whose reader has exited.
+    package static var isOutputPipeBroken: Bool {
+        var output = pollfd(fd: STDOUT_FILENO, events: 0, revents: 0)
+        return poll(&output, 1, 0) == 1 && output.revents & Int16(POLLERR) != 0
+    }
+
     /// Writes a line to standard output.
     package static func print(_ line: String) {
         write(TextSanitizer.sanitize(line) + "\n", to: STDOUT_FILENO)
     }
 
     /// Writes an unescaped line to stdout, and returns whether it was written completely.
-    package static func printChecked(_ line: String) -> Bool {
+    package static func tryPrintUnescaped(_ line: String) -> Bool {
         write(line + "\n", to: STDOUT_FILENO)
     }
 

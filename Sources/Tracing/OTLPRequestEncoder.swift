@@ -1,8 +1,8 @@
 /// Encodes OTLP export requests with this node's resource and instrumentation scope.
 package struct OTLPRequestEncoder: Sendable, Equatable {
-    private let resource: [UInt8]
+    private let encodedResource: [UInt8]
     /// The encoded instrumentation scope of `ScopeSpans`.
-    private let scope: [UInt8]
+    private let encodedInstrumentationScope: [UInt8]
 
     /// Creates an encoder from the resource attributes and the Apus version.
     package init(_ attributes: [(name: String, value: String)], version: String) {
@@ -17,20 +17,20 @@ package struct OTLPRequestEncoder: Sendable, Equatable {
         names.append(field: 2, message: Array(version.utf8))
         var scope: [UInt8] = []
         scope.append(field: 1, message: names)
-        (self.resource, self.scope) = (resource, scope)
+        (self.encodedResource, self.encodedInstrumentationScope) = (resource, scope)
     }
 
     /// Encodes an `ExportTraceServiceRequest` with these spans.
     package func encodeRequest(with batches: [SpanBatch]) -> [UInt8] {
-        let spans = batches.reduce(self.scope.count) { $0 + $1.bytes.count }
-        let all = [UInt8].length(ofField: self.resource.count) + [UInt8].length(ofField: spans)
+        let spans = batches.reduce(self.encodedInstrumentationScope.count) { $0 + $1.encodedSpans.count }
+        let all = [UInt8].encodedSize(ofField: self.encodedResource.count) + [UInt8].encodedSize(ofField: spans)
         var message: [UInt8] = []
-        message.reserveCapacity([UInt8].length(ofField: all))
+        message.reserveCapacity([UInt8].encodedSize(ofField: all))
         message.append(field: 1, length: all)
-        message.append(field: 1, message: self.resource)
+        message.append(field: 1, message: self.encodedResource)
         message.append(field: 2, length: spans)
-        message += self.scope
-        for batch in batches { message += batch.bytes }
+        message += self.encodedInstrumentationScope
+        for batch in batches { message += batch.encodedSpans }
         return message
     }
 }

@@ -8,15 +8,15 @@ package struct SpanQueue: Sendable {
         case accepted(rejected: Int)
         /// The collector rejected the request permanently.
         case rejected
-        /// The request can be retried, after `Retry-After` seconds if given.
+        /// The span export failed but can be retried, after the collector's `Retry-After` delay in seconds if given.
         case retryable(seconds: Int?)
     }
 
-    /// The numbers of spans by result.
+    /// The numbers of exported, rejected and dropped spans.
     package struct Counts: Sendable, Equatable {
-        /// Spans that a collector has accepted.
+        /// The number of spans that the collector has accepted.
         package var exported: UInt64 = 0
-        /// Spans that a collector has rejected.
+        /// The number of spans that the collector has rejected.
         package var rejected: UInt64 = 0
         /// Spans dropped because the queue was full or shutdown ran out of time.
         package var dropped: UInt64 = 0
@@ -25,18 +25,18 @@ package struct SpanQueue: Sendable {
     /// The maximum bytes of spans per request, unless one batch is larger.
     ///
     /// Many servers accept only a megabyte.
-    private static let maxRequestSize = 512 << 10
+    private static let maxExportRequestBytes = 512 << 10
     /// The initial and maximum retry delay in seconds.
     ///
     /// It doubles with each failure.
-    private static let backoff: (first: Double, longest: Double) = (1, 60)
+    private static let backoffSeconds: (first: Double, longest: Double) = (1, 60)
     /// The longest `Retry-After` that is honored, in seconds.
-    private static let maxRetryAfter = 600.0
+    private static let maxRetryAfterSeconds = 600.0
 
     /// The running totals of exported, rejected and dropped spans.
-    package private(set) var counts = Counts()
+    package private(set) var spanCounts = Counts()
     /// The maximum number of queued bytes.
-    package var limit: Int { didSet { self.dropOverflow() } }
+    package var maxQueuedBytes: Int { didSet { self.dropOldestBatchesOverLimit() } }
     /// The span batches awaiting export, oldest first.
     private var batches: [SpanBatch] = []
     private var queuedBytes = 0
@@ -44,7 +44,7 @@ package struct SpanQueue: Sendable {
     private var consecutiveFailures = 0
     private var nextAttemptAt = 0.0
 
-    package init(limit: Int) { self.limit = limit }
+    package init(maxQueuedBytes: Int) { self.maxQueuedBytes = maxQueuedBytes }
 
     package var isEmpty: Bool { self.batches.isEmpty }
 
@@ -53,16 +53,16 @@ package struct SpanQueue: Sendable {
     /// When there is no room, the oldest are dropped, since people mostly look for recent traces.
     package mutating func add(_ batch: SpanBatch) {
         self.batches.append(batch)
-        self.queuedBytes += batch.bytes.count
-        self.dropOverflow()
+        self.queuedBytes += batch.encodedSpans.count
+        self.dropOldestBatchesOverLimit()
     }
 
-    private mutating func dropOverflow() {
-        guard self.queuedBytes > self.limit else { return }
+    private mutating func dropOldestBatchesOverLimit() {
+        guard self.queuedBytes > self.maxQueuedBytes else { return }
         var count = 0
-        while self.queuedBytes > self.limit, count < self.batches.count {
-            self.queuedBytes -= self.batches[count].bytes.count
-            self.counts.dropped += UInt64(self.batches[count].count)
+        while self.queuedBytes > self.maxQueuedBytes, count < self.batches.count {
+            self.queuedBytes -= self.batches[count].encodedSpans.count
+            self.spanCounts.dropped += UInt64(self.batches[count].spanCount)
             count += 1
         }
         self.batches.removeFirst(count)
@@ -75,42 +75,45 @@ package struct SpanQueue: Sendable {
         guard now >= self.nextAttemptAt else { return [] }
         var size = 0
         let count = self.batches.prefix { batch in
-            size += batch.bytes.count
-            return size <= Self.maxRequestSize
+            size += batch.encodedSpans.count
+            return size <= Self.maxExportRequestBytes
         }.count
         let accepted = Array(self.batches.prefix(max(1, count)))
         self.batches.removeFirst(accepted.count)
-        self.queuedBytes -= accepted.reduce(0) { $0 + $1.bytes.count }
+        self.queuedBytes -= accepted.reduce(0) { $0 + $1.encodedSpans.count }
         return accepted
     }
 
     /// Records the result of an export request.
-    package mutating func complete(_ message: [SpanBatch], _ outcome: Outcome, now: Double) {
-        let count = message.reduce(0) { $0 + $1.count }
+    package mutating func recordExportResult(_ sentBatches: [SpanBatch], _ outcome: Outcome, now: Double) {
+        let count = sentBatches.reduce(0) { $0 + $1.spanCount }
         switch outcome {
         case .accepted(let rejected):
             let rejected = min(max(0, rejected), count)
-            self.counts.exported += UInt64(count - rejected)
-            self.counts.rejected += UInt64(rejected)
+            self.spanCounts.exported += UInt64(count - rejected)
+            self.spanCounts.rejected += UInt64(rejected)
             self.consecutiveFailures = 0
         case .rejected:
-            self.counts.rejected += UInt64(count)
+            self.spanCounts.rejected += UInt64(count)
             self.consecutiveFailures = 0
         case .retryable(let seconds):
-            let delay = min(Self.backoff.longest, Self.backoff.first * Double(1 << min(self.consecutiveFailures, 10)))
+            let delay = min(
+                Self.backoffSeconds.longest,
+                Self.backoffSeconds.first * Double(1 << min(self.consecutiveFailures, 10))
+            )
             self.consecutiveFailures += 1
-            self.nextAttemptAt = now + (seconds.map { min(Self.maxRetryAfter, max(0, Double($0))) } ?? delay)
-            self.batches.insert(contentsOf: message, at: 0)
-            self.queuedBytes += message.reduce(0) { $0 + $1.bytes.count }
-            self.dropOverflow()
+            self.nextAttemptAt = now + (seconds.map { min(Self.maxRetryAfterSeconds, max(0, Double($0))) } ?? delay)
+            self.batches.insert(contentsOf: sentBatches, at: 0)
+            self.queuedBytes += sentBatches.reduce(0) { $0 + $1.encodedSpans.count }
+            self.dropOldestBatchesOverLimit()
         }
     }
 
-    /// Clears the backoff, since the collector may have changed.
+    /// Cancels the delay before the next span export retry, for use when the collector's configuration may have changed.
     package mutating func resetBackoff() { (self.consecutiveFailures, self.nextAttemptAt) = (0, 0) }
 
     package mutating func dropAll() {
-        self.counts.dropped += self.batches.reduce(0) { $0 + UInt64($1.count) }
+        self.spanCounts.dropped += self.batches.reduce(0) { $0 + UInt64($1.spanCount) }
         self.batches = []
         self.queuedBytes = 0
     }
@@ -125,7 +128,7 @@ extension SpanQueue.Outcome {
     ///   - body: The `ExportTraceServiceResponse` of a successful request.
     package init(status: Int, retryAfter: String?, body: [UInt8]) {
         switch status {
-        case 200..<300: self = .accepted(rejected: OTLPPartialSuccess(body).rejected)
+        case 200..<300: self = .accepted(rejected: OTLPPartialSuccess(body).rejectedSpanCount)
         case 429, 502, 503, 504: self = .retryable(seconds: retryAfter.flatMap { Int($0) })
         default: self = .rejected
         }
@@ -135,9 +138,9 @@ extension SpanQueue.Outcome {
 /// The `partial_success` field of an OTLP export response.
 package struct OTLPPartialSuccess: Equatable {
     /// The number of rejected spans.
-    package private(set) var rejected = 0
+    package private(set) var rejectedSpanCount = 0
     /// The collector's error message.
-    package private(set) var reason = ""
+    package private(set) var errorMessage = ""
 
     /// Parses an `ExportTraceServiceResponse`.
     ///
@@ -149,8 +152,8 @@ package struct OTLPPartialSuccess: Equatable {
             var part = ProtobufReader(message)
             while let (field, value) = part.next() {
                 switch (field, value) {
-                case (1, .number(let count)): self.rejected = Int(clamping: Int64(bitPattern: count))
-                case (2, .bytes(let text)): self.reason = String(decoding: text.prefix(500), as: UTF8.self)
+                case (1, .number(let count)): self.rejectedSpanCount = Int(clamping: Int64(bitPattern: count))
+                case (2, .bytes(let text)): self.errorMessage = String(decoding: text.prefix(500), as: UTF8.self)
                 default: break
                 }
             }

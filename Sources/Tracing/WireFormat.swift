@@ -18,7 +18,7 @@ extension [UInt8] {
     }
 
     /// Appends a fixed64 field.
-    mutating func append(field: Int, fixed number: UInt64) {
+    mutating func append(field: Int, fixed64 number: UInt64) {
         self.append(UInt8(field << 3 | 1))
         Swift.withUnsafeBytes(of: number.littleEndian) { self.append(contentsOf: $0) }
     }
@@ -35,7 +35,7 @@ extension [UInt8] {
         self.append(varint: UInt64(length))
     }
 
-    /// Appends a field with bytes.
+    /// Appends a length-delimited Protocol Buffers field.
     mutating func append(field: Int, _ bytes: UnsafeRawBufferPointer) {
         self.append(field: field, length: bytes.count)
         self.append(contentsOf: bytes)
@@ -48,15 +48,15 @@ extension [UInt8] {
 
     /// Appends an OTLP string attribute.
     mutating func append(field: Int, attribute name: UnsafeRawBufferPointer, _ text: UnsafeRawBufferPointer) {
-        let value = Self.length(ofField: text.count)
-        self.append(field: field, length: Self.length(ofField: name.count) + Self.length(ofField: value))
+        let value = Self.encodedSize(ofField: text.count)
+        self.append(field: field, length: Self.encodedSize(ofField: name.count) + Self.encodedSize(ofField: value))
         self.append(field: 1, name)
         self.append(field: 2, length: value)
         self.append(field: 1, text)
     }
 
     /// Returns the encoded size of a length-delimited field with `content` bytes.
-    static func length(ofField content: Int) -> Int {
+    static func encodedSize(ofField content: Int) -> Int {
         var size = 2 + content
         var remainingBytes = content >> 7
         while remainingBytes > 0 {

@@ -9,7 +9,8 @@ struct Apus: AsyncParsableCommand {
         abstract: "A clustered load balancer.",
         version: BuildInfo.version,
         subcommands: [
-            RunCommand.self, CheckCommand.self, StatusCommand.self, MembersCommand.self, PoolsCommand.self,
+            RunCommand.self, CheckCommand.self, ExplainCommand.self, StatusCommand.self, MembersCommand.self,
+            PoolsCommand.self,
             DrainCommand.self, UndrainCommand.self, WeightCommand.self, BackendsCommand.self, OverridesCommand.self,
             CertificatesCommand.self, NodeCommand.self, ReloadCommand.self, DashboardCommand.self, TopCommand.self,
             RolloutCommand.self, TailCommand.self, BanCommand.self, UnbanCommand.self, BansCommand.self,
@@ -20,7 +21,7 @@ struct Apus: AsyncParsableCommand {
 
     static func main() async {
         let written = Array(CommandLine.arguments.dropFirst())
-        if written.first == RunCommand.configuration.commandName { StartupSignals.catchSignals() }
-        await main(CheckCommand.translateCompatibilityArguments(from: written))
+        if written.first == RunCommand.configuration.commandName { StartupSignalRecorder.catchSignals() }
+        await main(CheckCommand.translateNginxAndHAProxyFlags(in: written))
     }
 }

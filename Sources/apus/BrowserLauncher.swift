@@ -5,15 +5,16 @@ import Glibc
 final class BrowserLauncher {
     private static let openCommand = "xdg-open"
     /// A private directory for an HTML redirect file, which keeps the secret link out of the process list.
-    private let directory: PrivateDirectory
+    private let redirectFileDirectory: PrivateTemporaryDirectory
 
     /// Opens a link, or returns nil if there is no desktop or no `xdg-open`.
     init?(opening link: String) {
-        guard getenv("DISPLAY") != nil || getenv("WAYLAND_DISPLAY") != nil, let directory = PrivateDirectory() else {
+        guard getenv("DISPLAY") != nil || getenv("WAYLAND_DISPLAY") != nil, let directory = PrivateTemporaryDirectory()
+        else {
             return nil
         }
-        self.directory = directory
-        let file = "\(self.directory.path)/page.html"
+        self.redirectFileDirectory = directory
+        let file = "\(self.redirectFileDirectory.path)/page.html"
         let text = "<!doctype html><meta http-equiv=\"refresh\" content=\"0;url=\(link)\">\n"
         let descriptor = open(file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { return nil }

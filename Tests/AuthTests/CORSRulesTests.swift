@@ -6,7 +6,7 @@ import Testing
 struct CORSRulesTests {
     @Test("a wildcard matches only its own subdomains or ports")
     func patterns() {
-        let all = OriginPattern("https://*.example.com")
+        let all = CORSOriginPattern("https://*.example.com")
         for origin in ["https://a.example.com", "https://a.b.example.com"] { #expect(all.matches(Array(origin.utf8))) }
         for origin in [
             "https://example.com", "https://.example.com", "http://a.example.com", "https://a.example.com.evil.org",
@@ -14,8 +14,8 @@ struct CORSRulesTests {
         ] {
             #expect(!all.matches(Array(origin.utf8)), "\(origin)")
         }
-        #expect(OriginPattern("http://localhost:*").matches(Array("http://localhost:5173".utf8)))
-        #expect(OriginPattern("https://App.example.com").matches(Array("https://app.example.com".utf8)))
+        #expect(CORSOriginPattern("http://localhost:*").matches(Array("http://localhost:5173".utf8)))
+        #expect(CORSOriginPattern("https://App.example.com").matches(Array("https://app.example.com".utf8)))
     }
 
     private func text(_ lines: [CORSRules.Line]) -> [String] { lines.map { "\($0.name): \($0.value)" } }
@@ -23,39 +23,51 @@ struct CORSRulesTests {
     @Test("a response echoes an allowed origin")
     func responses() {
         let rules = CORSRules(
-            allowedOrigins: [OriginPattern("https://a.example")],
+            allowedOrigins: [CORSOriginPattern("https://a.example")],
             exposedHeaders: ["x-total"],
             allowsCredentials: true
         )
         #expect(
-            self.text(rules.responseHeaders(to: Array("https://a.example".utf8))) == [
+            self.text(rules.responseHeaders(forOrigin: Array("https://a.example".utf8))) == [
                 "Access-Control-Allow-Origin: https://a.example", "Access-Control-Allow-Credentials: true",
                 "Vary: Origin", "Access-Control-Expose-Headers: x-total",
             ]
         )
-        #expect(self.text(rules.responseHeaders(to: Array("https://b.example".utf8))) == ["Vary: Origin"])
-        #expect(self.text(rules.responseHeaders(to: nil)) == ["Vary: Origin"])
+        #expect(self.text(rules.responseHeaders(forOrigin: Array("https://b.example".utf8))) == ["Vary: Origin"])
+        #expect(self.text(rules.responseHeaders(forOrigin: nil)) == ["Vary: Origin"])
         let open = CORSRules(allowedOrigins: nil, allowsCredentials: true)
-        #expect(self.text(open.responseHeaders(to: nil)) == ["Access-Control-Allow-Origin: *"])
+        #expect(self.text(open.responseHeaders(forOrigin: nil)) == ["Access-Control-Allow-Origin: *"])
     }
 
     @Test("a preflight response lists what is allowed")
     func preflights() {
         let vary = "Vary: Origin, Access-Control-Request-Method, Access-Control-Request-Headers"
         let rules = CORSRules(
-            allowedOrigins: [OriginPattern("https://a.example")],
+            allowedOrigins: [CORSOriginPattern("https://a.example")],
             allowedMethods: ["GET", "PUT"],
-            maxAge: 600
+            maxAgeSeconds: 600
         )
         let (put, names) = (Array("PUT".utf8), Array("x-a,x-b".utf8))
         #expect(
-            self.text(rules.preflightHeaders(from: Array("https://a.example".utf8), for: put, with: names)) == [
+            self.text(
+                rules.preflightHeaders(
+                    forOrigin: Array("https://a.example".utf8),
+                    requestedMethod: put,
+                    requestedHeaders: names
+                )
+            ) == [
                 "Access-Control-Allow-Origin: https://a.example", "Access-Control-Allow-Methods: GET, PUT",
                 "Access-Control-Allow-Headers: x-a,x-b", "Access-Control-Max-Age: 600", vary,
             ]
         )
         #expect(
-            self.text(rules.preflightHeaders(from: Array("https://b.example".utf8), for: put, with: names)) == [vary]
+            self.text(
+                rules.preflightHeaders(
+                    forOrigin: Array("https://b.example".utf8),
+                    requestedMethod: put,
+                    requestedHeaders: names
+                )
+            ) == [vary]
         )
     }
 }

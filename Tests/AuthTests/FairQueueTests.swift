@@ -6,12 +6,12 @@ import Testing
 struct FairQueueTests {
     @Test("a busy client does not delay others")
     func turns() {
-        var queue = FairQueue<String, Int>(limit: 3)
-        #expect((1...4).map { queue.add($0, of: "a") } == [true, true, true, false])
-        #expect(queue.add(10, of: "b") && queue.add(20, of: "c") && queue.add(11, of: "b"))
+        var queue = FairQueue<String, Int>(maxEntriesPerClient: 3)
+        #expect((1...4).map { queue.tryEnqueue($0, for: "a") } == [true, true, true, false])
+        #expect(queue.tryEnqueue(10, for: "b") && queue.tryEnqueue(20, for: "c") && queue.tryEnqueue(11, for: "b"))
         var done: [Int] = []
-        while let work = queue.next() { done.append(work) }
+        while let work = queue.dequeue() { done.append(work) }
         #expect(done == [1, 10, 20, 2, 11, 3])
-        #expect(queue.add(5, of: "a") && queue.next() == 5 && queue.next() == nil)
+        #expect(queue.tryEnqueue(5, for: "a") && queue.dequeue() == 5 && queue.dequeue() == nil)
     }
 }

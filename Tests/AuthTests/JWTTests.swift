@@ -53,9 +53,9 @@ struct JWTTests {
         )
         #expect(self.verificationError(text, JWTValidationRules(audiences: ["x"])) == .wrongAudience)
         #expect(self.verificationError(text, now: 4_102_444_800) == .expired)
-        #expect(self.verificationError(text, JWTValidationRules(leeway: 30), now: 4_102_444_829) == nil)
+        #expect(self.verificationError(text, JWTValidationRules(leewaySeconds: 30), now: 4_102_444_829) == nil)
         #expect(self.verificationError(text, now: 999) == .notYetValid)
-        #expect(self.verificationError(text, JWTValidationRules(leeway: 1), now: 999) == nil)
+        #expect(self.verificationError(text, JWTValidationRules(leewaySeconds: 1), now: 999) == nil)
     }
 
     @Test("unsigned and HMAC-signed tokens are rejected")
@@ -76,11 +76,11 @@ struct JWTTests {
     func claims() throws {
         let text = Array(JWTSamples.tokens[0].text.utf8)
         let token = try VerifiedJWT(text, keys: self.keys, rules: JWTValidationRules(), now: Self.now)
-        #expect(token.claim("sub")?.headerValue == "alice")
-        #expect(token.claim("realm_access.roles")?.headerValue == "admin,staff")
-        #expect(token.claim("realm_access")?.headerValue == nil)
-        #expect(token.claim("exp")?.headerValue == "4102444800")
-        #expect(token.claim("email") == nil)
+        #expect(token.claim(atPath: "sub")?.headerValue == "alice")
+        #expect(token.claim(atPath: "realm_access.roles")?.headerValue == "admin,staff")
+        #expect(token.claim(atPath: "realm_access")?.headerValue == nil)
+        #expect(token.claim(atPath: "exp")?.headerValue == "4102444800")
+        #expect(token.claim(atPath: "email") == nil)
         #expect(JSONValue.string("a\r\nb: c").headerValue == "a  b: c")
     }
 
@@ -115,6 +115,6 @@ struct JWTTests {
 /// The base64url encoding used in JWTs.
 private enum Base64URLText {
     static func encode(_ text: String) -> String {
-        Base64.text(of: Array(text.utf8), as: .url)
+        Base64.encodedString(of: Array(text.utf8), as: .url)
     }
 }

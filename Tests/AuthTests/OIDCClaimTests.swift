@@ -8,8 +8,8 @@ import Testing
 struct OIDCClaimTests {
     private let settings = Route.OIDC(client: .init(issuer: "https://a.example", id: "site"))
 
-    private func claims(_ members: String) throws -> Claims {
-        try #require(Claims(json: Array(#"{"sub": "ann", \#(members)}"#.utf8)))
+    private func claims(_ members: String) throws -> JWTClaims {
+        try #require(JWTClaims(json: Array(#"{"sub": "ann", \#(members)}"#.utf8)))
     }
 
     @Test(
@@ -26,17 +26,20 @@ struct OIDCClaimTests {
     )
     func shapes(name: String, value: String, members: String, isAllowed: Bool) throws {
         var settings = self.settings
-        settings.allowRules = [.init(claims: [name: [value]])]
-        #expect((AllowRuleEvaluator(try self.claims(members), settings: settings).denial == nil) == isAllowed)
+        settings.allowRules = [.init(allowedValuesByClaim: [name: [value]])]
+        #expect(
+            (OIDCAllowRuleEvaluator(try self.claims(members), settings: settings).denialMessage == nil) == isAllowed
+        )
     }
 
     @Test("a verification is never transferred to another address", arguments: ["email_verified", "xms_edov"])
     func verification(name: String) throws {
         let unverified = try self.claims(#""email": "boss@a.example""#)
         #expect(
-            unverified.adding(try self.claims(#""email": "ann@b.example", "\#(name)": true"#)).isEmailVerified == nil
+            unverified.addingMissingClaims(try self.claims(#""email": "ann@b.example", "\#(name)": true"#))
+                .isEmailVerified == nil
         )
-        #expect(try self.claims(#""\#(name)": true"#).adding(unverified).isEmailVerified == nil)
+        #expect(try self.claims(#""\#(name)": true"#).addingMissingClaims(unverified).isEmailVerified == nil)
     }
 
     @Test("headers keep digits and characters, except commas and control characters")
@@ -44,12 +47,15 @@ struct OIDCClaimTests {
         var settings = self.settings
         settings.claimHeaders = [.init(name: "x-groups", value: "groups")]
         let claims = try self.claims(#""groups": [12345678901234567890, "ü,\u0301b", "c\u0085d"]"#)
-        #expect(claims.headers(for: settings).first?.value == Array("12345678901234567890,ü%2C\u{301}b,c d".utf8))
+        #expect(
+            claims.backendHeaders(for: settings).first?.value == Array("12345678901234567890,ü%2C\u{301}b,c d".utf8)
+        )
+        #expect(claims["groups"]?.headerValue == "12345678901234567890,ü%2C\u{301}b,c d")
     }
 
     @Test("a refresh during a UserInfo outage applies the new ID token and keeps the UserInfo claims")
     func userInfoOutage() throws {
-        let tokens = try OIDCTokenResponse(status: 200, body: Array("{}".utf8), isRefresh: true)
+        let tokens = try OIDCTokenResponse(status: 200, body: Array("{}".utf8), isTokenRefresh: true)
         var (session, sources) = (OIDCSession(), OIDCClaimSources())
         (sources.idToken, sources.userInfo) = (try self.claims(#""role": "admin""#), try self.claims(#""team": "a""#))
         try session.apply(tokens, claims: sources, now: 0)
@@ -57,7 +63,7 @@ struct OIDCClaimTests {
             try self.claims(#""level": 1"#), nil, true
         )
         try session.apply(tokens, claims: sources, now: 0)
-        #expect(try Claims(json: session.claims) == self.claims(#""level": 1, "team": "a""#))
+        #expect(try JWTClaims(json: session.claimsJSON) == self.claims(#""level": 1, "team": "a""#))
     }
 
     @Test(
@@ -70,7 +76,7 @@ struct OIDCClaimTests {
     )
     func refreshError(status: Int, code: String, isRejection: Bool) throws {
         let body = code.isEmpty ? [] : Array(#"{"error": "\#(code)"}"#.utf8)
-        let error = try #require(OAuthErrorResponse(status: status, body: body)).error(isRefresh: true)
+        let error = try #require(OAuthErrorResponse(status: status, body: body)).oidcError(isTokenRefresh: true)
         #expect((error == .rejected(error.message)) == isRejection)
     }
 
@@ -83,6 +89,6 @@ struct OIDCClaimTests {
         settings.claimHeaders = [.init(name: "x-email", value: "email")]
         let claims = try self.claims(#""email": "ann@a.example", "xms_edov": \#(value)"#)
         #expect(claims.isEmailVerified == isVerified)
-        #expect(claims.headers(for: settings).count == (isVerified ? 1 : 0))
+        #expect(claims.backendHeaders(for: settings).count == (isVerified ? 1 : 0))
     }
 }

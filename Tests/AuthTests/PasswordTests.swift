@@ -44,10 +44,10 @@ struct PasswordTests {
     @Test("new hashes are valid bcrypt")
     func new() throws {
         let random = Array(UInt8(0)..<16)
-        let hash = try #require(PasswordHash.make(Array("geheim".utf8), cost: 4, random: random))
-        #expect(hash.text.hasPrefix("$2y$04$"))
+        let hash = try #require(PasswordHash.makeBcrypt(Array("geheim".utf8), cost: 4, salt: random))
+        #expect(hash.encodedHash.hasPrefix("$2y$04$"))
         #expect(hash.matches(Array("geheim".utf8)))
-        #expect(PasswordHash.make([], cost: 3, random: random) == nil)
+        #expect(PasswordHash.makeBcrypt([], cost: 3, salt: random) == nil)
     }
 
     @Test("generated and hand-edited htpasswd files are parsed")
@@ -59,13 +59,13 @@ struct PasswordTests {
             bob:\(Self.hashes[1])
             alice:{PLAIN}other
             """
-        let book = try PasswordTable(file: Array(text.utf8))
-        #expect(book.count == 2)
+        let table = try PasswordTable(file: Array(text.utf8))
+        #expect(table.userCount == 2)
         let password = Array("correct horse".utf8)
-        #expect(book.check(BasicCredentials(user: "alice", password: password)) == .valid)
-        #expect(book.check(BasicCredentials(user: "bob", password: password)) == .valid)
-        #expect(book.check(BasicCredentials(user: "bob", password: [])) == .wrongPassword)
-        #expect(book.check(BasicCredentials(user: "Bob", password: password)) == .unknownUser)
+        #expect(table.check(BasicCredentials(user: "alice", password: password)) == .valid)
+        #expect(table.check(BasicCredentials(user: "bob", password: password)) == .valid)
+        #expect(table.check(BasicCredentials(user: "bob", password: [])) == .wrongPassword)
+        #expect(table.check(BasicCredentials(user: "Bob", password: password)) == .unknownUser)
         #expect(PasswordTable().check(BasicCredentials(user: "", password: [])) == .unknownUser)
     }
 

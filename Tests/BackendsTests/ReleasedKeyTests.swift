@@ -15,8 +15,8 @@ struct ReleasedKeyTests {
     @Test("the gossip keys of pools, backends and buckets are unchanged", arguments: Release.allCases)
     func packets(release: Release) throws {
         var lines = [
-            "pool web: \(GossipIdentifiers.pool("web").rawValue)",
-            "backend web/[::1]:80: \(GossipIdentifiers.backend("[::1]:80", of: "web").rawValue)",
+            "pool web: \(PoolAndBackendKeyHasher.poolKey("web").rawValue)",
+            "backend web/[::1]:80: \(PoolAndBackendKeyHasher.backendKey("[::1]:80", inPool: "web").rawValue)",
         ]
         let keys: [(name: String, key: Pool.HashKey?)] = [
             ("all", nil), ("client", .clientIP), ("path", .path), ("field", .header("x-user")),
@@ -24,9 +24,9 @@ struct ReleasedKeyTests {
         ]
         for (name, key) in keys {
             let table = TokenBucketTable(setCount: 1)
-            let limit = RateLimit(requests: 10, period: .seconds(1), burst: 10, key: key)
-            let limiter = LimiterFactory(listener: "web", table: table).makeLimiter(limit, route: "2")
-            let client = RequestClient(address: IPAddress("192.0.2.1"), isSecure: false)
+            let limit = RateLimit(requestsPerPeriod: 10, period: .seconds(1), burst: 10, bucketKey: key)
+            let limiter = LimiterFactory(listenerName: "web", tokenBuckets: table).makeLimiter(limit, route: "2")
+            let client = EffectiveClientInfo(address: IPAddress("192.0.2.1"), isSecure: false)
             _ = Sample.withRequest(line: "GET /a HTTP/1.1", headers: ["X-User: u", "Cookie: id=1"]) {
                 limiter?.takeTokenOrDelay(for: RequestView($0, $1, client: client), now: 1)
             }
@@ -38,14 +38,14 @@ struct ReleasedKeyTests {
 
     @Test("a recorded cookie routes to its backend until it expires", arguments: Release.allCases)
     func cookies(release: Release) throws {
-        let ring = try KeyFile.read(Array(release.text(of: "kept/sticky.key").utf8), file: "")
+        let ring = try ClusterKeyFile.parse(Array(release.text(of: "kept/sticky.key").utf8), fileName: "")
         let yaml = try release.text(of: "kept/apus.yaml").replacing("$folder", with: "/a")
             .replacing("$long", with: "long")
             .replacing("$backends", with: "[{name: one, address: \"a:1\"}, {name: two, address: \"b:1\"}]")
         let pools = try Configuration.load(yaml: yaml, file: "") { _ in nil }.pools
         let pool = try #require(pools.first { $0.name == "cart" })
-        let table = StickyTable(
-            try #require(pool.sticky),
+        let table = StickyCookieTable(
+            try #require(pool.stickySessions),
             pool: "cart",
             backendIndexByTag: pool.backends,
             keyRing: ring

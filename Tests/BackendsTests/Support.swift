@@ -14,7 +14,7 @@ extension Sample {
     static func pool(_ backends: [Pool.Backend], queueLimit: Int = 4) -> Pool {
         var pool = Pool(name: "api")
         pool.backends = backends
-        pool.queue.limit = queueLimit
+        pool.queue.maxQueuedRequests = queueLimit
         return pool
     }
 
@@ -29,13 +29,18 @@ extension Sample {
         var pool = try Configuration.load(yaml: yaml, file: "test.yaml", checkRegex: { _ in nil }).pools[0]
         pool.origin = origin
         return PoolSupervisor(
-            shared: SharedPool(pool: pool, loops: 1, isClustered: true, previous: previous?.shared),
-            environment: PoolEnvironment(nodeName: "own", zone: nil, isClustered: true),
+            sharedPool: SharedPoolState(
+                configuration: pool,
+                loops: 1,
+                isClustered: true,
+                previous: previous?.sharedPool
+            ),
+            dependencies: PoolSupervisorDependencies(nodeName: "own", zone: nil, isClustered: true),
             eventLoop: EmbeddedEventLoop(),
             logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() }),
             seed: 1,
             previous: previous,
-            loopCallbacks: .init(publish: publish, wakeQueuedRequests: {})
+            loopCallbacks: .init(publishSnapshot: publish, wakeQueuedRequests: {})
         )
     }
 }

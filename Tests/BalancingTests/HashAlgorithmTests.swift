@@ -7,7 +7,7 @@ import Testing
     @Test(arguments: hashAlgorithms) func nodes_with_shuffled_listings_map_alike(algorithm: BalancingAlgorithm) {
         let weights = randomWeights(count: 15, max: 5, seed: 4)
         let listing = weights.enumerated().map { backend("10.0.0.\($0):80", weight: $1) }
-        var random = FastGenerator(seed: 9)
+        var random = FastRandomGenerator(seed: 9)
         let one = TestPool(algorithm, listing)
         let other = TestPool(algorithm, listing.shuffled(using: &random), seed: 77)
         #expect(one.mapping(keys: 2000) == other.mapping(keys: 2000))
@@ -123,13 +123,13 @@ import Testing
     }
 
     @Test func a_maglev_table_is_full_and_even() {
-        let roster = HashBackendList.make((0..<100).map { backend("10.0.0.\($0)") }).roster
-        let table = MaglevTable(roster)
-        #expect(table.count == 65_537)
+        let backendList = ConsistentHashBackendList.make((0..<100).map { backend("10.0.0.\($0)") }).backendList
+        let table = MaglevTable(backendList)
+        #expect(table.slotCount == 65_537)
         var counts = [Int](repeating: 0, count: 100)
-        for slot in 0..<table.count {
+        for slot in 0..<table.slotCount {
             // The middle of the slot.
-            let hash = UInt64(table.count).dividingFullWidth((UInt64(slot), .max / 2)).quotient
+            let hash = UInt64(table.slotCount).dividingFullWidth((UInt64(slot), .max / 2)).quotient
             counts[table.backendPosition(of: hash)] += 1
         }
         #expect(counts.allSatisfy { $0 == 655 || $0 == 656 })
@@ -157,7 +157,7 @@ import Testing
     }
 }
 
-extension [PickTable.Backend] {
+extension [BackendSelectionTable.Backend] {
     mutating func lose(_ name: String) {
         for index in indices where self[index].name == name { self[index].isUsable = false }
     }

@@ -5,8 +5,8 @@ import Testing
 @Suite struct LeastConnectionsTests {
     @Test func takes_the_least_loaded_for_its_weight() {
         let pool = TestPool(.leastConnections, weights: [1, 2, 4])
-        for _ in 0..<5 { pool.backends[2].load.increment() }
-        pool.backends[0].load.increment()
+        for _ in 0..<5 { pool.backends[2].load.incrementInFlight() }
+        pool.backends[0].load.incrementInFlight()
         // 2/1, 1/2, 6/4; then 2/1, 2/2, 6/4; then 3/2, 6/4 are equal; one of them, then the other.
         #expect(pool.acquire() == .backend(1))
         #expect(pool.acquire() == .backend(1))
@@ -16,17 +16,19 @@ import Testing
     }
 
     @Test(arguments: 0..<60) func pick_is_least_loaded_in_random_pools(seed: UInt64) {
-        var random = FastGenerator(seed: seed)
-        let weights = randomWeights(count: 1 + random.below(150), max: 10, seed: seed)
+        var random = FastRandomGenerator(seed: seed)
+        let weights = randomWeights(count: 1 + random.nextIntBelow(150), max: 10, seed: seed)
         let pool = TestPool(.leastConnections, weights: weights, maxConnections: 12, seed: seed)
         pool.update { backends in
             for index in backends.indices {
-                backends[index].isUsable = random.below(8) != 0
-                for _ in 0..<random.below(14) { backends[index].load.increment() }
+                backends[index].isUsable = random.nextIntBelow(8) != 0
+                for _ in 0..<random.nextIntBelow(14) { backends[index].load.incrementInFlight() }
             }
         }
         for _ in 0..<20 {
-            let tried = (0..<random.below(TriedIndices.capacity + 1)).map { _ in random.below(weights.count) }
+            let tried = (0..<random.nextIntBelow(TriedBackendIndices.capacity + 1)).map { _ in
+                random.nextIntBelow(weights.count)
+            }
             let scores = weights.indices.map { index in
                 let (inFlight, isUsable) = (pool.backends[index].load.inFlight, pool.backends[index].isUsable)
                 let isOpen = isUsable && inFlight < 12 && !tried.contains(index)
@@ -65,7 +67,9 @@ import Testing
         var held: [Int] = []
         for _ in 0..<5000 {
             if case .backend(let index) = pool.acquire() { held.append(index) }
-            if held.count > 30 * total { pool.table.release(held.remove(at: pool.random.below(held.count))) }
+            if held.count > 30 * total {
+                pool.table.release(backendAt: held.remove(at: pool.random.nextIntBelow(held.count)))
+            }
         }
         #expect(zip(pool.inFlight, weights).allSatisfy { abs(Double($0) / Double($1) / 30 - 1) < 0.1 })
     }
@@ -80,7 +84,7 @@ import Testing
     @Test func unequal_gaps_between_equals_give_none_an_advantage() {
         let pool = TestPool(.leastConnections, weights: Array(repeating: 1, count: 30))
         // Only 3, 4 and 27 are idle: picking the first from a random start would favour 3 and 27.
-        for index in 0..<30 where ![3, 4, 27].contains(index) { pool.backends[index].load.increment() }
+        for index in 0..<30 where ![3, 4, 27].contains(index) { pool.backends[index].load.incrementInFlight() }
         let counts = pool.counts(picks: 3000)
         for index in 0..<30 {
             #expect([3, 4, 27].contains(index) ? abs(counts[index] - 1000) < 130 : counts[index] == 0)
@@ -107,7 +111,7 @@ import Testing
 
     @Test func the_less_loaded_of_two_wins() {
         let pool = TestPool(.random, weights: [1, 1])
-        for _ in 0..<3 { pool.backends[0].load.increment() }
+        for _ in 0..<3 { pool.backends[0].load.incrementInFlight() }
         #expect(pool.counts(picks: 100) == [0, 100])
     }
 

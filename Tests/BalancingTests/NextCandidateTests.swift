@@ -20,10 +20,10 @@ import Testing
             while case .backend(let index) = pool.acquire(key: key, tried: tried) {
                 #expect(!tried.contains(index))
                 tried.append(index)
-                pool.table.release(index)
-                if tried.count == TriedIndices.capacity { break }
+                pool.table.release(backendAt: index)
+                if tried.count == TriedBackendIndices.capacity { break }
             }
-            #expect(tried.count == TriedIndices.capacity)
+            #expect(tried.count == TriedBackendIndices.capacity)
         }
     }
 
@@ -43,7 +43,7 @@ import Testing
             for _ in 0..<8 { #expect(pool.acquire(key: key) != .full) }
             #expect(pool.inFlight == [2, 2, 2, 2])
             #expect(pool.acquire(key: key) == .full)
-            pool.table.release(2)
+            pool.table.release(backendAt: 2)
             #expect(pool.acquire(key: key, tried: [2]) == .full)
             #expect(pool.acquire(key: key) == .backend(2))
         }
@@ -60,7 +60,7 @@ import Testing
             for index in backends.indices { backends[index].isUsable = false }
         }
         #expect(pool.acquire() == .none)
-        #expect(pool.table.usableCount == 0)
+        #expect(pool.table.usableBackendCount == 0)
         #expect(pool.inFlight == [1, 1, 1, 0])
     }
 
@@ -76,7 +76,7 @@ import Testing
         pool.update { $0.append(backend("another", isUsable: false)) }
         #expect(pool.acquire() == .backend(0))
         #expect(pool.acquire() == .full)
-        old.release(0)
+        old.release(backendAt: 0)
         #expect(pool.acquire() == .backend(0))
     }
 
@@ -87,7 +87,7 @@ import Testing
         let most = await withTaskGroup(of: Int.self) { group in
             for seed in 0..<6 as Range<UInt64> {
                 group.addTask {
-                    var random = FastGenerator(seed: seed)
+                    var random = FastRandomGenerator(seed: seed)
                     var held: [Int] = []
                     var most = 0
                     for _ in 0..<3000 {
@@ -95,11 +95,11 @@ import Testing
                             held.append(index)
                         }
                         most = max(most, loads.map(\.inFlight).max() ?? 0)
-                        if !held.isEmpty, random.below(2) == 0 {
-                            table.release(held.remove(at: random.below(held.count)))
+                        if !held.isEmpty, random.nextIntBelow(2) == 0 {
+                            table.release(backendAt: held.remove(at: random.nextIntBelow(held.count)))
                         }
                     }
-                    for index in held { table.release(index) }
+                    for index in held { table.release(backendAt: index) }
                     return most
                 }
             }

@@ -21,19 +21,25 @@ import Testing
     }
 
     @Test(arguments: [10, 100, 1000], [nil, 1000]) func pick_and_refresh_cost(count: Int, maxConnections: Int?) {
-        var random = FastGenerator(seed: 1)
+        var random = FastRandomGenerator(seed: 1)
         let backends = (0..<count).map { backend("backend-\($0)", maxConnections: maxConnections) }
         let node = SimulatedNode.cluster(3, .leastConnections, backends)[0]
-        for backend in node.backends { for _ in 0..<3 + random.below(3) { backend.load.increment() } }
-        let counts = (0..<count).map { ClusterLoadEstimator.Report.Count(backend: $0, inFlight: 3 + random.below(3)) }
-        let report = ClusterLoadEstimator.Report(counts: counts, arrivalRate: 1000)
+        for backend in node.backends { for _ in 0..<3 + random.nextIntBelow(3) { backend.load.incrementInFlight() } }
+        let counts = (0..<count).map {
+            ClusterLoadEstimator.Report.BackendInFlight(backendIndex: $0, inFlight: 3 + random.nextIntBelow(3))
+        }
+        let report = ClusterLoadEstimator.Report(counts: counts, picksPerSecond: 1000)
         for member in ["node-1", "node-2"] { node.receive(report, from: member, at: 0) }
         node.refresh(at: 50)
-        let plain = PickTable(algorithm: .leastConnections, backends: node.backends)
-        let best = PickTable(algorithm: .random, backends: node.backends, loadTargets: node.coordinator.loadTargets)
-        func time(_ table: PickTable) -> Int {
+        let plain = BackendSelectionTable(algorithm: .leastConnections, backends: node.backends)
+        let best = BackendSelectionTable(
+            algorithm: .random,
+            backends: node.backends,
+            targetTrafficShares: node.coordinator.targetTrafficShares
+        )
+        func time(_ table: BackendSelectionTable) -> Int {
             let time = nanoseconds {
-                if case .backend(let index) = table.acquire(key: 0, random: &random) { table.release(index) }
+                if case .backend(let index) = table.acquire(key: 0, random: &random) { table.release(backendAt: index) }
             }
             return Int(time.rounded())
         }

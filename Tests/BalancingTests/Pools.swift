@@ -3,14 +3,14 @@ import Base
 
 /// A pool under test: the table, the loads of its backends, and the random source of an event loop.
 final class TestPool {
-    var backends: [PickTable.Backend]
-    var table: PickTable
-    var random: FastGenerator
+    var backends: [BackendSelectionTable.Backend]
+    var table: BackendSelectionTable
+    var random: FastRandomGenerator
 
-    init(_ algorithm: BalancingAlgorithm, _ backends: [PickTable.Backend], seed: UInt64 = 1) {
+    init(_ algorithm: BalancingAlgorithm, _ backends: [BackendSelectionTable.Backend], seed: UInt64 = 1) {
         self.backends = backends
-        table = PickTable(algorithm: algorithm, backends: backends)
-        random = FastGenerator(seed: seed)
+        table = BackendSelectionTable(algorithm: algorithm, backends: backends)
+        random = FastRandomGenerator(seed: seed)
     }
 
     convenience init(_ algorithm: BalancingAlgorithm, weights: [Int], maxConnections: Int? = nil, seed: UInt64 = 1) {
@@ -24,16 +24,16 @@ final class TestPool {
     var inFlight: [Int] { backends.map(\.load.inFlight) }
 
     /// The next pick, whose request stays in flight.
-    func acquire(key: UInt64 = 0, tried: [Int] = []) -> PickResult {
-        var set = TriedIndices()
-        for index in tried { set.insert(index) }
+    func acquire(key: UInt64 = 0, tried: [Int] = []) -> BalancingAlgorithmResult {
+        var set = TriedBackendIndices()
+        for index in tried { set.insertIfNotFull(index) }
         return table.acquire(key: key, random: &random, tried: set)
     }
 
     /// The index of the next pick, which is released at once; nil when nobody was picked.
     func pick(key: UInt64 = 0, tried: [Int] = []) -> Int? {
         guard case .backend(let index) = acquire(key: key, tried: tried) else { return nil }
-        table.release(index)
+        table.release(backendAt: index)
         return index
     }
 
@@ -47,9 +47,9 @@ final class TestPool {
     }
 
     /// Publishes a new table after a change to the backends.
-    func update(_ change: (inout [PickTable.Backend]) -> Void) {
+    func update(_ change: (inout [BackendSelectionTable.Backend]) -> Void) {
         change(&backends)
-        table = PickTable(algorithm: table.algorithm, backends: backends, reusing: table)
+        table = BackendSelectionTable(algorithm: table.algorithm, backends: backends, reusing: table)
     }
 
     /// The backend's name for each key.
@@ -64,8 +64,8 @@ func backend(
     weight: Int = 1,
     isUsable: Bool = true,
     maxConnections: Int? = nil
-) -> PickTable.Backend {
-    PickTable.Backend(
+) -> BackendSelectionTable.Backend {
+    BackendSelectionTable.Backend(
         name: name,
         weight: weight,
         isUsable: isUsable,
@@ -79,6 +79,6 @@ let hashAlgorithms: [BalancingAlgorithm] = [.ipHash, .consistentHash, .maglev]
 
 /// Random weights, 1 to `max` each.
 func randomWeights(count: Int, max: Int, seed: UInt64) -> [Int] {
-    var random = FastGenerator(seed: seed)
-    return (0..<count).map { _ in 1 + random.below(max) }
+    var random = FastRandomGenerator(seed: seed)
+    return (0..<count).map { _ in 1 + random.nextIntBelow(max) }
 }

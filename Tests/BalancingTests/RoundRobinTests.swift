@@ -57,9 +57,9 @@ import Testing
     @Test func nodes_can_start_at_different_phases() {
         let backends = (0..<3).map { backend("backend-\($0)") }
         let firsts = (0..<3).map { phase in
-            var random = FastGenerator(seed: 1)
+            var random = FastRandomGenerator(seed: 1)
             let cursor = RoundRobinCursor(phase: UInt64(phase))
-            let table = PickTable(algorithm: .roundRobin, backends: backends, cursor: cursor)
+            let table = BackendSelectionTable(algorithm: .roundRobin, backends: backends, cursor: cursor)
             return table.acquire(key: 0, random: &random)
         }
         #expect(firsts == [.backend(0), .backend(1), .backend(2)])
@@ -77,7 +77,7 @@ import Testing
         let counts = await withTaskGroup(of: [Int].self) { group in
             for seed in 0..<4 {
                 group.addTask {
-                    var random = FastGenerator(seed: UInt64(seed))
+                    var random = FastRandomGenerator(seed: UInt64(seed))
                     var counts = [0, 0, 0]
                     for _ in 0..<2000 {
                         if case .backend(let index) = table.acquire(key: 0, random: &random) { counts[index] += 1 }

@@ -9,8 +9,8 @@ import Testing
         weight: Int = 1,
         max: Int? = nil,
         keeps: Bool = false
-    ) -> PickTable.Backend {
-        var backend = PickTable.Backend(
+    ) -> BackendSelectionTable.Backend {
+        var backend = BackendSelectionTable.Backend(
             name: name,
             weight: weight,
             isUsable: usable,
@@ -22,52 +22,58 @@ import Testing
     }
 
     @Test func aSessionGetsItsBackendAndIsCounted() {
-        let table = PickTable(algorithm: .roundRobin, backends: [backend("a"), backend("b")])
-        #expect(table.acquire(session: 1))
-        #expect(table.load(1).inFlight == 1 && table.load(0).inFlight == 0)
-        #expect(!table.acquire(session: 2) && !table.acquire(session: -1))
+        let table = BackendSelectionTable(algorithm: .roundRobin, backends: [backend("a"), backend("b")])
+        #expect(table.acquire(stickyBackend: 1))
+        #expect(table.load(ofBackend: 1).inFlight == 1 && table.load(ofBackend: 0).inFlight == 0)
+        #expect(!table.acquire(stickyBackend: 2) && !table.acquire(stickyBackend: -1))
     }
 
     @Test func aBackendThatWasTriedIsDownOrIsFullHasNoSessions() {
         let backends = [backend("a", usable: false), backend("b", max: 1), backend("c", weight: 0)]
-        let table = PickTable(algorithm: .roundRobin, backends: backends)
-        var tried = TriedIndices()
-        tried.insert(1)
-        #expect(!table.acquire(session: 0) && !table.acquire(session: 2) && !table.acquire(session: 1, tried: tried))
-        #expect(table.acquire(session: 1))
-        #expect(!table.acquire(session: 1))
+        let table = BackendSelectionTable(algorithm: .roundRobin, backends: backends)
+        var tried = TriedBackendIndices()
+        tried.insertIfNotFull(1)
+        #expect(
+            !table.acquire(stickyBackend: 0) && !table.acquire(stickyBackend: 2)
+                && !table.acquire(stickyBackend: 1, tried: tried)
+        )
+        #expect(table.acquire(stickyBackend: 1))
+        #expect(!table.acquire(stickyBackend: 1))
     }
 
     @Test func aBackendThatTakesNothingNewKeepsItsSessionsWithinItsLimit() {
         let backends = [
             backend("a", usable: false, max: 2, keeps: true), backend("b"), backend("c", weight: 0, keeps: true),
         ]
-        let table = PickTable(algorithm: .roundRobin, backends: backends)
-        #expect(table.acquire(session: 0) && table.acquire(session: 0) && !table.acquire(session: 0))
-        #expect(table.acquire(session: 2))
-        var random = FastGenerator(seed: 1)
+        let table = BackendSelectionTable(algorithm: .roundRobin, backends: backends)
+        #expect(table.acquire(stickyBackend: 0) && table.acquire(stickyBackend: 0) && !table.acquire(stickyBackend: 0))
+        #expect(table.acquire(stickyBackend: 2))
+        var random = FastRandomGenerator(seed: 1)
         for _ in 0..<10 { #expect(table.acquire(key: 0, random: &random) == .backend(1)) }
     }
 
     @Test func substitutesAreTheSameEverywhereAndSpreadByWeight() {
         let names = ["a", "b", "c"]
         let hashes = names.map { name in Array(name.utf8).withUnsafeBytes { XXH64.hash($0) } }
-        let one = PickTable(
+        let one = BackendSelectionTable(
             algorithm: .leastConnections,
             backends: zip(names, [1, 1, 2]).map { backend($0, weight: $1) }
         )
-        let other = PickTable(algorithm: .random, backends: zip(names, [1, 1, 2]).map { backend($0, weight: $1) })
-        let without = PickTable(
+        let other = BackendSelectionTable(
+            algorithm: .random,
+            backends: zip(names, [1, 1, 2]).map { backend($0, weight: $1) }
+        )
+        let without = BackendSelectionTable(
             algorithm: .random,
             backends: [backend("a"), backend("b", usable: false), backend("c", weight: 2)]
         )
         var counts = [0, 0, 0]
         for key in 0..<4_000 {
-            let pick = one.acquire(key: UInt64(key), nameHashes: hashes)
-            #expect(other.acquire(key: UInt64(key), nameHashes: hashes) == pick)
+            let pick = one.acquire(hashKey: UInt64(key), backendNameHashes: hashes)
+            #expect(other.acquire(hashKey: UInt64(key), backendNameHashes: hashes) == pick)
             guard case .backend(let index) = pick else { continue }
             counts[index] += 1
-            let second = without.acquire(key: UInt64(key), nameHashes: hashes)
+            let second = without.acquire(hashKey: UInt64(key), backendNameHashes: hashes)
             // Only the missing backend's keys move.
             if index == 1 { #expect(second != pick) } else { #expect(second == pick) }
         }
@@ -76,16 +82,16 @@ import Testing
 
     @Test func substitutesHaveLimitsToo() {
         let hashes: [UInt64] = [1, 2]
-        let table = PickTable(algorithm: .random, backends: [backend("a", max: 1), backend("b", max: 1)])
-        guard case .backend(let first) = table.acquire(key: 7, nameHashes: hashes),
-            case .backend(let second) = table.acquire(key: 7, nameHashes: hashes)
+        let table = BackendSelectionTable(algorithm: .random, backends: [backend("a", max: 1), backend("b", max: 1)])
+        guard case .backend(let first) = table.acquire(hashKey: 7, backendNameHashes: hashes),
+            case .backend(let second) = table.acquire(hashKey: 7, backendNameHashes: hashes)
         else {
             Issue.record("nobody was picked")
             return
         }
         #expect(first != second)
-        #expect(table.acquire(key: 7, nameHashes: hashes) == .full)
-        let nobody = PickTable(algorithm: .random, backends: [backend("a", usable: false)])
-        #expect(nobody.acquire(key: 7, nameHashes: [1]) == .none)
+        #expect(table.acquire(hashKey: 7, backendNameHashes: hashes) == .full)
+        let nobody = BackendSelectionTable(algorithm: .random, backends: [backend("a", usable: false)])
+        #expect(nobody.acquire(hashKey: 7, backendNameHashes: [1]) == .none)
     }
 }

@@ -2,7 +2,7 @@ import Balancing
 import Testing
 
 @Suite struct XXH64Tests {
-    /// Length, hash with seed 0, hash with seed 2,654,435,761: the reference implementation's answers (Python's `xxhash`
+    /// Length, hash with seed 0, hash with seed 2,654,435,761: the reference implementation's results (Python's `xxhash`
     /// 3) for the first `length` bytes of the sequence `(7 * i + 3) mod 256`.
     static let reference: [(Int, UInt64, UInt64)] = [
         (0, 0xEF46_DB37_51D8_E999, 0xAC75_FDA2_929B_17EF),
@@ -56,7 +56,7 @@ import Testing
 
 @Suite struct ClientAddressHashTests {
     private func key(_ bytes: [UInt8]) -> UInt64 {
-        bytes.withUnsafeBytes { ClientAddressHash.key(address: $0) }
+        bytes.withUnsafeBytes { ClientAddressHash.hashKey(address: $0) }
     }
 
     @Test func a_mapped_ipv4_client_is_the_same_client() {
@@ -64,7 +64,7 @@ import Testing
         #expect(key(mapped) == key([192, 0, 2, 7]))
     }
 
-    @Test func other_ipv6_clients_are_told_apart_by_all_their_bytes() {
+    @Test func other_ipv6_clients_are_distinguished_by_all_their_bytes() {
         let compatible = [UInt8](repeating: 0, count: 12) + [192, 0, 2, 7]
         #expect(key(compatible) != key([192, 0, 2, 7]))
         let prefix: [UInt8] = [0x20, 0x01, 0x0D, 0xB8, 0, 0, 0, 0, 0, 0, 0xFF, 0xFF, 192, 0, 2, 7]

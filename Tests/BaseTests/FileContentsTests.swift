@@ -28,7 +28,7 @@ struct FileContentsTests {
 
     private func failure(_ path: String, isRegular: Bool = false) -> FileReadError? {
         do throws(FileReadError) {
-            _ = try FileContents(path: path, maxSize: 100, isRegular: isRegular, writerTimeout: 1)
+            _ = try FileContents(path: path, maxSize: 100, requiresRegularFile: isRegular, writerTimeout: 1)
             return nil
         } catch {
             return error
@@ -58,7 +58,7 @@ struct FileContentsTests {
         let directory = try TestDirectory()
         let path = try directory.pipe()
         // A descriptor for both ends opens without waiting.
-        let writer = open(path, O_RDWR)
+        let writer = open(path, O_RDWR | O_CLOEXEC)
         try #require(writer >= 0)
         let text = Array("late".utf8)
         DispatchQueue.global().asyncAfter(deadline: .now() + .milliseconds(20)) {
@@ -67,6 +67,6 @@ struct FileContentsTests {
         }
         let file = try FileContents(path: path, maxSize: 100, writerTimeout: 1)
         #expect(file.bytes == text)
-        #expect(file.status.st_mode & S_IFMT == S_IFIFO)
+        #expect(file.fileStatus.st_mode & S_IFMT == S_IFIFO)
     }
 }

@@ -11,7 +11,7 @@ import Testing
         return sizes.enumerated().map { second, size in
             var status = stat()
             status.st_size = size ?? 0
-            let stamp = size == nil ? nil : FileStamp(status)
+            let stamp = size == nil ? nil : FileChangeStamp(status)
             return poller.update(to: stamp, isRecentlyModified: isRecent, at: start + .seconds(second))
         }
     }

@@ -10,8 +10,8 @@ import Testing
     ]
 
     @Test func output_has_no_control_characters() async throws {
-        try await checkProperty(1_000) { maker in
-            let text = maker.text(of: Self.pieces, below: 12)
+        try await checkProperty(1_000) { generator in
+            let text = generator.text(of: Self.pieces, below: 12)
             let plain = TextSanitizer.sanitize(text)
             let isPlain = plain.unicodeScalars.allSatisfy { scalar in
                 switch scalar.properties.generalCategory {
@@ -22,7 +22,7 @@ import Testing
             }
             try #require(isPlain, "\(text.debugDescription)")
             try #require(TextSanitizer.sanitize(plain) == plain, "\(text.debugDescription)")
-            let length = TextSanitizer.ellipsis.utf8.count + maker.below(plain.utf8.count + 3)
+            let length = TextSanitizer.ellipsis.utf8.count + generator.below(plain.utf8.count + 3)
             let short = TextSanitizer.sanitize(text, maxBytes: length)
             // An escape has nine bytes at most.
             try #require(short.utf8.count <= length && short.utf8.count > min(length, plain.utf8.count) - 9)

@@ -17,24 +17,24 @@ import Testing
         for _ in 0..<50 {
             var clock = WallClock()
             let before = time(nil)
-            let milliseconds = clock.update()
+            let milliseconds = clock.refreshReturningMilliseconds()
             let after = time(nil)
             #expect((0...999).contains(milliseconds))
             // The second may change during the test.
             let dates = (before...after).map { self.formatted($0, "%a, %d %b %Y %H:%M:%S GMT") }
             let times = (before...after).map { self.formatted($0, "%Y-%m-%dT%H:%M:%S") }
-            #expect(dates.firstIndex(of: clock.httpDate) == times.firstIndex(of: clock.timestamp))
+            #expect(dates.firstIndex(of: clock.httpDate) == times.firstIndex(of: clock.rfc3339Timestamp))
             #expect(dates.contains(clock.httpDate))
         }
     }
 
     @Test func texts_stay_until_the_second_changes() {
         var clock = WallClock()
-        #expect(clock.httpDate.isEmpty && clock.timestamp.isEmpty)
-        _ = clock.update()
+        #expect(clock.httpDate.isEmpty && clock.rfc3339Timestamp.isEmpty)
+        _ = clock.refreshReturningMilliseconds()
         let before = clock.httpDate
-        _ = clock.update()
+        _ = clock.refreshReturningMilliseconds()
         #expect(clock.httpDate.utf8.count == 29 && before.utf8.count == 29)
-        #expect(clock.timestamp.utf8.count == 19)
+        #expect(clock.rfc3339Timestamp.utf8.count == 19)
     }
 }

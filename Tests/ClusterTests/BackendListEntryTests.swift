@@ -26,14 +26,14 @@ struct BackendListEntryTests {
             #expect(second.observed.value.additions.map(\.value) == [7])
             #expect(await second.service.overrides().map(\.subject) == [self.one])
             try await first.untilListed([self.one: 7])
-            #expect(await first.service.setOverride(self.two, value: BackendOverride.removed))
+            #expect(await first.service.setOverride(self.two, value: BackendOverride.removedFromPoolValue))
             #expect(await first.service.setOverride(self.one, value: nil))
-            try await second.untilListed([self.two: BackendOverride.removed])
+            try await second.untilListed([self.two: BackendOverride.removedFromPoolValue])
             try await late.start()
             try await late.observed.until { $0.joins == 1 }
             #expect(late.observed.value.overridesWhenJoined.map(\.subject) == [self.two])
         }
-        #expect(await first.service.setOverride(self.one, value: BackendOverride.removed) == false)
+        #expect(await first.service.setOverride(self.one, value: BackendOverride.removedFromPoolValue) == false)
     }
 
     @Test("additions survive a restart in a separate file")
@@ -42,8 +42,8 @@ struct BackendListEntryTests {
         let before = try TestNode("one", stateDirectory: directory.path)
         try await before.start()
         #expect(await before.service.setOverride(self.one, value: 3))
-        #expect(await before.service.setOverride(self.two, value: BackendOverride.removed))
-        #expect(await before.service.waitUntilSaved(.addition) == nil)
+        #expect(await before.service.setOverride(self.two, value: BackendOverride.removedFromPoolValue))
+        #expect(await before.service.waitUntilOverridesSaved(.addition) == nil)
         #expect(directory.names == ["additions-one.txt"])
         _ = await before.service.setOverride(self.drain, value: 1)
         try await before.stop()
@@ -55,7 +55,7 @@ struct BackendListEntryTests {
         let after = try TestNode("one", epoch: 2_000, stateDirectory: directory.path)
         try await after.start()
         try await withNodes([after]) {
-            try await after.untilListed([self.one: 3, self.two: BackendOverride.removed])
+            try await after.untilListed([self.one: 3, self.two: BackendOverride.removedFromPoolValue])
             try await after.untilOverridden(self.drain, 1)
         }
     }
@@ -74,17 +74,17 @@ struct BackendListEntryTests {
         let node = try TestNode("one", stateDirectory: directory.path)
         try await node.start()
         try await withNodes([node]) {
-            #expect(await node.service.setOverride(self.one, value: BackendOverride.removed))
-            #expect(await node.service.waitUntilSaved(.addition) == nil)
+            #expect(await node.service.setOverride(self.one, value: BackendOverride.removedFromPoolValue))
+            #expect(await node.service.waitUntilOverridesSaved(.addition) == nil)
             let old = try self.bytes(directory)
             let path = "\(directory.path)/additions-one.txt"
             try #require(symlink("/dev/full", path + ".new") == 0)
-            #expect(await node.service.setOverride(self.two, value: BackendOverride.removed))
-            #expect(await node.service.waitUntilSaved(.addition) == "\(path): write: No space left on device")
+            #expect(await node.service.setOverride(self.two, value: BackendOverride.removedFromPoolValue))
+            #expect(await node.service.waitUntilOverridesSaved(.addition) == "\(path): write: No space left on device")
             #expect(try self.bytes(directory) == old)
             // Other overrides are still saved.
             _ = await node.service.setOverride(self.drain, value: 1)
-            #expect(await node.service.waitUntilSaved(.override) == nil)
+            #expect(await node.service.waitUntilOverridesSaved(.override) == nil)
             #expect(node.observed.value.additions.count == 2)
         }
     }
@@ -100,15 +100,15 @@ struct BackendListEntryTests {
             #expect(directory.names == ["additions-one.txt.damaged"])
         }
         let lines = [Array("pause 1 5.0 - one web 10.0.0.9:80".utf8)]
-        let text = OverrideFileContents(unknownLines: lines).bytes(.addition)
+        let text = BackendOverrideFileContents(unknownLines: lines).serialized(as: .addition)
         try directory.write("additions-one.txt", String(decoding: text, as: UTF8.self))
         let later = try TestNode("one", epoch: 2_000, stateDirectory: directory.path)
         try await later.start()
         try await withNodes([later]) {
-            #expect(await later.service.setOverride(self.one, value: BackendOverride.removed))
-            #expect(await later.service.waitUntilSaved(.addition) == nil)
+            #expect(await later.service.setOverride(self.one, value: BackendOverride.removedFromPoolValue))
+            #expect(await later.service.waitUntilOverridesSaved(.addition) == nil)
         }
-        let kept = try OverrideFileContents(self.bytes(directory), .addition)
+        let kept = try BackendOverrideFileContents(self.bytes(directory), .addition)
         #expect(kept.unknownLines == lines && kept.overrides.map(\.subject) == [self.one])
     }
 
@@ -118,7 +118,7 @@ struct BackendListEntryTests {
         let before = try TestNode("one", isAlone: true, stateDirectory: directory.path)
         await before.service.startStandalone()
         #expect(await before.service.setOverride(self.one, value: 2))
-        #expect(await before.service.setOverride(self.two, value: BackendOverride.removed))
+        #expect(await before.service.setOverride(self.two, value: BackendOverride.removedFromPoolValue))
         #expect(await before.service.setOverride(self.two, value: nil))
         #expect(await before.service.setOverride(self.drain, value: 1))
         await before.service.close()
@@ -132,37 +132,40 @@ struct BackendListEntryTests {
 
     @Test("a node resolves names through peers, and the freshest result wins")
     func names() async throws {
-        let asking = try TestNode("one")
-        let seed = try await asking.start()
+        let requester = try TestNode("one")
+        let seed = try await requester.start()
         let others = try [TestNode("two", seeds: [seed]), TestNode("three", seeds: [seed])]
         for node in others { try await node.start() }
-        let service = PeerLookupResult.Service(
+        let service = PeerServiceDiscoveryResult.SRVEntry(
             target: "a",
             port: 80,
             priority: 1,
             weight: 2,
             addresses: [[10, 0, 0, 1]]
         )
-        let hosts = PeerLookupResult.Question(.addresses, of: "app")
-        let services = PeerLookupResult.Question(.services, of: "_http._tcp.app")
+        let hosts = PeerServiceDiscoveryResult.Query(.addresses, of: "app")
+        let services = PeerServiceDiscoveryResult.Query(.services, of: "_http._tcp.app")
         others[0].names.withLockedValue {
-            $0[hosts] = PeerLookupResult(age: .seconds(60), addresses: [[10, 0, 0, 1]])
-            $0[services] = PeerLookupResult(age: .seconds(1), services: [service])
+            $0[hosts] = PeerServiceDiscoveryResult(age: .seconds(60), addresses: [[10, 0, 0, 1]])
+            $0[services] = PeerServiceDiscoveryResult(age: .seconds(1), services: [service])
         }
-        others[1].names.withLockedValue { $0[hosts] = PeerLookupResult(age: .seconds(2), addresses: [[10, 0, 0, 2]]) }
-        try await withNodes([asking] + others) {
-            try await asking.observed.until { told in
-                told.view?.liveMembers.count == 3 && told.view?.commonProtocol == GossipProtocol.current
+        others[1].names.withLockedValue {
+            $0[hosts] = PeerServiceDiscoveryResult(age: .seconds(2), addresses: [[10, 0, 0, 2]])
+        }
+        try await withNodes([requester] + others) {
+            try await requester.observed.until { observations in
+                observations.view?.liveMembers.count == 3
+                    && observations.view?.minProtocolVersion == GossipProtocolVersion.current
             }
-            async let found = asking.service.resolveThroughPeers(hosts)
-            async let places = asking.service.resolveThroughPeers(services)
-            async let unknown = asking.service.resolveThroughPeers(
-                PeerLookupResult.Question(.addresses, of: "_http._tcp.app")
+            async let found = requester.service.resolveNameThroughPeers(hosts)
+            async let serviceResult = requester.service.resolveNameThroughPeers(services)
+            async let unknown = requester.service.resolveNameThroughPeers(
+                PeerServiceDiscoveryResult.Query(.addresses, of: "_http._tcp.app")
             )
-            #expect(await found == PeerLookupResult(age: .seconds(2), addresses: [[10, 0, 0, 2]]))
-            #expect(await places == PeerLookupResult(age: .seconds(1), services: [service]))
+            #expect(await found == PeerServiceDiscoveryResult(age: .seconds(2), addresses: [[10, 0, 0, 2]]))
+            #expect(await serviceResult == PeerServiceDiscoveryResult(age: .seconds(1), services: [service]))
             #expect(await unknown == nil)
         }
-        #expect(await asking.service.resolveThroughPeers(hosts) == nil)
+        #expect(await requester.service.resolveNameThroughPeers(hosts) == nil)
     }
 }

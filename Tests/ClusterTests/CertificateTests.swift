@@ -22,10 +22,10 @@ struct CertificateTests {
             one.certificates.withLockedValue { $0 = Array(" answered".utf8) }
             one.service.announceCertificates(77)
             try await two.observed.until { $0.digests["one"] == 77 }
-            let response = await two.service.requestCertificates(of: "one", Array("asked".utf8))
+            let response = await two.service.requestCertificates(fromMember: "one", Array("asked".utf8))
             #expect(response.map { String(decoding: $0, as: UTF8.self) } == "asked answered")
-            #expect(await two.service.requestCertificates(of: "nobody", []) == nil)
-            #expect(await one.service.requestCertificates(of: "two", []) == nil)
+            #expect(await two.service.requestCertificates(fromMember: "nobody", []) == nil)
+            #expect(await one.service.requestCertificates(fromMember: "two", []) == nil)
         }
     }
 
@@ -37,11 +37,13 @@ struct CertificateTests {
         try await withNodes([one, two]) {
             try await two.untilOthers("one")
             one.certificates.withLockedValue { $0 = [1] }
-            #expect(await two.service.requestCertificates(of: "one", [2]) == nil)
-            let runner = one.service.runner
-            let question = [UInt8](repeating: 9, count: 40)
+            #expect(await two.service.requestCertificates(fromMember: "one", [2]) == nil)
+            let runner = one.service.gossipDriver
+            let request = [UInt8](repeating: 9, count: 40)
             #expect(
-                try await runner.eventLoop.submit { runner.certificates.respond(to: question, of: "two") }.get()
+                try await runner.eventLoop.submit {
+                    runner.certificateTransfer.respond(to: request, fromMember: "two")
+                }.get()
                     == nil
             )
         }

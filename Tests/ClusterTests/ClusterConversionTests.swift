@@ -10,13 +10,13 @@ struct ClusterConversionTests {
     func advertise() async throws {
         let directory = try TestStateDirectory()
         let security = try directory.writeKeys(1)
-        let fronts = [try await TestNAT.open(), try await TestNAT.open(), try await TestNAT.open()]
+        let nats = [try await TestNAT.open(), try await TestNAT.open(), try await TestNAT.open()]
         // The seed does not relay traffic, so each node reaches the others at their NAT addresses.
-        let seed = fronts[0].seed
+        let seed = nats[0].seed
         let nodes = try ["one", "two", "three"].enumerated().map { index, name in
-            try TestNode(name, seeds: [seed], security: security, advertise: fronts[index].address)
+            try TestNode(name, seeds: [seed], security: security, advertise: nats[index].address)
         }
-        for (index, node) in nodes.enumerated() { try fronts[index].forward(to: try await node.start()) }
+        for (index, node) in nodes.enumerated() { try nats[index].forward(to: try await node.start()) }
         try await withNodes(nodes) {
             try await nodes[0].untilOthers("two", "three")
             try await nodes[1].untilOthers("one", "three")
@@ -29,13 +29,13 @@ struct ClusterConversionTests {
                 }
                 #expect(node.observed.value.gone.isEmpty)
                 let report = await node.service.report()
-                #expect(Set(report.members.map(\.address)) == Set(fronts.map(\.address.displayString)))
+                #expect(Set(report.members.map(\.address)) == Set(nats.map(\.address.displayString)))
                 // No member ever fell back to TCP.
                 #expect(!node.observed.value.views.contains { $0.members.contains { $0.isTCPOnly } })
                 #expect(!node.observed.value.views.contains { $0.members.contains { $0.state == .dead } })
             }
         }
-        for front in fronts { await front.close() }
+        for nat in nats { await nat.close() }
     }
 
     @Test("an advertised port of 0 means the bound port")

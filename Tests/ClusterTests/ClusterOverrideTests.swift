@@ -97,7 +97,7 @@ struct ClusterOverrideTests {
     }
 
     @Test("a stopped service rejects overrides")
-    func refuseWhenStopped() async throws {
+    func rejectWhenStopped() async throws {
         let node = try TestNode("one")
         #expect(await node.service.setOverride(self.weight, value: 9) == false)
         try await node.start()

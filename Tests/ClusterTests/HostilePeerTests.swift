@@ -10,10 +10,11 @@ struct HostilePeerTests {
     private func state(_ node: TestNode) async -> [String] {
         let report = await node.service.report()
         return report.members.map { "\($0.identity) \($0.state) \($0.address) \($0.metadata)" }
-            + report.overrides.map { "\($0)" } + ["\(report.trackedSenderCount)"]
+            + report.overrides.map { "\($0)" } + ["\(report.replayProtectedSenderCount)"]
     }
 
-    private func packets(_ node: TestNode, _ outcome: String, _ transport: TrafficCount.Transport) async -> UInt64 {
+    private func packets(_ node: TestNode, _ outcome: String, _ transport: GossipTrafficCount.Transport) async -> UInt64
+    {
         await node.service.report().traffic
             .first { $0.direction == .in && $0.transport == transport && $0.outcome == outcome }?.packets ?? 0
     }
@@ -28,7 +29,7 @@ struct HostilePeerTests {
     func randomPackets() async throws {
         let directory = try TestStateDirectory()
         let node = try TestNode("one", security: directory.writeKeys(1))
-        let place = try await node.start()
+        let address = try await node.start()
         let wire = try await RecordingUDPRelay.open()
         var generator = DeterministicGenerator(state: 1)
         try await withNodes([node]) {
@@ -36,10 +37,10 @@ struct HostilePeerTests {
             for index in 0..<300 {
                 let beginning = index.isMultiple(of: 2) ? Array("APUS".utf8) : []
                 let size = Int.random(in: 0...1_190, using: &generator)
-                try await wire.send(beginning + generator.bytes(size), to: place)
+                try await wire.send(beginning + generator.bytes(size), to: address)
             }
-            for _ in 0..<20 { try await wire.send(generator.bytes(1_201), to: place) }
-            try await wire.send(generator.bytes(9_000), to: place)
+            for _ in 0..<20 { try await wire.send(generator.bytes(1_201), to: address) }
+            try await wire.send(generator.bytes(9_000), to: address)
             try await node.log.until("fault=oversized")
             #expect(await self.state(node) == before)
             #expect(await self.packets(node, "foreign", .udp) > 0)
@@ -70,12 +71,12 @@ struct HostilePeerTests {
             let packets = wire.received.value[first..<first + 50]
             // A restarted node has seen none of these packets, but has long since received newer ones from their
             // sender.
-            let place = ClusterSettings.Seed(host: "127.0.0.1", port: try await two.service.boundAddress.port ?? 0)
+            let address = ClusterSettings.Seed(host: "127.0.0.1", port: try await two.service.boundAddress.port ?? 0)
             let refused = await self.replaysAndOwn(two)
             let before = await self.state(two)
-            for packet in packets { try await wire.send(packet, to: place) }
+            for packet in packets { try await wire.send(packet, to: address) }
             try await two.log.until("fault=replayed")
-            try await wire.send([0], to: place)
+            try await wire.send([0], to: address)
             try await two.log.until("fault=foreign")
             #expect(await self.replaysAndOwn(two) - refused == UInt64(packets.count))
             #expect(await self.state(two) == before)
@@ -87,7 +88,7 @@ struct HostilePeerTests {
     func foreignConnections() async throws {
         let directory = try TestStateDirectory()
         let node = try TestNode("one", security: directory.writeKeys(1))
-        let place = try await node.start()
+        let address = try await node.start()
         try await withNodes([node]) {
             let before = await self.state(node)
             let speeches: [(String, [UInt8])] = [
@@ -99,7 +100,7 @@ struct HostilePeerTests {
                 ("fault=malformed", [0, 0, 0, 4] + Array("APUS".utf8)),
             ]
             for (line, bytes) in speeches {
-                let stream = try await RawGossipConnection.connect(to: place)
+                let stream = try await RawGossipConnection.connect(to: address)
                 try await stream.send(bytes)
                 try await stream.isClosed.until { $0 }
                 try await node.log.until(line)
@@ -115,7 +116,7 @@ struct HostilePeerTests {
         let security = try directory.writeKeys(1)
         // The other node must connect before the idle connections time out, even on a busy machine.
         var gossip = TestNode.gossip
-        gossip.exchangeTimeout = .seconds(8)
+        gossip.tcpRequestTimeout = .seconds(8)
         let one = try TestNode("one", security: security, gossip: gossip)
         let seed = try await one.start()
         var streams: [RawGossipConnection] = []
@@ -136,16 +137,21 @@ struct HostilePeerTests {
         let directory = try TestStateDirectory()
         let security = try directory.writeKeys(1)
         guard case .keyFile(let path) = security else { return }
-        let ring = try KeyFile.read(at: path)
+        let ring = try ClusterKeyFile.read(at: path)
         let one = try TestNode("one", security: security)
         let seed = try await one.start()
-        let asking = MemberIdentity(name: "asking", epoch: 5)
-        let max = GossipSettings().maxTransferBytes
-        var sealer = PacketSealer(localIdentity: asking, cluster: "test", security: .sealed(ring), maxTransfer: max)
+        let requester = MemberIdentity(name: "asking", epoch: 5)
+        let max = GossipSettings().maxTCPPayloadBytes
+        var sealer = GossipPacketEncryptor(
+            localIdentity: requester,
+            cluster: "test",
+            security: .sealed(ring),
+            maxTransferBytes: max
+        )
         // An authentic but meaningless request is accepted, and the connection is then closed.
         let sealed = sealer.sealRequest([1])
         let request = try #require(sealed)
-        let frame = Array(FrameBuffer.encode(request.frame, allocator: ByteBufferAllocator()).readableBytesView)
+        let frame = Array(GossipFrameDecoder.encode(request.frame, allocator: ByteBufferAllocator()).readableBytesView)
         try await withNodes([one]) {
             for _ in 0..<2 {
                 let stream = try await RawGossipConnection.connect(to: seed)

@@ -27,9 +27,16 @@ struct JoiningTests {
         let three = try TestNode("three", seeds: [seed])
         let key = BackendKey(rawValue: 7)
         two.load.withLockedValue {
-            $0 = LoadReport(counts: [.init(key: key, inFlight: 5)], inFlight: 5, connections: 9, accepted: 11)
+            $0 = LoadReport(
+                backendCounts: [.init(key: key, inFlight: 5)],
+                inFlight: 5,
+                sharedSocketConnections: 9,
+                acceptCounter: 11
+            )
         }
-        two.healthReports.withLockedValue { $0 = [HealthReport(key: key, isUp: true, streak: 3, ageMilliseconds: 10)] }
+        two.healthReports.withLockedValue {
+            $0 = [HealthReport(key: key, isUp: true, consecutiveResults: 3, ageMilliseconds: 10)]
+        }
         try await two.start()
         try await three.start()
         try await withNodes([one, two, three]) {
@@ -41,15 +48,15 @@ struct JoiningTests {
                 #expect(node.observed.value.othersWhenJoined.contains("one"))
             }
             for node in [one, three] {
-                try await node.observed.until { told in
-                    told.loads[two.identity]?.contains { $0.counts.first?.inFlight == 5 } ?? false
+                try await node.observed.until { observations in
+                    observations.loads[two.identity]?.contains { $0.backendCounts.first?.inFlight == 5 } ?? false
                 }
                 try await node.observed.until {
                     $0.healthReports[two.identity]?.contains { $0.key == key && $0.isUp } ?? false
                 }
             }
             let member = await one.service.report().members.first { $0.identity.name == "two" }
-            #expect(member?.inFlight == 5 && member?.connections == 9 && member?.accepted == 11)
+            #expect(member?.inFlight == 5 && member?.connections == 9 && member?.acceptCounter == 11)
             #expect(member?.timeSinceLastSeen.map { $0 < .seconds(5) } ?? false)
             #expect(member?.metadata.zone == "here")
         }
@@ -81,11 +88,13 @@ struct JoiningTests {
             let key = BackendKey(rawValue: 7)
             for streak in 1...3 as ClosedRange<UInt16> {
                 two.healthReports.withLockedValue {
-                    $0 = [HealthReport(key: key, isUp: streak != 2, streak: streak, ageMilliseconds: 0)]
+                    $0 = [HealthReport(key: key, isUp: streak != 2, consecutiveResults: streak, ageMilliseconds: 0)]
                 }
                 two.service.healthReportsChanged()
-                try await one.observed.until { told in
-                    told.healthReports[two.identity]?.contains { $0.isUp == (streak != 2) && $0.streak == streak }
+                try await one.observed.until { observations in
+                    observations.healthReports[two.identity]?.contains {
+                        $0.isUp == (streak != 2) && $0.consecutiveResults == streak
+                    }
                         ?? false
                 }
             }

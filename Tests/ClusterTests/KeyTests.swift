@@ -11,16 +11,16 @@ struct KeyTests {
         let directory = try TestStateDirectory()
         let one = try TestNode("one", security: directory.writeKeys(1))
         let seed = try await one.start()
-        let stranger = try TestNode("two", seeds: [seed], security: directory.writeKeys(2, name: "other.key"))
-        try await stranger.start()
-        try await withNodes([one, stranger]) {
+        let foreignNode = try TestNode("two", seeds: [seed], security: directory.writeKeys(2, name: "other.key"))
+        try await foreignNode.start()
+        try await withNodes([one, foreignNode]) {
             // The node tries TCP to join and UDP to probe.
-            for transport in TrafficCount.Transport.allCases {
+            for transport in GossipTrafficCount.Transport.allCases {
                 try await one.log.until("fault=unknown_key", "transport=\(transport.rawValue)")
             }
-            try await stranger.log.until("without responding: this node has a different key")
+            try await foreignNode.log.until("without responding: this node has a different key")
             #expect(one.observed.value.view?.members.count == 1)
-            #expect(stranger.observed.value.joins == 0 && stranger.observed.value.view?.members.count == 1)
+            #expect(foreignNode.observed.value.joins == 0 && foreignNode.observed.value.view?.members.count == 1)
         }
     }
 
@@ -30,11 +30,13 @@ struct KeyTests {
         let security = try directory.writeKeys(1)
         let members = [try TestNode("one", security: security), try TestNode("two", security: security)]
         let seeds = [try await members[0].start(), try await members[1].start()]
-        let stranger = try TestNode("three", seeds: seeds, security: directory.writeKeys(2, name: "other.key"))
-        try await stranger.start()
-        try await withNodes(members + [stranger]) {
+        let foreignNode = try TestNode("three", seeds: seeds, security: directory.writeKeys(2, name: "other.key"))
+        try await foreignNode.start()
+        try await withNodes(members + [foreignNode]) {
             for member in members { try await member.untilDropped(.tcp, .unknownKey, atLeast: 4) }
-            #expect(stranger.log.lines.count { $0.contains("without responding: this node has a different key") } == 1)
+            #expect(
+                foreignNode.log.lines.count { $0.contains("without responding: this node has a different key") } == 1
+            )
             for member in members {
                 #expect(
                     member.log.lines.count { $0.contains("fault=unknown_key") && $0.contains("transport=tcp") } == 1
@@ -44,19 +46,19 @@ struct KeyTests {
     }
 
     @Test("a joining node does not take unanswered queries for a key mismatch")
-    func unansweredQueries() async throws {
+    func queriesWithoutResponse() async throws {
         let one = try TestNode("one")
         let seed = try await one.start()
         let two = try TestNode("two", seeds: [seed])
         try await two.start()
         try await withNodes([one, two]) {
             try await two.observed.until {
-                $0.joins > 0 && $0.others == ["one"] && $0.view?.commonProtocol == GossipProtocol.current
+                $0.joins > 0 && $0.others == ["one"] && $0.view?.minProtocolVersion == GossipProtocolVersion.current
             }
-            let runner = two.service.runner
+            let runner = two.service.gossipDriver
             try await runner.eventLoop.submit { runner.isJoined = false }.get()
             for _ in 0..<4 {
-                #expect(await two.service.queryPeers([]) == [PeerQueryReply(member: "one", outcome: .noResponse)])
+                #expect(await two.service.queryPeers([]) == [PeerQueryReply(memberName: "one", outcome: .noResponse)])
             }
             #expect(!two.log.lines.contains { $0.contains("has a different key") })
         }

@@ -11,15 +11,15 @@ struct LookupTests {
     private func node(
         _ name: String,
         seeds: [ClusterSettings.Seed],
-        asking names: Watched<[String: PeerAddress]>
+        resolving names: Watched<[String: PeerAddress]>
     ) throws -> TestNode {
-        var lookup = SeedLookup.Options()
+        var lookup = SeedResolver.Options()
         lookup.interval = .milliseconds(100)
         lookup.retryInterval = .milliseconds(100)
         lookup.resolve = { seeds in
-            SeedTable.LookupResult(
+            SeedAddressTable.LookupResult(
                 addresses: seeds.map { seed in
-                    names.value[seed.host].map { .success([$0]) } ?? .failure(.init(text: "unknown"))
+                    names.value[seed.host].map { .success([$0]) } ?? .failure(.init(message: "unknown"))
                 },
                 hostAddresses: []
             )
@@ -30,11 +30,11 @@ struct LookupTests {
     @Test("a seed name is resolved repeatedly, before and after it leads to a member")
     func lookUpAgain() async throws {
         let one = try TestNode("one")
-        let place = try await one.start()
+        let address = try await one.start()
         let nobody = try await RecordingUDPRelay.open()
         let names = Watched<[String: PeerAddress]>([:])
         let seeds = [ClusterSettings.Seed(host: "seed.example", port: 7_946)]
-        let two = try self.node("two", seeds: seeds, asking: names)
+        let two = try self.node("two", seeds: seeds, resolving: names)
         try await two.start()
         try await withNodes([one, two]) {
             try await two.log.until("cannot resolve cluster seed", "seed.example", "unknown")
@@ -44,7 +44,7 @@ struct LookupTests {
             try await two.observed.until { $0.view != nil }
             try await nobody.received.until { !$0.isEmpty }
             #expect(two.observed.value.joins == 0)
-            let right = PeerAddress(try SocketAddress(ipAddress: place.host, port: place.port))
+            let right = PeerAddress(try SocketAddress(ipAddress: address.host, port: address.port))
             names.change { $0["seed.example"] = right }
             try await two.observed.until { $0.joins == 1 }
             try await two.untilOthers("one")

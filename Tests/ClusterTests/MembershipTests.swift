@@ -31,7 +31,7 @@ struct MembershipTests {
         let seed = try await one.start()
         let first = try SocketAddress(ipAddress: Loopback.host(), port: 0)
         let two = try TestNode("two", seeds: [seed], security: security, bind: first)
-        let place = try await two.start()
+        let address = try await two.start()
         let three = try TestNode("three", seeds: [seed], security: security)
         try await three.start()
         try await two.untilOthers("one", "three")
@@ -39,7 +39,7 @@ struct MembershipTests {
         try await one.stop()
         try await two.stop()
         try await three.observed.until { $0.state(of: "two") == .left }
-        let bind = try SocketAddress(ipAddress: place.host, port: place.port)
+        let bind = try SocketAddress(ipAddress: address.host, port: address.port)
         let again = try TestNode("two", epoch: 2_000, seeds: [seed], security: security, bind: bind)
         try await again.start()
         try await withNodes([three, again]) {
@@ -79,8 +79,9 @@ struct MembershipTests {
         let after = try TestNode("two", epoch: 2_000, seeds: [seed], security: security)
         try await after.start()
         try await withNodes([one, after]) {
-            try await one.observed.until { told in
-                told.view?.liveMembers.contains { $0.identity == MemberIdentity(name: "two", epoch: 2_000) } ?? false
+            try await one.observed.until { observations in
+                observations.view?.liveMembers.contains { $0.identity == MemberIdentity(name: "two", epoch: 2_000) }
+                    ?? false
             }
             #expect(one.observed.value.gone == [identity])
             try await after.untilOthers("one")
@@ -98,8 +99,8 @@ struct MembershipTests {
             two.service.setMetadata(
                 MemberMetadata(host: "host", zone: "here", version: "1", isReady: true, isDraining: true)
             )
-            try await one.observed.until { told in
-                told.view?.members.contains {
+            try await one.observed.until { observations in
+                observations.view?.members.contains {
                     $0.identity.name == "two" && $0.metadata.isReady && $0.metadata.isDraining
                 }
                     ?? false
@@ -162,8 +163,9 @@ struct MembershipTests {
         try await after.start()
         try await withNodes([one, after]) {
             try await after.log.until("rejoining with a new epoch")
-            try await one.observed.until { told in
-                told.view?.liveMembers.contains { $0.identity == MemberIdentity(name: "two", epoch: 2_001) } ?? false
+            try await one.observed.until { observations in
+                observations.view?.liveMembers.contains { $0.identity == MemberIdentity(name: "two", epoch: 2_001) }
+                    ?? false
             }
             try await after.untilOthers("one")
             #expect(after.observed.value.names.isEmpty)
@@ -175,7 +177,7 @@ struct MembershipTests {
         let directory = try TestStateDirectory()
         let security = try directory.writeKeys(1)
         var settings = TestNode.gossip
-        settings.deadRetention = .milliseconds(200)
+        settings.deadMemberRetention = .milliseconds(200)
         let one = try TestNode("one", security: security, gossip: settings)
         let seed = try await one.start()
         let before = try TestNode("two", epoch: 2_000, seeds: [seed], security: security)
@@ -186,8 +188,9 @@ struct MembershipTests {
         let after = try TestNode("two", epoch: 1_000, seeds: [seed], security: security, wallClock: { 1_500 })
         try await after.start()
         try await withNodes([one, after]) {
-            try await one.observed.until { told in
-                told.view?.liveMembers.contains { $0.identity == MemberIdentity(name: "two", epoch: 2_001) } ?? false
+            try await one.observed.until { observations in
+                observations.view?.liveMembers.contains { $0.identity == MemberIdentity(name: "two", epoch: 2_001) }
+                    ?? false
             }
             try await after.untilOthers("one")
         }
@@ -201,7 +204,7 @@ struct MembershipTests {
         try await two.start()
         try await withNodes([one, two]) {
             try await two.untilOthers("one")
-            let runner = one.service.runner
+            let runner = one.service.gossipDriver
             try await runner.eventLoop.submit { runner.transport.socket?.close() }.get()
             try await one.log.until("cluster UDP socket failed")
             let views = two.observed.value.loads.values.map(\.count).reduce(0, +)
@@ -214,15 +217,16 @@ struct MembershipTests {
         let one = try TestNode("one")
         let seed = try await one.start()
         let two = try TestNode("two", seeds: [seed])
-        let place = try await two.start()
+        let address = try await two.start()
         try await one.untilOthers("two")
         // From now on its datagrams go elsewhere, and it cannot open its socket again.
-        let runner = two.service.runner
+        let runner = two.service.gossipDriver
         try await runner.eventLoop.submit { runner.transport.socket?.close() }.get()
-        let wire = try await RecordingUDPRelay.open(port: place.port)
+        let wire = try await RecordingUDPRelay.open(port: address.port)
         try await withNodes([one, two]) {
-            try await one.observed.until { told in
-                told.view?.members.contains { $0.identity.name == "two" && $0.isTCPOnly && $0.state == .alive } ?? false
+            try await one.observed.until { observations in
+                observations.view?.members.contains { $0.identity.name == "two" && $0.isTCPOnly && $0.state == .alive }
+                    ?? false
             }
             try await one.log.until("member is reachable over TCP but not UDP")
             #expect(one.observed.value.gone.isEmpty)

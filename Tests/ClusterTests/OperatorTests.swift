@@ -46,23 +46,25 @@ struct OperatorTests {
         try await three.start()
         try await withNodes([one, two]) {
             try await one.observed.until {
-                $0.view?.liveMembers.count == 3 && $0.view?.commonProtocol == GossipProtocol.current
+                $0.view?.liveMembers.count == 3 && $0.view?.minProtocolVersion == GossipProtocolVersion.current
             }
             let long = [UInt8](repeating: 65, count: 1_000_000)
             #expect(
                 await one.service.queryPeers(long) == [
-                    PeerQueryReply(member: "three", outcome: .responded(long + Array("three".utf8))),
-                    PeerQueryReply(member: "two", outcome: .responded(long + Array("two".utf8))),
+                    PeerQueryReply(memberName: "three", outcome: .responded(long + Array("three".utf8))),
+                    PeerQueryReply(memberName: "two", outcome: .responded(long + Array("two".utf8))),
                 ]
             )
             #expect(
-                await one.service.queryPeers([], of: ["two"]) == [PeerQueryReply(member: "two", outcome: .noResponse)]
+                await one.service.queryPeers([], named: ["two"]) == [
+                    PeerQueryReply(memberName: "two", outcome: .noResponse)
+                ]
             )
             // The killed node still counts as a member but does not respond.
             try await three.kill()
             #expect(
-                await one.service.queryPeers([66], of: ["three"]) == [
-                    PeerQueryReply(member: "three", outcome: .noResponse)
+                await one.service.queryPeers([66], named: ["three"]) == [
+                    PeerQueryReply(memberName: "three", outcome: .noResponse)
                 ]
             )
         }
@@ -77,13 +79,13 @@ struct OperatorTests {
         try await two.start()
         try await withNodes([one, two]) {
             try await one.observed.until {
-                $0.view?.liveMembers.count == 2 && $0.view?.commonProtocol == GossipProtocol.current
+                $0.view?.liveMembers.count == 2 && $0.view?.minProtocolVersion == GossipProtocolVersion.current
             }
             async let first = one.service.surveyConnectivity()
             async let second = one.service.surveyConnectivity()
             for findings in await [first, second] {
                 #expect(findings?.members.map(\.name) == ["one", "two"])
-                #expect(findings?.workingPathCount == 2 && findings?.failedPaths == [])
+                #expect(findings?.workingNetworkPathCount == 2 && findings?.failedPaths == [])
             }
         }
     }

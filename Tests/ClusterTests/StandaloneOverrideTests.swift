@@ -95,7 +95,7 @@ struct StandaloneOverrideTests {
         let node = try await self.started(directory.path)
         try await node.log.until("cannot read the overrides file", "it is a directory")
         #expect(await node.service.setOverride(self.weight, value: 9))
-        #expect(await node.service.waitUntilSaved(.override)?.contains("not overwriting") == true)
+        #expect(await node.service.waitUntilOverridesSaved(.override)?.contains("not overwriting") == true)
         await node.service.close()
         #expect(directory.names == ["overrides-one.txt"])
     }
@@ -104,12 +104,14 @@ struct StandaloneOverrideTests {
     func rewriteLaterLines() async throws {
         let directory = try TestStateDirectory()
         let lines = [Array("max_connections 5 5.0 - one api b".utf8)]
-        let text = OverrideFileContents(unknownLines: lines).bytes(.override)
+        let text = BackendOverrideFileContents(unknownLines: lines).serialized(as: .override)
         try directory.write("overrides-one.txt", String(decoding: text, as: UTF8.self))
         let node = try await self.started(directory.path)
         #expect(await node.service.setOverride(self.drain, value: 1))
         await node.service.close()
-        let found = OverrideFile(.override, in: directory.path, nodeName: "one").read(adoptsOthers: false)
+        let found = BackendOverrideFile(.override, in: directory.path, nodeName: "one").read(
+            adoptsOtherNodesFiles: false
+        )
         #expect(found.contents.unknownLines == lines)
         #expect(found.contents.overrides.map(\.subject) == [self.drain])
     }
@@ -119,7 +121,7 @@ struct StandaloneOverrideTests {
         let directory = try TestStateDirectory()
         let before = try await self.started(directory.path)
         #expect(await before.service.setOverride(self.drain, value: 1))
-        #expect(await before.service.waitUntilSaved(.override) == nil)
+        #expect(await before.service.waitUntilOverridesSaved(.override) == nil)
         await before.service.close()
         let after = try await self.started(directory.path, "two")
         #expect(self.active(after) == [self.drain: 1])
@@ -138,7 +140,7 @@ struct StandaloneOverrideTests {
         }
         #expect(self.active(node) == [self.weight: 20])
         #expect(
-            await node.service.waitUntilSaved(.override)
+            await node.service.waitUntilOverridesSaved(.override)
                 == "/nonexistent/overrides-one.txt: open: No such file or directory"
         )
         await node.service.close()

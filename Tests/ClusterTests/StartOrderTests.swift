@@ -11,18 +11,18 @@ struct StartOrderTests {
     )
     func anyOrder(order: [Int]) async throws {
         // The NAT addresses are known before the nodes start.
-        let fronts = [try await TestNAT.open(), try await TestNAT.open(), try await TestNAT.open()]
+        let nats = [try await TestNAT.open(), try await TestNAT.open(), try await TestNAT.open()]
         let names = ["one", "two", "three"]
         let nodes = try names.enumerated().map { index, name in
-            try TestNode(name, seeds: fronts.map(\.seed), advertise: fronts[index].address)
+            try TestNode(name, seeds: nats.map(\.seed), advertise: nats[index].address)
         }
-        for index in order { try fronts[index].forward(to: try await nodes[index].start()) }
+        for index in order { try nats[index].forward(to: try await nodes[index].start()) }
         try await withNodes(nodes) {
             try await nodes[0].untilOthers("two", "three")
             try await nodes[1].untilOthers("one", "three")
             try await nodes[2].untilOthers("one", "two")
             for node in nodes { try await node.observed.until { $0.joins == 1 } }
         }
-        for front in fronts { await front.close() }
+        for nat in nats { await nat.close() }
     }
 }

@@ -9,13 +9,13 @@ import Testing
 struct TransferTests {
     private var hasty: GossipSettings {
         var settings = TestNode.gossip
-        settings.exchangeTimeout = .milliseconds(300)
+        settings.tcpRequestTimeout = .milliseconds(300)
         return settings
     }
 
     private func count(
         _ node: TestNode,
-        _ direction: TrafficCount.Direction,
+        _ direction: GossipTrafficCount.Direction,
         _ outcome: String
     ) async -> UInt64 {
         await node.service.report().traffic
@@ -25,11 +25,16 @@ struct TransferTests {
     /// A valid request of about this size from an unknown node to an insecure cluster.
     private func request(_ name: String, size: Int) throws -> [UInt8] {
         let own = MemberIdentity(name: name, epoch: 5)
-        let max = GossipSettings().maxTransferBytes
-        var sealer = PacketSealer(localIdentity: own, cluster: "test", security: .insecure, maxTransfer: max)
+        let max = GossipSettings().maxTCPPayloadBytes
+        var sealer = GossipPacketEncryptor(
+            localIdentity: own,
+            cluster: "test",
+            security: .insecure,
+            maxTransferBytes: max
+        )
         let sealed = sealer.sealRequest([UInt8](repeating: 0, count: size))
         let frame = try #require(sealed).frame
-        return Array(FrameBuffer.encode(frame, allocator: ByteBufferAllocator()).readableBytesView)
+        return Array(GossipFrameDecoder.encode(frame, allocator: ByteBufferAllocator()).readableBytesView)
     }
 
     @Test("a seed that accepts the connection but never responds times out")
@@ -54,14 +59,14 @@ struct TransferTests {
             ("oversized", Array("HTTP/1.1 400 Bad Request\r\n\r\n".utf8)),
         ] as [(String, [UInt8])]
     )
-    func badSeed(fault: String, words: [UInt8]) async throws {
+    func badSeed(failure: String, words: [UInt8]) async throws {
         let bad = try await FixedReplyServer.open(replying: words)
         let node = try TestNode("one", seeds: [bad.seed], gossip: self.hasty)
         try await node.start()
         try await withNodes([node]) {
-            try await node.log.until("fault=\(fault)", "transport=tcp")
+            try await node.log.until("fault=\(failure)", "transport=tcp")
             try await bad.record.until { $0.closed >= 1 }
-            #expect(await self.count(node, .in, fault) >= 1)
+            #expect(await self.count(node, .in, failure) >= 1)
             #expect(node.observed.value.joins == 0)
         }
         await bad.close()
@@ -84,10 +89,10 @@ struct TransferTests {
     @Test("a slow request gets no extra time")
     func trickle() async throws {
         let node = try TestNode("one", gossip: self.hasty)
-        let place = try await node.start()
+        let boundAddress = try await node.start()
         let bytes = try self.request("slow", size: 4_000)
         try await withNodes([node]) {
-            let stream = try await RawGossipConnection.connect(to: place)
+            let stream = try await RawGossipConnection.connect(to: boundAddress)
             let sender = Task {
                 for byte in bytes {
                     try await stream.send([byte])
@@ -105,15 +110,15 @@ struct TransferTests {
     @Test("incomplete requests share a memory limit, and the largest is evicted")
     func sharedMemory() async throws {
         var settings = TestNode.gossip
-        settings.maxTransferBytes = 1 << 20
+        settings.maxTCPPayloadBytes = 1 << 20
         let node = try TestNode("one", gossip: settings)
-        let place = try await node.start()
+        let boundAddress = try await node.start()
         try await withNodes([node]) {
             // All but the last byte of each: there is room for no more than four of them.
             let bytes = try self.request("big", size: 1_000_000)
             var streams: [RawGossipConnection] = []
             for _ in 0..<5 {
-                let stream = try await RawGossipConnection.connect(to: place)
+                let stream = try await RawGossipConnection.connect(to: boundAddress)
                 // One of them is cut short; which one depends on whose bytes are read first.
                 try? await stream.send(Array(bytes.dropLast()))
                 streams.append(stream)
@@ -121,7 +126,7 @@ struct TransferTests {
             try await node.log.until("cluster connection closed without a complete request", "outcome=refused")
             #expect(streams.count { $0.isClosed.value } <= 2)
             // Stalled requests do not block a complete one.
-            let last = try await RawGossipConnection.connect(to: place)
+            let last = try await RawGossipConnection.connect(to: boundAddress)
             try await last.send(bytes)
             try await last.isClosed.until { $0 }
             #expect(await self.count(node, .in, "taken") == 1)
@@ -136,17 +141,22 @@ struct TransferTests {
         let address = try SocketAddress(ipAddress: silent.seed.host, port: silent.seed.port)
         let begun = try await loop.submit {
             let client = GossipTCPClient(maxFrameSize: 1_000, timeout: .seconds(30), eventLoop: loop)
-            let begun = (0..<GossipTCPClient.maxExchanges + 3).map { _ in
-                client.startExchange(to: address, request: [1], precheck: { _ in nil }, completion: { _ in })
+            let begun = (0..<GossipTCPClient.maxConcurrentRequests + 3).map { _ in
+                client.startExchange(
+                    to: address,
+                    request: [1],
+                    validateResponseHeader: { _ in nil },
+                    completion: { _ in }
+                )
             }
             return (begun, NIOLoopBound(client, eventLoop: loop))
         }.get()
-        #expect(begun.0.filter { $0 }.count == GossipTCPClient.maxExchanges)
+        #expect(begun.0.filter { $0 }.count == GossipTCPClient.maxConcurrentRequests)
         #expect(begun.0.suffix(3) == [false, false, false])
-        try await silent.record.until { $0.opened == GossipTCPClient.maxExchanges }
+        try await silent.record.until { $0.opened == GossipTCPClient.maxConcurrentRequests }
         // All exchanges are cancelled on shutdown.
         try await loop.submit { begun.1.value.cancelAll() }.get()
-        try await silent.record.until { $0.closed == GossipTCPClient.maxExchanges }
+        try await silent.record.until { $0.closed == GossipTCPClient.maxConcurrentRequests }
         await silent.close()
     }
 }

@@ -22,8 +22,8 @@ import Testing
         let configuration = try load(yaml("auto"))
         #expect(configuration.listeners[0].tls?.acmeNames == ["www.a.example", "a.example"])
         #expect(configuration.listeners[0].tls?.certificates == [])
-        #expect(configuration.certificates == ACMESettings(email: "ops@a.example"))
-        #expect(configuration.certificates?.acmeServer.url == "https://acme-v02.api.letsencrypt.org/directory")
+        #expect(configuration.acme == ACMESettings(contactEmail: "ops@a.example"))
+        #expect(configuration.acme?.acmeServer.directoryURL == "https://acme-v02.api.letsencrypt.org/directory")
     }
 
     @Test func namesMayBeListedBesideFiles() throws {
@@ -50,19 +50,24 @@ import Testing
             {authority: {url: "https://ca.example/dir", ca: /ca.pem}, account: {key_id: k, hmac_file: /key},
              dns: {exec: {present: /a, cleanup: /b}, wait: 5s}, profile: shortlived, chain: ISRG Root X1}
             """
-        let read = try #require(try load(yaml("{auto: ['*.a.example']}", section)).certificates)
-        #expect(read.acmeServer == .init(url: "https://ca.example/dir", caFile: "/ca.pem"))
-        #expect(read.account == .init(keyID: "k", keyFile: "/key"))
-        #expect(read.dns == .init(provider: .programs(present: "/a", cleanup: "/b"), propagationDelay: .seconds(5)))
-        #expect(read.email == nil && read.profile == "shortlived" && read.chain == "ISRG Root X1")
+        let read = try #require(try load(yaml("{auto: ['*.a.example']}", section)).acme)
+        #expect(read.acmeServer == .init(directoryURL: "https://ca.example/dir", caFile: "/ca.pem"))
+        #expect(read.externalAccount == .init(keyID: "k", keyFile: "/key"))
         #expect(
-            try load(yaml("auto", "{dns: {exec: /hook}}")).certificates?.dns
+            read.dnsChallenge == .init(provider: .programs(present: "/a", cleanup: "/b"), propagationDelay: .seconds(5))
+        )
+        #expect(
+            read.contactEmail == nil && read.certificateProfile == "shortlived"
+                && read.preferredChainRootName == "ISRG Root X1"
+        )
+        #expect(
+            try load(yaml("auto", "{dns: {exec: /hook}}")).acme?.dnsChallenge
                 == .init(provider: .programs(present: "/hook", cleanup: "/hook"))
         )
         let server = "{dns: {server: 10.0.0.53, key_name: apus, key_file: /key}}"
         #expect(
-            try load(yaml("auto", server)).certificates?.dns?.provider
-                == .server(.init(address: .ip("10.0.0.53", port: 53), keyName: "apus", keyFile: "/key"))
+            try load(yaml("auto", server)).acme?.dnsChallenge?.provider
+                == .server(.init(address: .ip("10.0.0.53", port: 53), tsigKeyName: "apus", tsigKeyFile: "/key"))
         )
     }
 
@@ -78,7 +83,7 @@ import Testing
         ("auto", "{authority: {url: 'http://ca.example'}}", "must be a URL that begins with https://"),
         ("auto", "{challenge: http}", "http-01"),
         ("auto", "{profile: ''}", "must be an ACME profile name"),
-        ("auto", "{challenge: http-01, dns: {exec: /hook}}", "exclude each other"),
+        ("auto", "{challenge: http-01, dns: {exec: /hook}}", "are mutually exclusive"),
         ("auto", "{dns: {}}", "the program that sets and removes TXT records"),
     ])
     func reportsErrors(tls: String, section: String, text: String) {
@@ -102,7 +107,7 @@ import Testing
                   \(plain.map { "plain: {address: \"\($0)\", pool: main}" } ?? "")
                 pools: {main: {backends: ["127.0.0.1:8000"]}}
                 """
-            ).certificates?.challenges
+            ).acme?.challenges
         }
         #expect(try chosen("{}") == challenges)
         #expect(try chosen("{challenge: tls-alpn-01}") == [.tls])

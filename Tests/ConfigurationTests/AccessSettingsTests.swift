@@ -23,17 +23,17 @@ struct AccessSettingsTests {
         let routes = try load(yaml).listeners[0].routes
         #expect(routes[0] == Route(match: routes[0].match, pool: 0))
         let tokens = Route.JWTAuth(
-            keys: .file("/k"),
+            jwksLocation: .file("/k"),
             issuers: ["i"],
             audiences: ["a", "b"],
             leeway: .seconds(60),
             claimHeaders: [Route.HeaderLine(name: "x-u", value: "sub")]
         )
         #expect(routes[1].authentication == .token(tokens))
-        #expect(routes[1].cors == Route.CORS(origins: ["https://a.example"]))
+        #expect(routes[1].cors == Route.CORS(allowedOrigins: ["https://a.example"]))
         #expect(routes[1].requestHeaders.set == [Route.HeaderLine(name: "x-request-id", value: "${request_id}")])
         #expect(routes[2].authentication == nil && routes[2].cors != nil)
-        #expect(routes[3].authentication == .basicAuth(Route.BasicAuth(file: "/etc/apus/users")))
+        #expect(routes[3].authentication == .basicAuth(Route.BasicAuth(usersFile: "/etc/apus/users")))
         #expect(routes[3].requestHeaders.set.isEmpty && routes[3].responseHeaders.set.count == 1)
     }
 
@@ -54,19 +54,24 @@ struct AccessSettingsTests {
                     pool: api
             """
         let routes = try load(yaml).listeners[0].routes
-        var passwords = Route.BasicAuth(users: ["alice": "{PLAIN}a"], userHeader: "X-User")
+        var passwords = Route.BasicAuth(passwordHashesByUser: ["alice": "{PLAIN}a"], userHeader: "X-User")
         passwords.realm = "Team"
         #expect(routes[0].authentication == .basicAuth(passwords))
-        let open = Route.CORS(methods: ["GET"], headers: ["x-a"], exposedHeaders: ["x-b"], maxAge: .seconds(600))
+        let open = Route.CORS(
+            allowedMethods: ["GET"],
+            allowedHeaders: ["x-a"],
+            exposedHeaders: ["x-b"],
+            maxAge: .seconds(600)
+        )
         #expect(routes[0].cors == open)
         let service = Route.ForwardAuth(
-            pool: 1,
+            poolIndex: 1,
             path: "/verify?a=b",
-            copiedHeaders: ["Remote-User"],
+            copiedResponseHeaders: ["Remote-User"],
             loginURL: "https://auth.example/"
         )
         #expect(routes[1].authentication == .forwardAuth(service))
-        #expect(routes[1].cors?.allowsCredentials == true && routes[1].cors?.origins?.count == 2)
+        #expect(routes[1].cors?.allowsCredentials == true && routes[1].cors?.allowedOrigins?.count == 2)
     }
 
     @Test(
@@ -75,25 +80,25 @@ struct AccessSettingsTests {
             ("auth_basic: /a", "did you mean \"basic_auth\"?"),
             ("basic_auth: users", "must be the absolute path of an htpasswd file"),
             ("basic_auth: {realm: a}", "needs either 'users_file'"),
-            ("basic_auth: {users_file: /a, user_header: Host}", "host cannot be changed here"),
-            ("basic_auth: /a, jwt: {jwks_file: /b}", "basic_auth and jwt exclude each other; keep one"),
+            ("basic_auth: {users_file: /a, user_header: Host}", "the Host header cannot be changed here"),
+            ("basic_auth: /a, jwt: {jwks_file: /b}", "basic_auth and jwt are mutually exclusive; keep one"),
             ("forward_auth: {path: /}", "required key is missing; the pool of the auth service"),
             ("forward_auth: {pool: ap}", "did you mean"),
             ("forward_auth: {pool: api, path: verify}", "must be a path such as"),
             ("forward_auth: {pool: api, login_url: //evil}", "must be a URL or a path"),
             ("jwt: {issuer: a}", "the JWKS file that verifies tokens"),
-            ("jwt: {jwks_file: /a, jwks_url: \"https://a/b\"}", "exclude each other; keep one"),
+            ("jwt: {jwks_file: /a, jwks_url: \"https://a/b\"}", "are mutually exclusive; keep one"),
             ("jwt: {jwks_url: a.example/keys}", "must be a URL such as"),
             ("forward_auth: {pool: api, sign_in: /a, login_url: /b}", "is an older name for login_url"),
             ("forward_auth: {pool: api, login_for: people}", "must be browsers, all or none"),
-            ("forward_auth: {pool: api, return_to: url}", "has no effect without login_url"),
+            ("forward_auth: {pool: api, return_to: url}", "has no effect without 'login_url'"),
             ("jwt: {jwks_file: /a, query: \"\"}", "must be the name of a parameter"),
             ("cors: {methods: GET}", "required key is missing; the allowed origins"),
             ("cors: {origins: a.example}", "must be an origin such as"),
             ("cors: {origins: \"https://a.example/\"}", "an origin must not have a path"),
             ("cors: {origins: \"https://*a.example\"}", "* is allowed only as the first label"),
             ("cors: {origins: \"*\", credentials: true}", "would let any website send requests"),
-            ("cors: {origins: [\"*\", \"https://a.example\"]}", "leave the others out"),
+            ("cors: {origins: [\"*\", \"https://a.example\"]}", "remove the other entries"),
         ]
     )
     func reportsErrors(keys: String, expected: String) {
@@ -118,8 +123,8 @@ struct AccessSettingsTests {
             ("address: \"10.0.0.1:443\", tls: {certificates: /a}", false), ("socket: http", true),
         ]
     )
-    func plaintextWarning(place: String, isWarned: Bool) throws {
-        let yaml = "pools: {a: {backends: x:1}}\nlisteners: {web: {\(place), basic_auth: /u, pool: a}}\n"
+    func plaintextWarning(listenerKeys: String, isWarned: Bool) throws {
+        let yaml = "pools: {a: {backends: x:1}}\nlisteners: {web: {\(listenerKeys), basic_auth: /u, pool: a}}\n"
         var warnings: [String] = []
         _ = try Configuration.load(
             yaml: yaml,

@@ -36,4 +36,11 @@ import Testing
         let found = try warnings("routes: [\(protected), {match: {host: a.test}, files: {folder: /srv, \(keys)}}]")
         #expect(found.compactMap { $0.firstMatch(of: #/ as (\S+) without/#).map { String($0.1) } }.first == alias)
     }
+
+    @Test(arguments: [("", 1), ("openid: {},", 0), ("openid: off,", 0)])
+    func aRouteWithOnlyJWTLacksTheListenersAllow(keys: String, count: Int) throws {
+        let openid = "openid: {issuer: 'https://login.test', client_id: a, allow: {groups: [ops]}}"
+        let found = try warnings("\(openid), routes: [{\(keys) jwt: {jwks_url: 'https://login.test/k'}, pool: a}]")
+        #expect(found.count { $0.contains("allows every valid JWT") } == count)
+    }
 }

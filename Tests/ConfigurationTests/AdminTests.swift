@@ -19,9 +19,9 @@ struct AdminTests {
     func defaults() throws {
         for text in [Sample.minimal, Sample.root("admin: {address: \"127.0.0.1:9901\"}", "metrics: off")] {
             let configuration = try load(text)
-            #expect(configuration.admin == .ip("127.0.0.1", port: 9901))
+            #expect(configuration.adminAddress == .ip("127.0.0.1", port: 9901))
             #expect(configuration.adminAccess == .init())
-            #expect(configuration.metrics == nil)
+            #expect(configuration.metricsAddress == nil)
         }
     }
 
@@ -37,17 +37,17 @@ struct AdminTests {
                 "metrics: {address: \"0.0.0.0:9903\"}"
             )
         )
-        #expect(configuration.admin == .unix("/run/apus/admin.sock"))
+        #expect(configuration.adminAddress == .unix("/run/apus/admin.sock"))
         #expect(
             configuration.adminAccess
                 == .init(
-                    otherAddresses: [.ip("0.0.0.0", port: 9901)],
-                    hosts: ["lb.example.com", "lb-1"],
+                    additionalListenAddresses: [.ip("0.0.0.0", port: 9901)],
+                    allowedHostNames: ["lb.example.com", "lb-1"],
                     tokenFile: "/etc/apus/admin.token",
-                    commands: .socket
+                    commandPolicy: .socket
                 )
         )
-        #expect(configuration.metrics == .ip("0.0.0.0", port: 9903))
+        #expect(configuration.metricsAddress == .ip("0.0.0.0", port: 9903))
     }
 
     @Test("token file errors are reported at the key")
@@ -57,7 +57,7 @@ struct AdminTests {
                 yaml: Sample.root("admin: {address: \"127.0.0.1:1\", token_file: /t}"),
                 file: "apus.yaml",
                 checkRegex: { _ in nil },
-                checkFile: { $0 == .adminTokens("/t") ? [FileProblem("/t: is empty")] : [] }
+                checkFile: { $0 == .adminTokens("/t") ? [ReferencedFileDiagnostic("/t: is empty")] : [] }
             )
             Issue.record("taken")
         } catch {
@@ -122,7 +122,7 @@ struct AdminTests {
 
     @Test("the highest per-instance port limits the instance number")
     func instances() throws {
-        #expect(try load(Sample.root("admin: off")).maxAdminInstance == nil)
-        #expect(try load(Sample.root("metrics: {address: \"127.0.0.1:65530\"}")).maxAdminInstance == 6)
+        #expect(try load(Sample.root("admin: off")).maxInstanceNumberWithValidPorts == nil)
+        #expect(try load(Sample.root("metrics: {address: \"127.0.0.1:65530\"}")).maxInstanceNumberWithValidPorts == 6)
     }
 }

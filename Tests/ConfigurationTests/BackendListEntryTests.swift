@@ -6,11 +6,11 @@ import Testing
 struct BackendListEntryTests {
     private func read(_ text: String) -> [String] {
         do throws(ConfigurationErrors) {
-            return try BackendListEntry.list(bytes: Array(text.utf8), file: "web.yaml").map { backend in
+            return try BackendListEntry.parseList(bytes: Array(text.utf8), file: "web.yaml").map { backend in
                 let keys = [
                     backend.weight.map { "weight \($0)" }, backend.maxConnections.map { "max \($0)" },
-                    backend.zone.map { "zone \($0)" }, backend.backup.map { "backup \($0)" },
-                    backend.addresses.map { "\($0)" },
+                    backend.zone.map { "zone \($0)" }, backend.backupLevel.map { "backup \($0)" },
+                    backend.addressSelection.map { "\($0)" },
                 ]
                 return ([backend.name, backend.address.text] + keys.compactMap(\.self)).joined(separator: " ")
             }
@@ -116,15 +116,15 @@ struct BackendListEntryTests {
 
     @Test("unset values come from the pool's list entry")
     func defaults() {
-        var template = Pool.Backend.template
+        var template = Pool.Backend.externalListDefaults
         (template.weight, template.maxConnections, template.zone) = (5, 7, "z")
-        (template.backup, template.addresses) = (3, .one)
+        (template.backupLevel, template.addressSelection) = (3, .one)
         var listed = BackendListEntry(name: "a", address: .host("a", port: 1))
         var expected = template
         (expected.name, expected.address) = ("a", .host("a", port: 1))
         #expect(listed.makeBackend(template) == expected)
-        (listed.weight, listed.backup) = (0, 0)
-        (expected.weight, expected.backup) = (0, 0)
+        (listed.weight, listed.backupLevel) = (0, 0)
+        (expected.weight, expected.backupLevel) = (0, 0)
         #expect(listed.makeBackend(template) == expected)
     }
 }

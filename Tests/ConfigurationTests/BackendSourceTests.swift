@@ -16,13 +16,13 @@ struct BackendSourceTests {
             [a:1, {address: "b:1", backup: true}, {address: "c:1", backup: 2}, {address: "d:1", backup: false}]
             """
         )
-        #expect(pool.backends.map(\.backup) == [0, 1, 2, 0])
+        #expect(pool.backends.map(\.backupLevel) == [0, 1, 2, 0])
     }
 
     @Test("a host name uses all its addresses by default")
     func addresses() throws {
         let pool = try pool(#"[a:1, {address: "b:1", addresses: one}, {address: "c:1", addresses: all}]"#)
-        #expect(pool.backends.map(\.addresses) == [.all, .one, .all])
+        #expect(pool.backends.map(\.addressSelection) == [.all, .one, .all])
     }
 
     @Test(
@@ -37,7 +37,7 @@ struct BackendSourceTests {
     func alone(backends: String, kind: Pool.BackendSource.Kind) throws {
         let pool = try pool(backends)
         #expect(pool.backends == [])
-        #expect(pool.sources == [Pool.BackendSource(kind: kind, template: .template)])
+        #expect(pool.backendSources == [Pool.BackendSource(kind: kind, backendDefaults: .externalListDefaults)])
     }
 
     @Test("a list entry sets defaults for its backends")
@@ -46,17 +46,17 @@ struct BackendSourceTests {
             "[a:1, {srv: x, weight: 5, max_connections: 7, zone: z, backup: 3, addresses: one}, b:1, {file: /x, weight: 0}]"
         )
         #expect(pool.backends.map(\.name) == ["a:1", "b:1"])
-        #expect(pool.sources.map(\.kind) == [.srvRecords("x"), .file("/x")])
-        var template = Pool.Backend.template
+        #expect(pool.backendSources.map(\.kind) == [.srvRecords("x"), .file("/x")])
+        var template = Pool.Backend.externalListDefaults
         (template.weight, template.maxConnections, template.zone) = (5, 7, "z")
-        (template.backup, template.addresses) = (3, .one)
-        #expect(pool.sources[0].template == template)
-        #expect(pool.sources[1].template.weight == 0)
+        (template.backupLevel, template.addressSelection) = (3, .one)
+        #expect(pool.backendSources[0].backendDefaults == template)
+        #expect(pool.backendSources[1].backendDefaults.weight == 0)
     }
 
     @Test("a list file is passed to the file validator")
     func checked() throws {
-        var files: [ConfiguredFile] = []
+        var files: [ReferencedFile] = []
         let yaml = Sample.backends("backends: {file: /x}")
         _ = try Configuration.load(yaml: yaml, file: "") { _ in
             nil
@@ -75,7 +75,7 @@ struct BackendSourceTests {
             yaml: yaml,
             file: "apus.yaml",
             checkRegex: { _ in nil },
-            warn: { warnings.append("\($0.location.column) \($0.path)") }
+            warn: { warnings.append("\($0.location.column) \($0.keyPath)") }
         )
         #expect(warnings == ["31 pools.api.backends[2]"])
     }
@@ -130,7 +130,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.backends("backends: [{file: /x}, {file: /x}]"),
             "7:28",
-            "pools.api.backends[1]: pools.api.backends[0] has the same list; remove one"
+            "pools.api.backends[1]: pools.api.backends[0] refers to the same backend list; remove one"
         ),
         ErrorCase(
             Sample.backends("backends: [{weight: 0, address: a:1}, {weight: 0, address: b:1}]"),

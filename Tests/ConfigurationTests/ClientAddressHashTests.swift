@@ -16,24 +16,26 @@ import Testing
             .network(bytes: documentation + zeros[4...], prefix: 32), .network(bytes: zeros[1...] + [1], prefix: 128),
             .unix, .network(bytes: [0, 0, 0, 0], prefix: 0),
         ]
-        #expect(listener.acceptProxy == expected)
+        #expect(listener.proxyProtocolSenders == expected)
         #expect(listener.trustedProxies == [.network(bytes: [10, 1, 0, 0], prefix: 16)])
     }
 
     @Test(arguments: ["apus", "lb-1.example", "edge.example:80", "\"[::1]:80\""])
     func viaNameIsOptional(name: String) throws {
-        #expect(try load(Sample.listener("via: \(name)")).listeners[0].via == name.filter { $0 != "\"" })
-        #expect(try load(Sample.minimal).listeners[0].via == nil)
+        #expect(try load(Sample.listener("via: \(name)")).listeners[0].viaPseudonym == name.filter { $0 != "\"" })
+        #expect(try load(Sample.minimal).listeners[0].viaPseudonym == nil)
     }
 
     @Test func noProxyIsTrustedByDefault() throws {
         let configuration = try load(Sample.minimal)
-        #expect(configuration.listeners[0].acceptProxy.isEmpty && configuration.listeners[0].trustedProxies.isEmpty)
-        #expect(configuration.pools[0].sendProxy == nil && configuration.pools[0].sticky == nil)
+        #expect(
+            configuration.listeners[0].proxyProtocolSenders.isEmpty && configuration.listeners[0].trustedProxies.isEmpty
+        )
+        #expect(configuration.pools[0].proxyProtocolVersion == nil && configuration.pools[0].stickySessions == nil)
     }
 
     @Test func stickyCookieHasDefaults() throws {
-        let sticky = try load(Sample.pool("sticky: {cookie: {}}")).pools[0].sticky
+        let sticky = try load(Sample.pool("sticky: {cookie: {}}")).pools[0].stickySessions
         let cookie = StickySettings.Cookie(
             name: "apus-api",
             ttl: nil,
@@ -63,13 +65,14 @@ import Testing
             domain: "example.com"
         )
         #expect(
-            pool.sticky == StickySettings(kind: .cookie(cookie), keyFile: "/etc/apus/sticky.key", drainDeadline: .zero)
+            pool.stickySessions
+                == StickySettings(kind: .cookie(cookie), keyFile: "/etc/apus/sticky.key", drainDeadline: .zero)
         )
-        #expect(pool.sendProxy == .v2)
+        #expect(pool.proxyProtocolVersion == .v2)
     }
 
     @Test func anApplicationsCookieIsNamed() throws {
-        let sticky = try load(Sample.pool("sticky: {app_cookie: {name: SESSIONID}}")).pools[0].sticky
+        let sticky = try load(Sample.pool("sticky: {app_cookie: {name: SESSIONID}}")).pools[0].stickySessions
         #expect(sticky?.kind == .appCookie("SESSIONID"))
     }
 
@@ -79,6 +82,6 @@ import Testing
             "[10.0.0.1:8000]",
             with: "[10.0.0.1:8000]\n    sticky: {cookie: {}, key_file: /etc/apus/sticky.key}"
         )
-        #expect(try load(yaml).pools[0].sticky?.keyFile == "/etc/apus/sticky.key")
+        #expect(try load(yaml).pools[0].stickySessions?.keyFile == "/etc/apus/sticky.key")
     }
 }

@@ -9,12 +9,18 @@ import Testing
     func requests() throws {
         #expect(try load(Sample.minimal).listeners[0].clientLimit == nil)
         let plain = try load(Sample.listener("client_limit: {connections: 20}")).listeners[0]
-        #expect(plain.clientLimit == ClientLimit(connections: 20, key: .clientIP, except: []))
+        #expect(
+            plain.clientLimit == ClientConcurrencyLimit(maxConnections: 20, clientKey: .clientIP, exemptAddresses: [])
+        )
         let line = "client_limit: {connections: 3, key: {header: X-Key}, except: 10.0.0.0/8}"
-        let expected = ClientLimit(connections: 3, key: .header("x-key"), except: [Self.office])
+        let expected = ClientConcurrencyLimit(
+            maxConnections: 3,
+            clientKey: .header("x-key"),
+            exemptAddresses: [Self.office]
+        )
         #expect(try load(Sample.routes("- {pool: api, \(line)}")).listeners[0].routes[0].clientLimit == expected)
         let rate = try load(Sample.listener("rate_limit: {requests: 9, except: [10.0.0.0/8]}")).listeners[0].rateLimit
-        #expect(rate?.except == [Self.office])
+        #expect(rate?.exemptAddresses == [Self.office])
     }
 
     @Test("TCP and UDP limits are keyed by address", arguments: [("tcp", "connections"), ("udp", "sessions")])
@@ -26,9 +32,15 @@ import Testing
                 "client_limit: {\(unit): 5, except: 10.0.0.0/8}"
             )
         ).listeners[0]
-        let rate = RateLimit(requests: 10, period: .seconds(2), burst: 20, key: .clientIP, except: [Self.office])
+        let rate = RateLimit(
+            requestsPerPeriod: 10,
+            period: .seconds(2),
+            burst: 20,
+            bucketKey: .clientIP,
+            exemptAddresses: [Self.office]
+        )
         #expect(listener.rateLimit == rate)
-        #expect(listener.clientLimit == ClientLimit(connections: 5, except: [Self.office]))
+        #expect(listener.clientLimit == ClientConcurrencyLimit(maxConnections: 5, exemptAddresses: [Self.office]))
     }
 
     @Test("invalid settings are reported", arguments: errorCases)
@@ -39,7 +51,7 @@ import Testing
             Sample.listener("client_limit: {key: client_ip}"),
             "8:19",
             """
-            listeners.web.client_limit.connections: required key is missing; how many one client may have at a time, \
+            listeners.web.client_limit.connections: required key is missing; the concurrency limit per client, \
             such as 20
             """
         ),

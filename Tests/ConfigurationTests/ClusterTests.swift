@@ -7,8 +7,8 @@ import Testing
         let cluster = try #require(try load(Sample.root("cluster: {key_file: /etc/apus/cluster.key}")).cluster)
         #expect(cluster.name == "apus")
         #expect(cluster.address == .ip("0.0.0.0", port: 7946))
-        #expect(cluster.advertise == nil)
-        #expect(cluster.join == [])
+        #expect(cluster.advertisedAddress == nil)
+        #expect(cluster.seedAddresses == [])
         #expect(cluster.security == .keyFile("/etc/apus/cluster.key"))
         #expect(cluster.gossipInterval == .milliseconds(100))
         #expect(cluster.joinTimeout == .seconds(10))
@@ -22,7 +22,7 @@ import Testing
 
     @Test func aSingleSeedNeedsNoList() throws {
         let cluster = try load(Sample.root(#"cluster: {insecure: true, join: "[fe80::1%eth0]:7946"}"#)).cluster
-        #expect(cluster?.join == [.ip("fe80::1%eth0", port: 7946)])
+        #expect(cluster?.seedAddresses == [.ip("fe80::1%eth0", port: 7946)])
     }
 
     @Test func theKernelMayChooseThePort() throws {
@@ -38,18 +38,18 @@ import Testing
         #expect(cluster.forInstance(1) == cluster)
         let third = cluster.forInstance(3)
         #expect(third.address == .ip("::", port: 7948))
-        #expect(third.advertise == .ip("10.0.0.5", port: 7948))
-        #expect(third.join == cluster.join)
+        #expect(third.advertisedAddress == .ip("10.0.0.5", port: 7948))
+        #expect(third.seedAddresses == cluster.seedAddresses)
     }
 
     @Test func portRangeLimitsInstances() {
         var cluster = Example.cluster
         #expect(cluster.maxInstanceNumber == 65_535 - 7_946 + 1)
-        cluster.advertise = .ip("10.0.0.5", port: 65_534)
+        cluster.advertisedAddress = .ip("10.0.0.5", port: 65_534)
         #expect(cluster.maxInstanceNumber == 2)
-        #expect(cluster.forInstance(2).advertise == .ip("10.0.0.5", port: 65_535))
+        #expect(cluster.forInstance(2).advertisedAddress == .ip("10.0.0.5", port: 65_535))
         // An out-of-range instance clamps the port.
-        #expect(cluster.forInstance(100).advertise == .ip("10.0.0.5", port: 65_535))
+        #expect(cluster.forInstance(100).advertisedAddress == .ip("10.0.0.5", port: 65_535))
     }
 
     @Test func severalErrorsOfASectionAreAllReported() {

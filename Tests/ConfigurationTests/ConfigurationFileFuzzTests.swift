@@ -13,14 +13,14 @@ import Testing
         ]
 
     /// A valid file with random mutations, including moved lines.
-    private static func file(_ maker: inout FuzzInputGenerator) -> [UInt8] {
+    private static func file(_ generator: inout FuzzInputGenerator) -> [UInt8] {
         var text = Array(Example.text.utf8)
-        if maker.chance(20) {
+        if generator.chance(20) {
             let lines = text.split(separator: UInt8(ascii: "\n"))
-            let place = maker.below(text.count)
-            text.insert(contentsOf: maker.element(lines) + [UInt8(ascii: "\n")], at: place)
+            let offset = generator.below(text.count)
+            text.insert(contentsOf: generator.element(lines) + [UInt8(ascii: "\n")], at: offset)
         }
-        return maker.mutated(text, changes: 5, pieces: Self.pieces)
+        return generator.mutated(text, changes: 5, pieces: Self.pieces)
     }
 
     /// The result of loading a file.
@@ -41,11 +41,11 @@ import Testing
 
     @Test func aFileLoadsOrHasErrorsWithValidLocations() async throws {
         var loaded = 0
-        try await checkProperty(400) { maker in
-            let bytes = Self.file(&maker)
-            let part = maker.mutated("pools: {web: {backends: [10.0.0.1:80]}}\n", pieces: Self.pieces)
+        try await checkProperty(400) { generator in
+            let bytes = Self.file(&generator)
+            let part = generator.mutated("pools: {web: {backends: [10.0.0.1:80]}}\n", pieces: Self.pieces)
             let texts = [
-                "apus.yaml": (try? SourceText.decoded(bytes)) ?? String(decoding: bytes, as: UTF8.self),
+                "apus.yaml": (try? YAMLSourceText.decoded(bytes)) ?? String(decoding: bytes, as: UTF8.self),
                 "part.yaml": part,
             ]
             let host = FakeHost(files: ["part.yaml": part, "secret": "x\n"], variables: ["A": "a"])
@@ -56,8 +56,8 @@ import Testing
             try #require(!errors.isEmpty)
             for error in errors {
                 let text = try #require(texts[error.file], "\(error)")
-                let end = SourceText.clamp(SourceLocation(line: .max, column: 1), to: text)
-                let line = SourceText.line(error.location.line, of: text)
+                let end = YAMLSourceText.clamp(SourceLocation(line: .max, column: 1), to: text)
+                let line = YAMLSourceText.line(error.location.line, of: text)
                 try #require((1...end.line).contains(error.location.line), "\(error)")
                 try #require((1...line.unicodeScalars.count + 1).contains(error.location.column), "\(error)")
                 try #require(!error.message.contains("\n"), "\(error)")
@@ -67,9 +67,10 @@ import Testing
     }
 
     @Test func encodingAndLineEndingsDoNotMatter() async throws {
-        try await checkProperty(150) { maker in
+        try await checkProperty(150) { generator in
             // Leading NULs or a BOM would change the detected encoding.
-            guard let text = String(validating: Self.file(&maker), as: UTF8.self), !text.unicodeScalars.contains("\r"),
+            guard let text = String(validating: Self.file(&generator), as: UTF8.self),
+                !text.unicodeScalars.contains("\r"),
                 !text.unicodeScalars.contains("\0"), !text.unicodeScalars.contains("\u{FEFF}")
             else { return }
             let expected = Self.load(Array(text.utf8))

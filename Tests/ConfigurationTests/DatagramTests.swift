@@ -10,21 +10,21 @@ import Testing
             "timeouts: {idle: 5s}"
         )
         let listener = try load(yaml).listeners[0]
-        #expect(listener.sessions == .init(limit: 100, responses: 1))
+        #expect(listener.udpSessionLimits == .init(maxConcurrentSessions: 100, expectedResponsesPerDatagram: 1))
         #expect(listener.timeouts.idle == .seconds(5))
         #expect(listener.routes == [Route(match: Route.Match(), pool: 0)])
     }
 
     @Test func omittedKeysHaveDefaults() throws {
         let listener = try load(Sample.listener("protocol: udp")).listeners[0]
-        #expect(listener.sessions == .init(limit: 16_384, responses: nil))
+        #expect(listener.udpSessionLimits == .init(maxConcurrentSessions: 16_384, expectedResponsesPerDatagram: nil))
         #expect(listener.timeouts.idle == .seconds(60))
-        #expect(try load(Sample.listener("protocol: http")).listeners[0].sessions == nil)
+        #expect(try load(Sample.listener("protocol: http")).listeners[0].udpSessionLimits == nil)
     }
 
     @Test func aSharedSocketRequiresIndependentDatagrams() throws {
         let yaml = Sample.listener("protocol: udp", "socket: dns", "sessions: {responses: 0}")
-        #expect(try load(yaml).listeners[0].socket == "dns")
+        #expect(try load(yaml).listeners[0].systemdSocketName == "dns")
     }
 
     /// A DNS server listens on both UDP and TCP.

@@ -4,26 +4,29 @@ import Testing
 
 /// The section `docker`.
 @Suite struct DockerSectionTests {
-    private func docker(_ text: String) throws -> DockerSource? {
+    private func docker(_ text: String) throws -> DockerSourceSettings? {
         try load(Sample.minimal + "docker: \(text)\n").docker
     }
 
     @Test func itNamesAnEngineAndListeners() throws {
         #expect(try load(Sample.minimal).docker == nil)
         #expect(
-            try docker("{listener: web}") == DockerSource(engine: .unix("/run/docker.sock"), listeners: ["web"])
+            try docker("{listener: web}")
+                == DockerSourceSettings(engineAddress: .unix("/run/docker.sock"), listenerNames: ["web"])
         )
         #expect(
-            try docker("{socket: /run/user/1000/docker.sock, listener: [web]}")?.engine
+            try docker("{socket: /run/user/1000/docker.sock, listener: [web]}")?.engineAddress
                 == .unix("/run/user/1000/docker.sock")
         )
-        #expect(try docker("{url: 'http://127.0.0.1:2375', listener: web}")?.engine == .ip("127.0.0.1", port: 2375))
-        #expect(try docker("{url: 'http://proxy/', listener: web}")?.engine == .host("proxy", port: 80))
-        #expect(try docker("{url: 'http://[::1]:2375', listener: web}")?.engine == .ip("::1", port: 2375))
+        #expect(
+            try docker("{url: 'http://127.0.0.1:2375', listener: web}")?.engineAddress == .ip("127.0.0.1", port: 2375)
+        )
+        #expect(try docker("{url: 'http://proxy/', listener: web}")?.engineAddress == .host("proxy", port: 80))
+        #expect(try docker("{url: 'http://[::1]:2375', listener: web}")?.engineAddress == .ip("::1", port: 2375))
     }
 
     @Test(arguments: [
-        ("{}", "docker.listener: required key is missing; which of the listeners gets the containers' routes"),
+        ("{}", "docker.listener: required key is missing; the listener that serves the containers' routes"),
         ("{listener: wep}", #"docker.listener: no listener is named "wep"; did you mean "web"?"#),
         (
             "{listener: web, socket: docker.sock}",
@@ -32,13 +35,13 @@ import Testing
         ),
         (
             "{listener: web, socket: /run/docker.sock, url: 'http://a:1'}",
-            "docker.socket: socket and url exclude each "
-                + "other; keep one"
+            "docker.socket: 'socket' and 'url' are mutually "
+                + "exclusive; keep one"
         ),
         (
             "{listener: web, url: 'https://a:1'}",
             "docker.url: must begin with http://, since Apus has no client "
-                + "certificate for the engine; use a socket proxy"
+                + "certificate for Docker; use a socket proxy"
         ),
         ("{listener: web, url: 'http://a:1/v1'}", #"docker.url: must have no path; remove "/v1""#),
     ])

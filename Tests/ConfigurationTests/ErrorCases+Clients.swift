@@ -5,7 +5,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.listener("via: two words"),
             "8:10",
-            "listeners.web.via: must be a name for this node, such as apus, got \"two words\"; use letters, digits, - and ."
+            "listeners.web.via: must be a proxy name for the Via header, such as apus, got \"two words\"; use letters, digits, - and ."
         ),
         ErrorCase(
             Sample.listener("trusted_headers: x-real-ip"),
@@ -75,7 +75,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.pool("protocol: h2", "send_proxy: v1"),
             "9:17",
-            "pools.api.send_proxy: an h2 connection serves many clients; remove 'send_proxy'"
+            "pools.api.send_proxy: an h2 connection is shared by many clients, but a PROXY header names one client; remove 'send_proxy'"
         ),
         ErrorCase(
             Sample.pool("concurrent_streams: 5"),
@@ -96,7 +96,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.pool("sticky: {cookie: {}, app_cookie: {name: SID}}"),
             "8:38",
-            "pools.api.sticky.app_cookie: cookie and app_cookie exclude each other; remove one"
+            "pools.api.sticky.app_cookie: 'cookie' and 'app_cookie' are mutually exclusive; remove one"
         ),
         ErrorCase(
             Sample.pool("sticky: {app_cookie: {}}"),
@@ -117,7 +117,7 @@ extension ErrorMessageTests {
             Sample.pool("sticky: {cookie: {secure: false, same_site: none}}"),
             "8:49",
             """
-            pools.api.sticky.cookie.same_site: browsers require SameSite=None cookies to be Secure; remove secure: false
+            pools.api.sticky.cookie.same_site: browsers need SameSite=None cookies to be Secure; remove 'secure: false'
             """
         ),
         ErrorCase(
@@ -132,7 +132,7 @@ extension ErrorMessageTests {
             Sample.pool("sticky: {cookie: {name: __Secure-a, secure: false}}"),
             "8:29",
             """
-            pools.api.sticky.cookie.name: a __Secure- cookie must be Secure; remove secure: false
+            pools.api.sticky.cookie.name: a __Secure- cookie must be Secure; remove 'secure: false'
             """
         ),
         ErrorCase(

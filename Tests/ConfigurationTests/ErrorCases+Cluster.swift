@@ -33,7 +33,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.root("cluster: {key_file: /etc/apus/cluster.key, insecure: true}"),
             "8:54",
-            "cluster.insecure: key_file and insecure: true exclude each other; remove one"
+            "cluster.insecure: 'key_file' and 'insecure: true' are mutually exclusive; remove one"
         ),
         ErrorCase(Sample.root("cluster: {insecure: 1}"), "8:21", "cluster.insecure: must be true or false, got 1"),
         ErrorCase(
@@ -76,8 +76,8 @@ extension ErrorMessageTests {
             Sample.root("cluster: {insecure: true, address: unix:/run/apus.sock}"),
             "8:36",
             """
-            cluster.address: must be an IP address with a port, got "unix:/run/apus.sock"; members talk over the \
-            network; write an IP address and a port
+            cluster.address: must be an IP address with a port, got "unix:/run/apus.sock"; members cannot use Unix \
+            sockets; write an IP address and a port
             """
         ),
         ErrorCase(
@@ -167,7 +167,7 @@ extension ErrorMessageTests {
             Sample.root("cluster: {insecure: true, join: [/run/apus.sock]}"),
             "8:34",
             """
-            cluster.join[0]: must be HOST:PORT, got "/run/apus.sock"; members talk over the network; write an IP \
+            cluster.join[0]: must be HOST:PORT, got "/run/apus.sock"; members cannot use Unix sockets; write an IP \
             address and a port
             """
         ),

@@ -25,14 +25,14 @@ extension ErrorMessageTests {
             "9:13",
             """
             listeners.web.socket: is shared by all instances, which would each get some of a client's datagrams; set \
-            sessions.responses if datagrams are independent, or use only an address
+            sessions.responses if datagrams are independent, or use 'address' without 'socket'
             """
         ),
         ErrorCase(
             Sample.pools + "listeners:\n  web: {address: unix:/run/a, protocol: udp, pool: api}\n",
             "5:18",
             """
-            listeners.web.address: must be an IP address with a port, got "unix:/run/a"; UDP has no Unix sockets
+            listeners.web.address: must be an IP address with a port, got "unix:/run/a"; a UDP listener cannot use a Unix socket
             """
         ),
         ErrorCase(

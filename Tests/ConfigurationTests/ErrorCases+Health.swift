@@ -72,7 +72,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.pool("health_check: {headers: {Host: a}}"),
             "8:30",
-            "pools.api.health_check.headers.Host: host cannot be set in 'headers'; use the 'host' key"
+            "pools.api.health_check.headers.Host: the Host header cannot be set in 'headers'; use the 'host' key"
         ),
         ErrorCase(
             Sample.pool("health_check: {headers: {Content-Length: 5}}"),
@@ -103,7 +103,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.pool("health_check: {expect: {regex: a, hex: 00}}"),
             "8:28",
-            "pools.api.health_check.expect: must have exactly one of hex and regex"
+            "pools.api.health_check.expect: must have exactly one of 'hex' and 'regex'"
         ),
         ErrorCase(
             Sample.pool("health_check: {interval: 0ms}"),

@@ -18,7 +18,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.listener("routes: [{pool: api}]"),
             "7:11",
-            "listeners.web.pool: pool and routes exclude each other; make the pool the last of the routes"
+            "listeners.web.pool: 'pool' and 'routes' are mutually exclusive; move the pool into a final route"
         ),
         ErrorCase(
             Sample.pools + "listeners:\n  web:\n    address: 0.0.0.0:8080\n",
@@ -28,7 +28,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.pools + "listeners:\n  web:\n    pool: api\n",
             "6:5",
-            "listeners.web.address: required key is missing; where it listens, such as 0.0.0.0:8080"
+            "listeners.web.address: required key is missing; the address to listen on, such as 0.0.0.0:8080"
         ),
         ErrorCase(
             Sample.pools + "listeners: {}\n",
@@ -88,8 +88,8 @@ extension ErrorMessageTests {
             Sample.address("0.0.0.0:80\n    socket: http") + "  two: {socket: http, pool: api}\n",
             "9:17",
             """
-            listeners.two.socket: http is taken by listeners.web.socket; each needs a socket unit of its own, with \
-            another FileDescriptorName=
+            listeners.two.socket: http is taken by listeners.web.socket; each needs a separate socket unit with a \
+            unique FileDescriptorName=
             """
         ),
     ]
@@ -204,7 +204,7 @@ extension ErrorMessageTests {
             "6:14",
             """
             listeners.web.address: must be an IP address with a port, or unix:PATH, got "http://0.0.0.0:80"; \
-            leave the scheme and the path out
+            remove the URL scheme and path
             """
         ),
         ErrorCase(

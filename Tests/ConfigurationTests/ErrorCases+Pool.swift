@@ -25,7 +25,7 @@ extension ErrorMessageTests {
             Sample.pool("hash_key: path"),
             "8:15",
             """
-            pools.api.hash_key: only consistent_hash and maglev have a hash_key, the algorithm is round_robin; \
+            pools.api.hash_key: hash_key applies only to consistent_hash and maglev, but the algorithm is round_robin; \
             remove it or change the algorithm
             """
         ),
@@ -38,7 +38,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.pool("algorithm: maglev", "hash_key: {header: a, cookie: b}"),
             "9:15",
-            "pools.api.hash_key: must have exactly one of header, cookie and json_pointer"
+            "pools.api.hash_key: must have exactly one of 'header', 'cookie' and 'json_pointer'"
         ),
         ErrorCase(
             Sample.pool("algorithm: maglev", "hash_key: [{header: a, limit: 9B}]"),
@@ -48,12 +48,12 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.pool("algorithm: maglev", "hash_balance_factor: 1.25"),
             "9:26",
-            "pools.api.hash_balance_factor: is a percentage of the mean load; write 125"
+            "pools.api.hash_balance_factor: must be a percentage of the mean backend load, not a ratio; write 125"
         ),
         ErrorCase(
             Sample.pool("hash_balance_factor: 125"),
             "8:26",
-            "pools.api.hash_balance_factor: only consistent_hash and maglev have a hash_balance_factor, "
+            "pools.api.hash_balance_factor: hash_balance_factor applies only to consistent_hash and maglev, but "
                 + "the algorithm is round_robin; remove it or change the algorithm"
         ),
         ErrorCase(
@@ -203,7 +203,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.backends("backends: [10.0.0.1:80, 10.0.0.1:80]"),
             "7:29",
-            "pools.api.backends[1]: pools.api.backends[0] has the same address; remove one, or add their weights"
+            "pools.api.backends[1]: pools.api.backends[0] has the same address; remove one, or sum their weights"
         ),
         ErrorCase(
             Sample.backends("backends: [{name: a, address: 10.0.0.1:80}, {name: a, address: 10.0.0.2:80}]"),

@@ -85,7 +85,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.routes("- {match: {path: /a, path_prefix: /b}, pool: api}"),
             "8:17",
-            "listeners.web.routes[0].match: path and path_prefix exclude each other; keep one"
+            "listeners.web.routes[0].match: path and path_prefix are mutually exclusive; keep one"
         ),
         ErrorCase(
             Sample.routes("- {match: {path: a}, pool: api}"),
@@ -97,7 +97,7 @@ extension ErrorMessageTests {
             "8:24",
             """
             listeners.web.routes[0].match.path: must be a path such as /v1, got "/a?b=1"; a path cannot contain \
-            ? or #; use the query key for parameters
+            ? or #; use 'query' for parameters
             """
         ),
         ErrorCase(
@@ -130,7 +130,7 @@ extension ErrorMessageTests {
             "8:30",
             """
             listeners.web.routes[0].match.path_regex: must be a regular expression (PCRE2), got ""; it would \
-            match nothing but empty text
+            match only an empty string
             """
         ),
         ErrorCase(
@@ -192,7 +192,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.routes("- {match: {headers: {a: {prefix: b, exact: c}}}, pool: api}"),
             "8:31",
-            "listeners.web.routes[0].match.headers.a: must have exactly one of exact, prefix, regex and present"
+            "listeners.web.routes[0].match.headers.a: must have exactly one of 'exact', 'prefix', 'regex' and 'present'"
         ),
         ErrorCase(
             Sample.routes("- {match: {headers: {a: {prefx: b}}}, pool: api}"),
@@ -272,7 +272,7 @@ extension ErrorMessageTests {
             "8:24",
             """
             listeners.web.routes[0].match.host: must be a host such as api.example.com or "*.example.com", got \
-            "*."; leave the final dot out
+            "*."; remove the trailing dot
             """
         ),
         ErrorCase(
@@ -280,7 +280,7 @@ extension ErrorMessageTests {
             "8:24",
             """
             listeners.web.routes[0].match.host: must be a host such as api.example.com or "*.example.com", got \
-            "http://a"; leave the scheme and the path out
+            "http://a"; remove the URL scheme and path
             """
         ),
         ErrorCase(
@@ -288,7 +288,7 @@ extension ErrorMessageTests {
             "8:24",
             """
             listeners.web.routes[0].match.host: must be a host such as api.example.com or "*.example.com", got \
-            a.; leave the final dot out
+            a.; remove the trailing dot
             """
         ),
         ErrorCase(

@@ -4,7 +4,11 @@ extension ErrorMessageTests {
     }
 
     static let targets: [ErrorCase] = [
-        errorCase("- {pool: api, redirect: {scheme: https}}", 9, ": pool and redirect exclude each other; keep one"),
+        errorCase(
+            "- {pool: api, redirect: {scheme: https}}",
+            9,
+            ": pool and redirect are mutually exclusive; keep one"
+        ),
         errorCase(
             "- {pools: [{pool: apj, weight: 1}]}",
             25,
@@ -20,9 +24,13 @@ extension ErrorMessageTests {
         errorCase(
             "- {pools: [{pool: api, status: 500}]}",
             25,
-            ".pools[0].pool: pool and status exclude each other; keep one"
+            ".pools[0].pool: 'pool' and 'status' are mutually exclusive; keep one"
         ),
-        errorCase("- {pools: [{pool: api}, {pool: api}]}", 38, ".pools[1].pool: api is listed twice; add the weights"),
+        errorCase(
+            "- {pools: [{pool: api}, {pool: api}]}",
+            38,
+            ".pools[1].pool: api is listed twice; list it once with the sum of the weights"
+        ),
         errorCase("- {pool: api, split_key: path}", 32, ".split_key: has no effect without 'pools'; remove it"),
         errorCase(
             "- redirect: {}",
@@ -95,7 +103,7 @@ extension ErrorMessageTests {
         errorCase(
             "- {pool: api, request_headers: {set: {Host: b}}}",
             45,
-            ".request_headers.set.Host: host cannot be changed here; use rewrite: {host: ...}"
+            ".request_headers.set.Host: the Host header cannot be changed here; use rewrite: {host: ...}"
         ),
         errorCase(
             "- {pool: api, response_headers: {remove: [Transfer-Encoding]}}",
@@ -147,9 +155,13 @@ extension ErrorMessageTests {
         errorCase(
             "- {pool: api, timeouts: {connect: 1s}}",
             32,
-            ".timeouts.connect: unknown key; known keys are response, idle, body, tunnel, request"
+            ".timeouts.connect: unknown key; known keys are response, idle, body, tunnel, request, attempt"
         ),
-        errorCase("- {pool: api, upgrades: h2c}", 31, ".upgrades: h2c would let requests bypass the routes; remove it"),
+        errorCase(
+            "- {pool: api, upgrades: h2c}",
+            31,
+            ".upgrades: an upgrade to h2c would let later requests bypass the routes; remove it"
+        ),
         errorCase("- {pool: api, upgrades: [a/1, A/1]}", 37, #".upgrades[1]: "A/1" is listed twice; keep one"#),
         errorCase("- {pool: api, upgrades: [off]}", 32, ".upgrades[0]: must be a protocol such as websocket, got off"),
         errorCase(
@@ -177,12 +189,12 @@ extension ErrorMessageTests {
         errorCase(
             "- {pool: api, match: {body: {json_pointer: /a}}}",
             35,
-            ".match.body: must have exactly one of equals, prefix, regex and present"
+            ".match.body: must have exactly one of 'equals', 'prefix', 'regex' and 'present'"
         ),
         errorCase(
             "- {pool: api, match: {body: {equals: a}}}",
             44,
-            ".match.body.equals: needs json_pointer or form_field; only 'regex' can match the whole body"
+            ".match.body.equals: needs 'json_pointer' or 'form_field'; only 'regex' can match the whole body"
         ),
         errorCase(
             "- {pool: api, match: {body: {regex: \"(\"}}}",

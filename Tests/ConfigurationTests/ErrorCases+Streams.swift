@@ -25,12 +25,12 @@ extension ErrorMessageTests {
         ErrorCase(
             listener("pool: api", "tls: {certificates: [/a.pem], hsts: {}}"),
             "9:10",
-            "listeners.db.tls: hsts is for listeners with protocol: http; remove it"
+            "listeners.db.tls: 'hsts' applies only to HTTP listeners; remove it"
         ),
         ErrorCase(
             listener("pool: api", "routes: [{pool: api}]"),
             "8:11",
-            "listeners.db.pool: pool and routes exclude each other; make the pool the last of the routes"
+            "listeners.db.pool: 'pool' and 'routes' are mutually exclusive; move the pool into a final route"
         ),
         ErrorCase(
             listener("routes:", "- pool: api", "- match: {sni: a.example}", "  pool: api"),
@@ -70,7 +70,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.backends("backends: [unix:/run/app.sock]", "health_check: {port: 8081}"),
             "8:19",
-            #"pools.api.health_check: "unix:/run/app.sock" is a Unix socket; remove port"#
+            #"pools.api.health_check: "unix:/run/app.sock" is a Unix socket; remove 'port'"#
         ),
     ]
 }

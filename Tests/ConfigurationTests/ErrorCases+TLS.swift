@@ -7,8 +7,8 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.listener("tls: {}"),
             "8:10",
-            "listeners.web.tls.certificates: required key is missing; a listener with tls needs at least one, such as "
-                + "{certificate: FILE, key: FILE}, or auto"
+            "listeners.web.tls.certificates: required key is missing; a TLS listener needs a certificate, such as "
+                + "{certificate: FILE, key: FILE}, or 'auto'"
         ),
         ErrorCase(
             Sample.listener("tls: {certificates: []}"),
@@ -67,7 +67,7 @@ extension ErrorMessageTests {
         ErrorCase(
             listener("hsts: {max_age: 500ms}"),
             "8:51",
-            "listeners.web.tls.hsts.max_age: must be whole seconds, such as 31536000s; 0s lets browsers forget the host"
+            "listeners.web.tls.hsts.max_age: must be whole seconds, such as 31536000s; 0s clears the HSTS policy"
         ),
         ErrorCase(
             listener("handshakes: {limit: 0}"),
@@ -77,8 +77,8 @@ extension ErrorMessageTests {
         ErrorCase(
             listener("alpn: [h2]"),
             "8:10",
-            "listeners.web.tls: alpn is for listeners with protocol: tcp; remove it, and set http2: "
-                + "false for HTTP/1.1 only"
+            "listeners.web.tls: 'alpn' applies only to TCP listeners; remove it, and set 'http2: "
+                + "false' for HTTP/1.1 only"
         ),
     ]
 
@@ -111,7 +111,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.backends("backends: [\"unix:/run/a.sock\"]", "tls: {}"),
             "8:10",
-            #"pools.api.tls: needs server_name, since "unix:/run/a.sock" has neither a host name nor an IP address"#
+            #"pools.api.tls: needs 'server_name', since "unix:/run/a.sock" has no host name or IP"#
         ),
         ErrorCase(
             Sample.pool("tls: {verify: maybe}"),

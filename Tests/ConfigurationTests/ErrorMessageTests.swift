@@ -8,9 +8,9 @@ struct ErrorCase: CustomTestStringConvertible {
     var error: String
 
     /// Expects the error `PATH: MESSAGE` at `LINE:COLUMN`.
-    init(_ yaml: String, _ place: String, _ error: String) {
+    init(_ yaml: String, _ position: String, _ error: String) {
         self.yaml = yaml
-        self.error = "apus.yaml:\(place): error: \(error)"
+        self.error = "apus.yaml:\(position): error: \(error)"
     }
 
     var testDescription: String { error }

@@ -115,7 +115,7 @@ enum Example {
         var request = HealthCheck.Request(path: "/health?deep=1", host: "app.example", expectedStatuses: statuses)
         request.method = "POST"
         request.headers = [.init(name: "X-Probe", value: "a"), .init(name: "X-Probe", value: "b")]
-        request.expected = .regex("status: *(ok|fine)")
+        request.expectedBody = .regex("status: *(ok|fine)")
         return request
     }()
 
@@ -149,25 +149,25 @@ enum Example {
         ),
         passiveHealth: PassiveHealth(
             consecutiveFailures: 3,
-            statuses: [500...500, 502...504],
-            window: .seconds(300),
-            baseEjection: .seconds(1),
-            maxEjection: .seconds(60),
+            failureStatuses: [500...500, 502...504],
+            deduplicationWindow: .seconds(300),
+            baseEjectionTime: .seconds(1),
+            maxEjectionTime: .seconds(60),
             maxEjectedPercent: 100
         ),
-        keepalive: 0,
+        maxIdleConnections: 0,
         timeouts: .init(connect: .seconds(1), response: .seconds(3_600), idle: .seconds(86_400)),
-        queue: .init(limit: 0, timeout: .milliseconds(1)),
-        critical: true,
+        queue: .init(maxQueuedRequests: 0, timeout: .milliseconds(1)),
+        isRequiredForReadiness: true,
         slowStart: .init(window: .seconds(60)),
-        panicThreshold: 50
+        panicThresholdPercent: 50
     )
 
     static let cluster = Configuration.Cluster(
         name: "blue",
         address: .ip("::", port: 7946),
-        advertise: .ip("10.0.0.5", port: 7946),
-        join: [
+        advertisedAddress: .ip("10.0.0.5", port: 7946),
+        seedAddresses: [
             .ip("10.0.0.5", port: 7946), .ip("2001:db8::6", port: 7946), .host("lb-3.example", port: 7947),
         ],
         security: .keyFile("/etc/apus/cluster.key"),

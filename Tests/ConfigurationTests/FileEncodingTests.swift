@@ -93,6 +93,32 @@ import Testing
     func jsonStringsKeepTheirValue(text: String, value: String) throws {
         #expect(try YAMLDocument.read(Array(text.utf8), file: "a")?["a"]?.text == value)
         let list = #"[{"targets": ["192.0.2.1:80"], "labels": \#(text)}]"#
-        #expect(try BackendListEntry.list(bytes: Array(list.utf8), file: "a").count == 1)
+        #expect(try BackendListEntry.parseList(bytes: Array(list.utf8), file: "a").count == 1)
+    }
+
+    @Test(arguments: [("\n", "a\r\n\r\nb"), ("\r\n", "a\n\nb"), (" \n", "a"), ("\r", "a\r"), ("\r\r\n", "")])
+    func rawResponseHeadersEndAtTheFirstBlankLine(lineEnd: String, body: String) throws {
+        let text = ["", "HTTP/1.0 200 OK", "Content-Type:\ttext/plain", "", body].joined(separator: lineEnd)
+        let file = try #require(RawHTTPResponseFile(text))
+        #expect(file.headers.map { "\($0.name)=\($0.value)" } == ["content-type=text/plain"])
+        #expect(file.body == body)
+    }
+
+    @Test func leadingSpaceInASecretFileIsReported() {
+        struct IndentedSecret: ConfigurationEnvironment {
+            func readFile(at path: String) throws(ConfigurationFileReadError) -> [UInt8] { Array(" secret\n".utf8) }
+            func paths(matching pattern: String) -> [String] { [] }
+            func canonicalPath(of path: String) -> String { path }
+            func environmentVariable(_ name: String) -> String? { nil }
+        }
+        var warnings: [String] = []
+        _ = try? Configuration.load(
+            yaml: Sample.routes(#"- respond: {body: "${file:/a}"}"#),
+            file: "apus.yaml",
+            environment: IndentedSecret(),
+            checkRegex: { _ in nil },
+            warn: { warnings.append($0.description) }
+        )
+        #expect(warnings.contains { $0.contains("/a starts with a space") })
     }
 }

@@ -8,9 +8,13 @@ import Testing
     private func diagnostics(pool: String = "backends: [10.1.0.1:80]", route: String = "pool: app") throws -> [String] {
         let file = try load(Sample.minimal + "docker: {listener: web}\n")
         let yaml = "{pools: {app: {\(pool)}}, listeners: {web: {routes: [{match: {host: a.test}, \(route)}]}}}"
-        var merger = FragmentMerger()
+        var merger = ConfigFragmentMerger()
         let part = try ConfigurationFragment("container a", yaml: yaml)
-        let (whole, diagnostics) = merger.merge(FragmentTable([part]), to: file, checkRegex: { _ in nil }) { file in
+        let (whole, diagnostics) = merger.merge(
+            ConfigurationFragmentTable([part]),
+            into: file,
+            checkRegex: { _ in nil }
+        ) { file in
             // A fragment must not learn whether a file exists.
             Issue.record("\(file) is looked at")
             return []
@@ -46,7 +50,7 @@ import Testing
 
     @Test func theJWTErrorRecommendsNoForbiddenKey() throws {
         let found = try diagnostics(route: "pool: app, jwt: {issuer: a}").joined()
-        #expect(found.contains("configure jwt in the node's own file") && !found.contains("jwks"))
+        #expect(found.contains("configure jwt in the main file") && !found.contains("jwks"))
     }
 
     private static let rejection = ": allowed only in the node's own file; remove it here"
@@ -80,10 +84,10 @@ import Testing
             value: mapping("listeners", mapping("web", mapping("routes", .list([route])))),
             location: start
         )
-        var merger = FragmentMerger()
+        var merger = ConfigFragmentMerger()
         let file = try load("listeners: {web: {address: '0.0.0.0:80'}}\ndocker: {listener: web}\n")
-        let part = ConfigurationFragment(origin: "container a", creationTime: 0, tree: tree)
-        let (whole, diagnostics) = merger.merge(FragmentTable([part]), to: file) { _ in nil }
+        let part = ConfigurationFragment(origin: "container a", createdAtUnixSeconds: 0, tree: tree)
+        let (whole, diagnostics) = merger.merge(ConfigurationFragmentTable([part]), into: file) { _ in nil }
         #expect(whole.listeners[0].allRoutes.map(\.target) == [.respond(Route.DirectResponse(body: text))])
         #expect(diagnostics.map(\.isWarning) == [true])
     }

@@ -14,19 +14,19 @@ import Testing
         let all = "{service: a/b, annotations: {c.test/d: true}, controller: e.test/f, first_port: 30000}"
         let wanted = GatewaySettings(
             service: "a/b",
-            annotations: ["c.test/d": "true"],
-            controller: "e.test/f",
-            ports: 30_000..<31_000
+            serviceAnnotations: ["c.test/d": "true"],
+            controllerName: "e.test/f",
+            localPortRange: 30_000..<31_000
         )
         #expect(try load(file(all)).kubernetes?.gateways == wanted)
     }
 
     @Test(arguments: [
-        ("{}", "", ".service: required key is missing; the Service that leads to the nodes, such as apus/apus"),
+        ("{}", "", ".service: required key is missing; the Service that exposes the Apus pods, such as apus/apus"),
         ("{service: a/b, first_port: 65000}", "", ".first_port: must be 1024 to 64536, got 65000"),
         (
             "{service: a/b}", "health: {address: '0.0.0.0:20999'}",
-            ": needs the ports 20000 to 20999, but the node listens on 20999; choose another first_port"
+            ": reserves the ports 20000 to 20999 for Gateways, but the node already listens on 20999; choose another 'first_port'"
         ),
     ])
     func mistakesAreExplained(section: String, others: String, error: String) {

@@ -6,9 +6,9 @@ import Testing
     private static let tls = "tls: {certificates: [/etc/apus/a.pem]}"
 
     @Test func http3IsOptIn() throws {
-        #expect(try !load(Sample.listener(Self.tls)).listeners[0].http3)
+        #expect(try !load(Sample.listener(Self.tls)).listeners[0].isHTTP3Enabled)
         let listener = try load(Sample.listener(Self.tls, "http3: true")).listeners[0]
-        #expect(listener.http3 && listener.tls?.offersHTTP3 == true)
+        #expect(listener.isHTTP3Enabled && listener.tls?.offersHTTP3 == true)
     }
 
     @Test(arguments: [
@@ -31,8 +31,8 @@ import Testing
 
     @Test func aSystemdSocketNeedsAUDPPort() {
         func loads(datagrams: Set<String>?) -> Bool {
-            var host = HostInfo(sockets: ["https": [.ip("::", port: 443)]])
-            host.datagramSockets = datagrams
+            var host = LocalMachineInfo(systemdAddressesBySocketName: ["https": [.ip("::", port: 443)]])
+            host.systemdUDPSocketNames = datagrams
             let yaml = "listeners: {web: {socket: https, pool: api, http3: true, \(Self.tls)}}\n" + Sample.pools
             return (try? Configuration.load(yaml: yaml, file: "apus.yaml", host: host, checkRegex: { _ in nil })) != nil
         }

@@ -4,7 +4,7 @@ import Testing
 
 /// Resource exhaustion attacks on the parser; each must produce an error, and the suite must finish in seconds.
 @Suite struct HostileConfigurationTests {
-    private static let size = Configuration.fileSizeLimit
+    private static let size = Configuration.maxFileBytes
 
     private static func repeating(_ text: String, _ end: String = "") -> String {
         String(repeating: text, count: (size - end.utf8.count) / text.utf8.count) + end
@@ -48,7 +48,7 @@ import Testing
         }
         yaml += "\(key)*a40 : 1\n"
         let errors = failures(of: yaml)
-        #expect(errors.count { $0.hasSuffix("aliases expand to more than 100000 values; use fewer") } == 1)
+        #expect(errors.count { $0.hasSuffix("aliases expand to more than 100000 values; use fewer aliases") } == 1)
         #expect(errors.count < 100)
     }
 

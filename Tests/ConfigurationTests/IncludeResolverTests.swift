@@ -7,7 +7,7 @@ struct FakeHost: ConfigurationEnvironment {
     var files: [String: String] = [:]
     var variables: [String: String] = [:]
 
-    func bytes(of path: String) throws(UnreadableFile) -> [UInt8] {
+    func readFile(at path: String) throws(ConfigurationFileReadError) -> [UInt8] {
         if files.keys.contains(where: { $0.hasPrefix(path + "/") }) { throw .directory }
         guard let text = files[path] else { throw .failure("No such file or directory") }
         return Array(text.utf8)
@@ -22,9 +22,9 @@ struct FakeHost: ConfigurationEnvironment {
         }
     }
 
-    func identity(of path: String) -> String { path.replacing("/./", with: "/") }
+    func canonicalPath(of path: String) -> String { path.replacing("/./", with: "/") }
 
-    func variable(_ name: String) -> String? { variables[name] }
+    func environmentVariable(_ name: String) -> String? { variables[name] }
 
     /// Loads one of the files.
     func load(_ path: String, warn: (ConfigurationError) -> Void = { _ in }) throws(ConfigurationErrors)
@@ -105,14 +105,14 @@ struct FakeHost: ConfigurationEnvironment {
         let circle = host(["/etc/conf.d/1.yaml": "include: /etc/./apus.yaml\n" + Self.pool("b")])
         #expect(
             circle.failures(of: "/etc/apus.yaml") == [
-                "/etc/conf.d/1.yaml:1:10: error: include: /etc/./apus.yaml is the configuration itself; "
+                "/etc/conf.d/1.yaml:1:10: error: include: /etc/./apus.yaml is the main configuration file; "
                     + "include each file once, for example with conf.d/*.yaml"
             ]
         )
         let itself = FakeHost(files: ["apus.yaml": "include: \"*.yaml\"\n" + Sample.minimal])
         #expect(
             itself.failures(of: "apus.yaml") == [
-                "apus.yaml:1:10: error: include: apus.yaml is the configuration itself; include each file once, for "
+                "apus.yaml:1:10: error: include: apus.yaml is the main configuration file; include each file once, for "
                     + "example with conf.d/*.yaml"
             ]
         )
@@ -156,12 +156,12 @@ struct FakeHost: ConfigurationEnvironment {
     }
 
     @Test func allFilesTogetherHaveALimit() {
-        let long = "#" + String(repeating: "x", count: Configuration.fileSizeLimit / 2)
+        let long = "#" + String(repeating: "x", count: Configuration.maxFileBytes / 2)
         let host = host(["/etc/conf.d/1.yaml": long, "/etc/conf.d/2.yaml": long])
         #expect(
             host.failures(of: "/etc/apus.yaml") == [
-                "/etc/conf.d/2.yaml:1:1: error: must be at most 1 MiB with all files before it; "
-                    + "split the node's work or shorten the file"
+                "/etc/conf.d/2.yaml:1:1: error: must be at most 1 MiB together with the configuration files read before it; "
+                    + "shorten the file or split it across nodes"
             ]
         )
     }

@@ -6,8 +6,8 @@ import Testing
 struct IneffectiveSettingTests {
     /// Returns the key paths that have warnings, on a host where only `/state` is writable.
     private func warnings(_ listener: String = "pool: a", pool: String = "", rest: String = "") throws -> [String] {
-        var host = HostInfo()
-        host.directoryProblem = { $0 == "/state" ? nil : "No such file or directory" }
+        var host = LocalMachineInfo()
+        host.checkDirectoryWritable = { $0 == "/state" ? nil : "No such file or directory" }
         let yaml = """
             pools: {a: {backends: ['10.0.0.1:80'], \(pool)}}
             listeners: {web: {address: '0.0.0.0:80', \(listener)}}
@@ -20,7 +20,7 @@ struct IneffectiveSettingTests {
             environment: EmptyConfigurationEnvironment(),
             host: host,
             checkRegex: { _ in nil },
-            warn: { paths.append($0.path) }
+            warn: { paths.append($0.keyPath) }
         )
         return paths
     }
@@ -52,6 +52,12 @@ struct IneffectiveSettingTests {
         #expect(try warnings("routes: [{redirect: {scheme: https}}, {pool: a}]") == [])
     }
 
+    @Test func udpRoutesAreChecked() throws {
+        let (wider, narrower) = ("client: 10.0.0.0/8", "client: 10.1.0.0/16")
+        #expect(try warnings("protocol: udp, " + routes(wider, narrower)) == ["listeners.web.routes[1]"])
+        #expect(try warnings("protocol: udp, " + routes(narrower, wider)) == [])
+    }
+
     @Test func tcpRoutesAreChecked() throws {
         #expect(try warnings("protocol: tcp, " + routes("tls: true", "sni: a.test")) == ["listeners.web.routes[1]"])
         #expect(try warnings("protocol: tcp, " + routes("tls: false", "sni: a.test")) == [])
@@ -73,5 +79,9 @@ struct IneffectiveSettingTests {
     func theStateDirectoryMustBeWritable(path: String) throws {
         let expected = path == "/missing" ? ["node.state_directory"] : []
         #expect(try warnings(rest: "node: {state_directory: \(path)}") == expected)
+    }
+
+    @Test func anAnchoredHealthCheckRegexIsNotReported() throws {
+        #expect(try warnings(pool: "health_check: {expect: {regex: '^ready'}}") == [])
     }
 }

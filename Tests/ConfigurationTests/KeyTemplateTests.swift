@@ -9,7 +9,7 @@ import Testing
         let pool = try load(Sample.pool("algorithm: maglev", "hash_key: \(written)")).pools[0]
         #expect(pool.hashKey == text)
         let limit = try load(Sample.listener("rate_limit: {requests: 20, key: \(written)}")).listeners[0].rateLimit
-        #expect(limit?.key == text)
+        #expect(limit?.bucketKey == text)
         let route = "- {pools: [{pool: api}], split_key: \(written)}"
         guard case .split(_, let key) = try load(Sample.routes(route)).listeners[0].routes[0].target else {
             Issue.record("no split")
@@ -20,7 +20,7 @@ import Testing
 
     @Test(arguments: [
         ("${hots}", #""${hots}" is not a known variable; did you mean "host"?"#),
-        ("a ${1}", "${1} is available only in route actions; remove it"),
+        ("a ${1}", "${1} is a regex capture group, which a lookup key cannot use; remove it"),
         ("${request_id}", "${request_id} differs for each request; remove it"),
         (
             "$binary_remote_addr",

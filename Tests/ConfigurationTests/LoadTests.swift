@@ -9,7 +9,7 @@ import Testing
             name: "lb-1",
             host: "host-1.example",
             zone: "eu-west-1a",
-            threads: nil,
+            threadCount: nil,
             stateDirectory: "/srv/apus"
         )
         #expect(configuration.node == node)
@@ -17,10 +17,12 @@ import Testing
         #expect(configuration.listeners.map(\.name) == ["web", "plain"])
         #expect(configuration.listeners[0].address == .ip("::", port: 8080))
         #expect(configuration.listeners[0].routes == Example.routes)
-        #expect(configuration.listeners[0].limits == .init(headerSize: 65_536, headerCount: 50, bodySize: 1 << 30))
+        #expect(
+            configuration.listeners[0].limits == .init(maxHeadBytes: 65_536, maxHeaderCount: 50, maxBodyBytes: 1 << 30)
+        )
         #expect(
             configuration.listeners[0].timeouts
-                == .init(head: .seconds(3), body: .milliseconds(250), idle: .seconds(120))
+                == .init(requestHead: .seconds(3), body: .milliseconds(250), idle: .seconds(120))
         )
         #expect(configuration.listeners[1].address == .unix("/run/apus/plain.sock"))
         #expect(configuration.listeners[1].routes == [Route(match: .init(), pool: 1)])
@@ -28,26 +30,26 @@ import Testing
         #expect(configuration.pools[0] == Example.api)
         #expect(configuration.pools[1].healthCheck?.kind == .tcp)
         #expect(configuration.pools[1].passiveHealth == nil)
-        #expect(configuration.health == .init(address: .ip("0.0.0.0", port: 9902)))
-        #expect(configuration.admin == .unix("/run/apus/admin.sock"))
-        #expect(configuration.drain == .init(notice: .seconds(1), deadline: .seconds(60)))
-        #expect(configuration.log == .init(level: .debug, access: .file("/var/log/apus/access.log")))
+        #expect(configuration.healthEndpoint == .init(address: .ip("0.0.0.0", port: 9902)))
+        #expect(configuration.adminAddress == .unix("/run/apus/admin.sock"))
+        #expect(configuration.drain == .init(noticePeriod: .seconds(1), deadline: .seconds(60)))
+        #expect(configuration.log == .init(level: .debug, accessDestination: .file("/var/log/apus/access.log")))
     }
 
     @Test func omittedKeysHaveDefaults() throws {
         let configuration = try load(Sample.minimal)
         #expect(
             configuration.node
-                == .init(name: nil, host: nil, zone: nil, threads: nil, stateDirectory: "/var/lib/apus")
+                == .init(name: nil, host: nil, zone: nil, threadCount: nil, stateDirectory: "/var/lib/apus")
         )
         #expect(configuration.cluster == nil)
-        #expect(configuration.admin == .ip("127.0.0.1", port: 9901))
-        #expect(configuration.health == nil)
-        #expect(configuration.drain == .init(notice: .seconds(5), deadline: .seconds(30)))
-        #expect(configuration.log == .init(level: .info, access: .off))
+        #expect(configuration.adminAddress == .ip("127.0.0.1", port: 9901))
+        #expect(configuration.healthEndpoint == nil)
+        #expect(configuration.drain == .init(noticePeriod: .seconds(5), deadline: .seconds(30)))
+        #expect(configuration.log == .init(level: .info, accessDestination: .off))
         let listener = try #require(configuration.listeners.first)
-        #expect(listener.limits == .init(headerSize: 32_768, headerCount: 100, bodySize: nil))
-        #expect(listener.timeouts == .init(head: .seconds(10), body: .seconds(30), idle: .seconds(60)))
+        #expect(listener.limits == .init(maxHeadBytes: 32_768, maxHeaderCount: 100, maxBodyBytes: nil))
+        #expect(listener.timeouts == .init(requestHead: .seconds(10), body: .seconds(30), idle: .seconds(60)))
         let pool = try #require(configuration.pools.first)
         #expect(pool.algorithm == .roundRobin)
         #expect(pool.hashKey == .clientIP)
@@ -61,19 +63,19 @@ import Testing
             pool.passiveHealth
                 == .init(
                     consecutiveFailures: 5,
-                    statuses: [502...504],
-                    window: .seconds(60),
-                    baseEjection: .seconds(10),
-                    maxEjection: .seconds(300),
+                    failureStatuses: [502...504],
+                    deduplicationWindow: .seconds(60),
+                    baseEjectionTime: .seconds(10),
+                    maxEjectionTime: .seconds(300),
                     maxEjectedPercent: 50
                 )
         )
-        #expect(pool.keepalive == 32)
+        #expect(pool.maxIdleConnections == 32)
         #expect(pool.timeouts == .init(connect: .seconds(2), response: .seconds(30), idle: .seconds(60)))
-        #expect(pool.queue == .init(limit: 1_024, timeout: .seconds(5)))
-        #expect(!pool.critical)
+        #expect(pool.queue == .init(maxQueuedRequests: 1_024, timeout: .seconds(5)))
+        #expect(!pool.isRequiredForReadiness)
         #expect(pool.slowStart == nil)
-        #expect(pool.panicThreshold == nil)
+        #expect(pool.panicThresholdPercent == nil)
     }
 
     @Test func anEmptySectionHasTheSameDefaults() throws {
@@ -89,13 +91,13 @@ import Testing
     }
 
     @Test func offSwitchesAdminAndPassiveHealthOff() throws {
-        #expect(try load(Sample.root("admin: off")).admin == nil)
+        #expect(try load(Sample.root("admin: off")).adminAddress == nil)
         #expect(try load(Sample.pool("passive_health: off")).pools[0].passiveHealth == nil)
     }
 
     @Test func offSwitchesThePanicThresholdOff() throws {
-        #expect(try load(Sample.pool("panic_threshold: off")).pools[0].panicThreshold == nil)
-        #expect(try load(Sample.pool("panic_threshold: 0")).pools[0].panicThreshold == 0)
+        #expect(try load(Sample.pool("panic_threshold: off")).pools[0].panicThresholdPercent == nil)
+        #expect(try load(Sample.pool("panic_threshold: 0")).pools[0].panicThresholdPercent == 0)
     }
 
     @Test func slowStartDefaultsTo30Seconds() throws {
@@ -104,8 +106,8 @@ import Testing
 
     @Test func aLongBaseEjectionRaisesTheDefaultMaximum() throws {
         let passive = try load(Sample.pool("passive_health: {base_ejection: 10m}")).pools[0].passiveHealth
-        #expect(passive?.baseEjection == .seconds(600))
-        #expect(passive?.maxEjection == .seconds(600))
+        #expect(passive?.baseEjectionTime == .seconds(600))
+        #expect(passive?.maxEjectionTime == .seconds(600))
     }
 
     @Test func scalarsAreNotImplicitlyTyped() throws {

@@ -6,9 +6,11 @@ import Testing
     private func log(_ text: String) throws -> Configuration.Log { try load(Sample.root("log: \(text)")).log }
 
     @Test func accessMayBeJustADestination() throws {
-        #expect(try self.log("{access: stdout}") == .init(level: .info, access: .stdout, accessFormat: .json))
+        #expect(
+            try self.log("{access: stdout}") == .init(level: .info, accessDestination: .stdout, accessFormat: .json)
+        )
         #expect(try self.log("{access: {to: /a/b.log}}") == self.log("{access: /a/b.log}"))
-        #expect(try self.log("{access: {to: off, format: combined}}").access == .off)
+        #expect(try self.log("{access: {to: off, format: combined}}").accessDestination == .off)
     }
 
     @Test func aFormatIsJSONOrCombinedOrATemplate() throws {
@@ -18,7 +20,7 @@ import Testing
             Issue.record("it is \(combined)")
             return
         }
-        #expect(template.unknownNames == [] && template.parts.count == 16)
+        #expect(template.unknownVariableNames == [] && template.parts.count == 16)
         let own = try self.log(#"{access: {to: stdout, format: "${client_ip}\t${status|0} ${header:X-A|none}"}}"#)
         let parts: [Template.Part] = [
             .value(.clientAddress, fallback: ""), .text("\t"), .logged(.status, fallback: "0"), .text(" "),
@@ -43,14 +45,14 @@ import Testing
     }
 
     @Test func aSyslogServerMayHaveBothLogs() throws {
-        #expect(try self.log("{access: syslog}") == .init(level: .info, access: .syslog(.init())))
+        #expect(try self.log("{access: syslog}") == .init(level: .info, accessDestination: .syslog(.init())))
         let server = try #require(try self.log("{syslog: 10.0.0.5:514}").syslog)
         #expect(server.address == .ip("10.0.0.5", port: 514) && server.transport == .udp)
-        #expect(server.facility.number == 16 && server.tag == "apus")
+        #expect(server.facility.code == 16 && server.tag == "apus")
         let own = "{address: \"logs.example.com:601\", transport: tcp, facility: daemon, tag: edge}"
         let log = try self.log("{access: {to: syslog, format: combined}, syslog: \(own)}")
-        #expect(log.syslog?.facility.number == 3 && log.syslog?.tag == "edge")
-        #expect(log.access == log.syslog.map { .syslog($0) })
+        #expect(log.syslog?.facility.code == 3 && log.syslog?.tag == "edge")
+        #expect(log.accessDestination == log.syslog.map { .syslog($0) })
     }
 
     @Test func messagesHaveALimit() throws {
@@ -76,8 +78,8 @@ import Testing
         ("{to: stdout, format: jsn}", #"${client_ip} ${status}, got jsn; did you mean "json"?"#),
         ("{to: stdout, format: $remote_addr $status}", "; write ${status} for $status"),
         ("{to: stdout, format: \"${statsu}\"}", #""${statsu}" is not a known variable; did you mean "status"?"#),
-        ("{to: stdout, format: \"${1}\"}", "${1} is available only in routes; remove it"),
-        ("{to: stdout, format: \"${path}\\n${path}\"}", "must be one line without control characters but tabs"),
+        ("{to: stdout, format: \"${1}\"}", "${1} is a regex capture group, which a log format cannot use; remove it"),
+        ("{to: stdout, format: \"${path}\\n${path}\"}", "must be one line without control characters other than tabs"),
         ("{to: stdout, form: json}", "log.access.form: unknown key; did you mean \"format\"?"),
     ])
     func errorsIncludeARemedy(access: String, error: String) {
@@ -86,7 +88,12 @@ import Testing
     }
 
     @Test func logVariablesAreUnavailableInRoutes() {
-        #expect(Template("${status}").unknownNames == ["status"])
-        #expect(Template("${status}", isForLog: true).unknownNames == [])
+        #expect(Template("${status}").unknownVariableNames == ["status"])
+        #expect(Template("${status}", isAccessLogFormat: true).unknownVariableNames == [])
+    }
+
+    @Test(arguments: ["off", "'off'", "no", "false"])
+    func everyFalseValueDisablesTheAccessLog(value: String) throws {
+        #expect(try load(Sample.routes("- pool: api") + "log: {access: \(value)}\n").log.accessDestination == .off)
     }
 }

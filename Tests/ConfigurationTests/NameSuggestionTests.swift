@@ -12,19 +12,19 @@ import Testing
         ("max_conn", "max_connections"), ("roundrobin", "round_robin"),
     ])
     func aTypoFindsTheName(_ written: String, _ meant: String) {
-        #expect(NameSuggestion.closest(written, among: keys) == meant)
+        #expect(NameSuggestion.closest(to: written, among: keys) == meant)
     }
 
     @Test(arguments: ["", "x", "port", "certificate", "na", "sticky"])
     func anotherWordFindsNone(_ written: String) {
-        #expect(NameSuggestion.closest(written, among: keys) == nil)
+        #expect(NameSuggestion.closest(to: written, among: keys) == nil)
     }
 
     private func distance(_ one: [UInt8], _ other: [UInt8]) -> Int {
         NameSuggestion.editDistance(one, other, limit: 100) ?? .max
     }
 
-    @Test func distanceIsGivenUpAboveItsLimitOnly() {
+    @Test func distanceIsAbandonedOnlyAboveItsLimit() {
         let (word, other) = (Array("health_check".utf8), Array("wealth_cheque".utf8))
         #expect(distance(word, other) == 4)
         #expect(NameSuggestion.editDistance(word, other, limit: 4) == 4)

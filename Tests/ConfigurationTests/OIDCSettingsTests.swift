@@ -23,9 +23,11 @@ struct OIDCSettingsTests {
             """
         let routes = try load(yaml).listeners[0].routes
         var usual = try #require(routes[3].oidc)
-        #expect(usual.client.scopes == ["openid", "email", "groups"] && usual.client.path == "/in")
-        #expect(usual.client.sessionLifetime == .seconds(3_600) && usual.allowRules == [.init(domains: ["a.example"])])
-        #expect(routes[0].oidc?.client == usual.client && routes[0].oidc?.jwt?.keys == .file("/k"))
+        #expect(usual.client.scopes == ["openid", "email", "groups"] && usual.client.endpointPathPrefix == "/in")
+        #expect(
+            usual.client.sessionLifetime == .seconds(3_600) && usual.allowRules == [.init(emailDomains: ["a.example"])]
+        )
+        #expect(routes[0].oidc?.client == usual.client && routes[0].oidc?.jwt?.jwksLocation == .file("/k"))
         #expect(routes[0].oidc?.allowRules == [.init(groups: ["ops"])] && routes[0].oidc?.groupsClaim == "roles")
         #expect(routes[1].authentication == nil)
         usual.jwt = nil
@@ -45,9 +47,9 @@ struct OIDCSettingsTests {
             ("openid: {\(client), allow: {groups: }}", "a list of groups"),
             ("openid: {\(client), allow: {group: ops}}", "did you mean \"groups\"?"),
             ("openid: {\(client), allow: {domains: \"@a.example\"}}", "write what follows the @"),
-            ("openid: {\(client), claim_headers: {host: sub}}", "host cannot be changed here"),
+            ("openid: {\(client), claim_headers: {host: sub}}", "the Host header cannot be changed here"),
             ("openid: {\(client), post_logout_url: /bye}", "the URL of a page"),
-            ("openid: {\(client)}, basic_auth: /a", "basic_auth and openid exclude each other"),
+            ("openid: {\(client)}, basic_auth: /a", "basic_auth and openid are mutually exclusive"),
         ]
     )
     func reportsErrors(keys: String, expected: String) {

@@ -36,7 +36,7 @@ import Testing
     func aListenerAsItsOwnBackendWarns(address: String, backend: String) throws {
         let expected = """
             apus.yaml:8:31: warning: pools.api.backends[1]: is listeners.web itself, so requests would loop \
-            forever; give the address of a server behind this node
+            forever; use the address of a backend
             """
         #expect(try warnings(address: address, backend: backend) == [expected])
         if !address.hasPrefix("unix") {

@@ -6,12 +6,12 @@ import Testing
     @Test func allButTheNumberHasADefault() throws {
         #expect(try load(Sample.minimal).listeners[0].rateLimit == nil)
         let limit = try load(Sample.listener("rate_limit: {requests: 20}")).listeners[0].rateLimit
-        #expect(limit == RateLimit(requests: 20, period: .seconds(1), burst: 20, key: nil))
+        #expect(limit == RateLimit(requestsPerPeriod: 20, period: .seconds(1), burst: 20, bucketKey: nil))
     }
 
     @Test func everyKeyIsReadForListenersAndRoutes() throws {
         let line = "rate_limit: {requests: 100, per: 1m, burst: 5, key: {header: X-User}}"
-        let expected = RateLimit(requests: 100, period: .seconds(60), burst: 5, key: .header("x-user"))
+        let expected = RateLimit(requestsPerPeriod: 100, period: .seconds(60), burst: 5, bucketKey: .header("x-user"))
         #expect(try load(Sample.listener(line)).listeners[0].rateLimit == expected)
         #expect(try load(Sample.routes("- {pool: api, \(line)}")).listeners[0].routes[0].rateLimit == expected)
     }
@@ -19,13 +19,13 @@ import Testing
     @Test func listenersAndTheNodeHaveConcurrencyLimits() throws {
         let listener = try load(Sample.listener("max_connections: 9", "max_requests: 8", "limits: {min_rate: 1KiB}"))
             .listeners[0]
-        #expect(listener.maxConnections == 9 && listener.maxRequests == 8 && listener.limits.minRate == 1_024)
+        #expect(listener.maxConnections == 9 && listener.maxRequests == 8 && listener.limits.minBytesPerSecond == 1_024)
         let streams = try load(Sample.listener("protocol: tcp", "max_connections: 5")).listeners[0]
         #expect(streams.maxConnections == 5)
         let standard = try load(Sample.minimal)
-        #expect(standard.listeners[0].maxConnections == nil && standard.listeners[0].limits.minRate == 0)
+        #expect(standard.listeners[0].maxConnections == nil && standard.listeners[0].limits.minBytesPerSecond == 0)
         let node = try load(Sample.root("node: {max_connections: 7, max_requests: 6, max_memory: 1GiB}")).node
-        #expect(node.maxConnections == 7 && node.maxRequests == 6 && node.maxMemory == 1 << 30)
+        #expect(node.maxConnections == 7 && node.maxRequests == 6 && node.maxMemoryBytes == 1 << 30)
         let auto = try load(Sample.root("node: {max_connections: auto, max_memory: auto}"))
         #expect(auto == standard)
     }
@@ -49,7 +49,7 @@ import Testing
         ErrorCase(
             Sample.listener("rate_limit: {per: 1s}"),
             "8:17",
-            "listeners.web.rate_limit.requests: required key is missing; the number allowed per period, such as 100"
+            "listeners.web.rate_limit.requests: required key is missing; the rate limit per period, such as 100"
         ),
         ErrorCase(
             Sample.listener("rate_limit: {requests: 0}"),

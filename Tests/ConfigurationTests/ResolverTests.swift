@@ -9,15 +9,18 @@ import Testing
 
     @Test func systemNameServersAreTheDefault() throws {
         let resolver = try load(Sample.minimal).resolver
-        #expect(resolver.servers == [] && resolver.timeout == nil)
-        #expect(resolver.interval == .seconds(1)...(.seconds(10)))
-        #expect(resolver.hold.empty == .seconds(60) && resolver.hold.failed == .seconds(86_400))
+        #expect(resolver.nameServers == [] && resolver.timeout == nil)
+        #expect(resolver.ttlRange == .seconds(1)...(.seconds(10)))
+        #expect(
+            resolver.staleRetention.afterEmptyAnswer == .seconds(60)
+                && resolver.staleRetention.afterLookupFailure == .seconds(86_400)
+        )
     }
 
     @Test func theServerPortIsOptional() throws {
-        let servers = try resolver(#"{servers: [10.0.0.2, "10.0.0.2:8600", "fd00::2", "[fd00::2]:54"]}"#).servers
+        let servers = try resolver(#"{servers: [10.0.0.2, "10.0.0.2:8600", "fd00::2", "[fd00::2]:54"]}"#).nameServers
         #expect(servers.map(\.text) == ["10.0.0.2:53", "10.0.0.2:8600", "[fd00::2]:53", "[fd00::2]:54"])
-        #expect(try resolver("{servers: 10.0.0.2}").servers.map(\.text) == ["10.0.0.2:53"])
+        #expect(try resolver("{servers: 10.0.0.2}").nameServers.map(\.text) == ["10.0.0.2:53"])
     }
 
     @Test(arguments: [
@@ -25,15 +28,15 @@ import Testing
         ("{min: 30s}", 30_000, 30_000), ("{min: 2s, max: 3s}", 2_000, 3_000),
     ])
     func intervalIsADurationOrARange(text: String, least: Int, most: Int) throws {
-        let interval = try resolver("{interval: \(text)}").interval
+        let interval = try resolver("{interval: \(text)}").ttlRange
         #expect(interval == .milliseconds(least)...(.milliseconds(most)))
     }
 
     @Test func holdIsADurationOrAMapping() throws {
-        var hold = try resolver("{hold: 5m, timeout: 250ms}").hold
-        #expect(hold.empty == .seconds(300) && hold.failed == .seconds(300))
-        hold = try resolver("{hold: {empty: 0s}}").hold
-        #expect(hold.empty == .zero && hold.failed == .seconds(86_400))
+        var hold = try resolver("{hold: 5m, timeout: 250ms}").staleRetention
+        #expect(hold.afterEmptyAnswer == .seconds(300) && hold.afterLookupFailure == .seconds(300))
+        hold = try resolver("{hold: {empty: 0s}}").staleRetention
+        #expect(hold.afterEmptyAnswer == .zero && hold.afterLookupFailure == .seconds(86_400))
         #expect(try resolver("{timeout: 250ms}").timeout == .milliseconds(250))
     }
 
@@ -51,10 +54,10 @@ import Testing
         (
             #"{servers: "unix:/run/dns"}"#,
             "servers: must be the IP address of a name server, with or without a port, got \"unix:/run/dns\"; "
-                + "name servers talk over the network; write an IP address and a port"
+                + "name servers cannot use Unix sockets; write an IP address and a port"
         ),
         ("{servers: []}", "servers: must be a list of name servers, got an empty list"),
-        ("{interval: {min: 10s, max: 5s}}", "interval.max: must be at least as long as min, got 5s"),
+        ("{interval: {min: 10s, max: 5s}}", "interval.max: must be at least as long as 'min', got 5s"),
         ("{interval: 5}", "interval: must be a duration such as 250ms, 5s, 2m or 1h, got 5; add a unit, such as 5s"),
         ("{interval: 0s}", "interval: must be 100ms to 24h, got 0s"),
         ("{hold: {empty: 721h}}", "hold.empty: must be 0s to 720h, got 721h"),

@@ -13,14 +13,17 @@ struct ResponseRuleParsingTests {
         let route = "- {response_rules: \(rule), rewrite: {query: {set: {a: b}, remove: c}}, pool: api}"
         let read = try load(Sample.routes(route)).listeners[0].routes[0]
         var expected = ResponseSettings.ResponseRule()
-        expected.statuses = [404...404, 500...599]
+        expected.matchedStatuses = [404...404, 500...599]
         expected.headerConditions = [Route.NamedValue(name: "content-type", value: .prefix("text/"))]
-        expected.headers = Route.HeaderChanges(set: [Route.HeaderLine(name: "x-a", value: "b")], remove: ["server"])
-        expected.replacements = [
-            ResponseSettings.ResponseRule.Replacement(name: "location", regex: "a(.*)", text: "b${1}")
+        expected.headerChanges = Route.HeaderChanges(
+            set: [Route.HeaderLine(name: "x-a", value: "b")],
+            remove: ["server"]
+        )
+        expected.headerReplacements = [
+            ResponseSettings.ResponseRule.Replacement(name: "location", regex: "a(.*)", replacementTemplate: "b${1}")
         ]
-        expected.expiry = .after(.seconds(86_400))
-        expected.status = 503
+        expected.cacheExpiry = .after(.seconds(86_400))
+        expected.newStatus = 503
         #expect(read.responseSettings.rules == [expected])
         let query = Route.QueryChange.parameters(set: [Route.Parameter(name: "a", value: "b")], removed: ["c"])
         #expect(read.rewrite.query == query)
@@ -31,7 +34,7 @@ struct ResponseRuleParsingTests {
         arguments: [
             ("rewrite: {query: \"?a=b\"}", "leave the ? out"),
             ("rewrite: {query: {}}", "changes nothing; specify 'set' or 'remove'"),
-            ("rewrite: {path: \"/a?b\"}", "use the query key for parameters"),
+            ("rewrite: {path: \"/a?b\"}", "use 'query' for parameters"),
             ("response_rules: {expires: soon}", "must be a duration"),
             ("response_rules: {match: {status: 99}, status: 404}", "a status 200 to 599, or 2xx to 5xx"),
             ("response_rules: {status: 204}", "has no body"),

@@ -19,7 +19,7 @@ struct ResponseSettingsTests {
             (503...503, .html, "/b.htm"), (404...404, .txt, "/c.txt"), (500...599, .html, "/a.html"),
             (500...599, .json, "/a.JSON"), (400...499, .http, "/d.http"),
         ]
-        #expect(settings.errorPages == expected.map { .init(statuses: $0, format: $1, path: $2) })
+        #expect(settings.errorPages == expected.map { .init(statuses: $0, format: $1, filePath: $2) })
         #expect(settings.interceptedStatuses == [500...599, 404...404])
         #expect(try self.responseSettings("intercept_errors: off").interceptedStatuses == [])
         #expect(try self.responseSettings("intercept_errors: 5xx").interceptedStatuses == [500...599])
@@ -27,7 +27,7 @@ struct ResponseSettingsTests {
 
     @Test("error page files are validated")
     func files() throws {
-        var files: [ConfiguredFile] = []
+        var files: [ReferencedFile] = []
         _ = try Configuration.load(
             yaml: Sample.listener("error_pages: {404: /a.html}"),
             file: "apus.yaml",
@@ -50,15 +50,15 @@ struct ResponseSettingsTests {
         )
         #expect(
             own.compression
-                == .init(encodings: [.gzip], types: ["text/*", "application/json"], minSize: 0, level: 9)
+                == .init(encodings: [.gzip], mediaTypes: ["text/*", "application/json"], minResponseBytes: 0, level: 9)
         )
-        #expect(try responseSettings("compression: {types: \"*/*\"}").compression?.types == ["*"])
+        #expect(try responseSettings("compression: {types: \"*/*\"}").compression?.mediaTypes == ["*"])
     }
 
     @Test("rewrite_back is a boolean or a mapping of replacements")
     func rewriteBack() throws {
-        #expect(try responseSettings("rewrite_back: true").rewriteBack == .init(scope: .all))
-        #expect(try responseSettings("rewrite_back: false").rewriteBack == .init(scope: .nothing))
+        #expect(try responseSettings("rewrite_back: true").reverseRewrite == .init(scope: .all))
+        #expect(try responseSettings("rewrite_back: false").reverseRewrite == .init(scope: .nothing))
         let texts = try responseSettings(
             "rewrite_back: {locations: {\"http://a/\": /b/}, cookie_paths: {/: /b}, cookie_domains: {a: \"\"}}"
         )
@@ -67,7 +67,7 @@ struct ResponseSettingsTests {
             cookiePaths: [.init(from: "/", to: "/b")],
             cookieDomains: [.init(from: "a", to: "")]
         )
-        #expect(texts.rewriteBack == expected)
+        #expect(texts.reverseRewrite == expected)
     }
 
     @Test("a route inherits unset values from its listener")
@@ -75,9 +75,9 @@ struct ResponseSettingsTests {
         let yaml = Sample.routes("- {pool: api, error_pages: {5xx: /b.html}, compression: false}")
             .replacing("    routes:", with: "    error_pages: {503: /a.html}\n    rewrite_back: true\n    routes:")
         let listener = try #require(try load(yaml).listeners.first)
-        let settings = try #require(listener.routes.first).responseSettings.inheriting(listener.responseSettings)
-        #expect(settings.errorPages.map(\.path) == ["/b.html", "/a.html"])
-        #expect(settings.compression?.isEnabled == false && settings.rewriteBack?.scope == .all)
+        let settings = try #require(listener.routes.first).responseSettings.inheriting(from: listener.responseSettings)
+        #expect(settings.errorPages.map(\.filePath) == ["/b.html", "/a.html"])
+        #expect(settings.compression?.isEnabled == false && settings.reverseRewrite?.scope == .all)
     }
 
     @Test(
@@ -103,7 +103,7 @@ struct ResponseSettingsTests {
             ("compression: {level: 10}", "compression.level: must be 1 to 9, got 10"),
             (
                 "rewrite_back: {locations: {a: \"b c\"}}",
-                "rewrite_back.locations.a: both values must be visible ASCII without spaces or "
+                "rewrite_back.locations.a: the value and its replacement must be visible ASCII without spaces or "
                     + "semicolons; encode the rest"
             ),
         ]
@@ -113,15 +113,25 @@ struct ResponseSettingsTests {
         #expect(found.count == 1 && found.first?.hasSuffix("listeners.web.\(message)") == true, "\(found)")
     }
 
-    @Test("local responses support at most error pages", arguments: ResponseSettings.keys)
+    @Test(
+        "local responses support at most error pages and response rules",
+        arguments: ResponseSettings.configurationKeys
+    )
     func localResponses(key: String) {
         let value =
             [
                 "error_pages": "{404: /a.html}", "intercept_errors": "404", "response_rules": "[{status: 404}]",
             ][key] ?? "true"
         let respond = failures(of: Sample.routes("- {respond: {status: 404}, \(key): \(value)}"))
-        #expect(respond.isEmpty == (key == "error_pages"))
-        #expect(failures(of: Sample.routes("- {redirect: {scheme: https}, \(key): \(value)}")).count == 1)
+        #expect(respond.isEmpty == ["error_pages", "response_rules"].contains(key))
+        #expect(
+            failures(of: Sample.routes("- {redirect: {scheme: https}, \(key): \(value)}")).count
+                == (key == "response_rules" ? 0 : 1)
+        )
+        let files = ["redirect: {path: /}", "respond: {status: 410}"].map {
+            failures(of: Sample.routes("- {files: /srv, \($0), \(key): \(value)}")).count
+        }
+        #expect(files[0] == files[1])
         let stream = Sample.listener("protocol: tcp", "\(key): \(value)")
         #expect(failures(of: stream).count == 1)
     }

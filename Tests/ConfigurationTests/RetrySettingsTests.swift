@@ -7,10 +7,14 @@ import Testing
         #expect(try load(Sample.minimal).pools[0].retries == nil)
         let retries = try load(Sample.pool("retries: {}")).pools[0].retries
         #expect(retries == .defaults)
-        #expect(retries?.onConnectFailure == true && retries?.onReset == true && retries?.statuses == [])
-        #expect(retries?.attempts == 4 && retries?.budget == 20 && retries?.limit == nil)
         #expect(
-            retries?.wait == .seconds(3) && retries?.perTryTimeout == nil && retries?.includesNonIdempotent == false
+            retries?.retriesOnConnectFailure == true && retries?.retriesOnReset == true
+                && retries?.retriableStatuses == []
+        )
+        #expect(retries?.maxAttempts == 4 && retries?.budgetPercent == 20 && retries?.maxConcurrentRetries == nil)
+        #expect(
+            retries?.backendRecoveryTimeout == .seconds(3) && retries?.perTryTimeout == nil
+                && retries?.retriesNonIdempotent == false
         )
     }
 
@@ -20,26 +24,26 @@ import Testing
             wait: 0s, budget: 5%, limit: 9}
             """
         let expected = RetrySettings(
-            onConnectFailure: false,
-            onReset: true,
-            statuses: [429, 503],
-            attempts: 2,
+            retriesOnConnectFailure: false,
+            retriesOnReset: true,
+            retriableStatuses: [429, 503],
+            maxAttempts: 2,
             perTryTimeout: .seconds(1),
-            hedges: true,
-            wait: .zero,
-            includesNonIdempotent: true,
-            budget: 5,
-            limit: 9
+            hedgesOnPerTryTimeout: true,
+            backendRecoveryTimeout: .zero,
+            retriesNonIdempotent: true,
+            budgetPercent: 5,
+            maxConcurrentRetries: 9
         )
         #expect(try load(Sample.pool(line)).pools[0].retries == expected)
-        #expect(try load(Sample.pool("retries: {on: connect_failure}")).pools[0].retries?.onReset == false)
+        #expect(try load(Sample.pool("retries: {on: connect_failure}")).pools[0].retries?.retriesOnReset == false)
     }
 
     @Test func offMeansOneAttemptAndNoBudgetMeansNoBound() throws {
-        #expect(try load(Sample.pool("retries: off")).pools[0].retries?.attempts == 1)
-        #expect(try load(Sample.pool("retries: {budget: off}")).pools[0].retries?.budget == nil)
+        #expect(try load(Sample.pool("retries: off")).pools[0].retries?.maxAttempts == 1)
+        #expect(try load(Sample.pool("retries: {budget: off}")).pools[0].retries?.budgetPercent == nil)
         let route = try load(Sample.routes("- {pool: api, retries: off}")).listeners[0].routes[0]
-        #expect(route.retries?.attempts == 1)
+        #expect(route.retries?.maxAttempts == 1)
     }
 
     @Test func aPoolMayLimitConnections() throws {
@@ -74,7 +78,7 @@ import Testing
         ErrorCase(
             Sample.pool("retries: {hedge: true}"),
             "8:22",
-            "pools.api.retries.hedge: needs per_try_timeout, after which a second backend is tried"
+            "pools.api.retries.hedge: needs 'per_try_timeout', after which a second backend is tried"
         ),
         ErrorCase(Sample.pool("retries: {attempts: 6}"), "8:25", "pools.api.retries.attempts: must be 1 to 5, got 6"),
         ErrorCase(

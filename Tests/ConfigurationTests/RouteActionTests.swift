@@ -40,7 +40,7 @@ import Testing
         let yaml = Sample.routes("- {pools: [{pool: a, weight: 95}, {pool: b}], split_key: {cookie: user}}")
             .replacing("  api:\n", with: "  a: {backends: [10.0.0.1:1]}\n  b:\n")
         let route = try #require(try load(yaml).listeners.first?.routes.first)
-        let shares = [Route.WeightedTarget(pool: 0, weight: 95), Route.WeightedTarget(pool: 1, weight: 1)]
+        let shares = [Route.WeightedTarget(poolIndex: 0, weight: 95), Route.WeightedTarget(poolIndex: 1, weight: 1)]
         #expect(route.target == .split(shares, key: .cookie("user")))
     }
 
@@ -60,7 +60,7 @@ import Testing
             remove: ["c"]
         )
         expected.responseHeaders = .init(remove: ["server", "via"])
-        expected.mirror = .init(pool: 0, percent: 5, bodySize: 1_024)
+        expected.mirror = .init(poolIndex: 0, percent: 5, maxBodyBytes: 1_024)
         expected.timeouts = .init(response: .seconds(1), idle: .seconds(2), body: .seconds(3))
         expected.limits = .init(bodySize: .unlimited)
         #expect(route == expected)
@@ -71,14 +71,14 @@ import Testing
         ("upgrades: [websocket, SPDY/3.1]", ["websocket", "spdy/3.1"]),
     ])
     func upgradeProtocolsAreParsed(_ line: String, _ names: [String]) throws {
-        #expect(try load(Sample.listener(line)).listeners.first?.upgrades == names)
-        #expect(try route("- {pool: api, \(line)}").upgrades == names)
+        #expect(try load(Sample.listener(line)).listeners.first?.allowedUpgradeProtocols == names)
+        #expect(try route("- {pool: api, \(line)}").allowedUpgradeProtocols == names)
     }
 
     @Test func webSocketsAreAllowedByDefault() throws {
         let configuration = try load(Sample.minimal)
-        #expect(configuration.listeners.first?.upgrades == ["websocket"])
-        #expect(configuration.listeners.first?.routes.first?.upgrades == nil)
+        #expect(configuration.listeners.first?.allowedUpgradeProtocols == ["websocket"])
+        #expect(configuration.listeners.first?.routes.first?.allowedUpgradeProtocols == nil)
         #expect(configuration.pools.first?.timeouts.tunnel == .seconds(3_600))
         #expect(try load(Sample.pool("timeouts: {tunnel: 5m}")).pools.first?.timeouts.tunnel == .seconds(300))
         #expect(try route("- {pool: api, timeouts: {tunnel: 5m}}").timeouts.tunnel == .seconds(300))
@@ -97,8 +97,9 @@ import Testing
         ("{form_field: a, equals: 5}", .form(name: "a"), .text("5")),
         ("{form_field: a, prefix: b}", .form(name: "a"), .prefix("b")), ("{regex: a.b}", .whole, .regex("a.b")),
     ])
-    func aConditionOnTheBodyIsRead(_ text: String, _ place: Route.Body.Selector, _ test: Route.Body.Test) throws {
+    func aConditionOnTheBodyIsRead(_ text: String, _ bodySelector: Route.Body.Selector, _ test: Route.Body.Test) throws
+    {
         let route = try route("- {match: {body: \(text)}, pool: api}")
-        #expect(route.match.body == Route.Body(selector: place, test: test, limit: 65_536))
+        #expect(route.match.body == Route.Body(selector: bodySelector, test: test, maxBodyBytes: 65_536))
     }
 }

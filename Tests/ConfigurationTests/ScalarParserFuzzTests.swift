@@ -27,11 +27,13 @@ import Testing
             }
             return Int(exactly: sum)
         }
-        try await checkProperty(1_500) { maker in
-            let text = maker.text(of: Self.numbers + units.keys.sorted() + ["S", "1m30s", "us"], below: 6)
-            let duration = Quantity.duration(text)
+        try await checkProperty(1_500) { generator in
+            let text = generator.text(of: Self.numbers + units.keys.sorted() + ["S", "1m30s", "us"], below: 6)
+            let duration = QuantitySyntax.parseDuration(text)
             try #require(duration == reference(text).map { Duration.milliseconds($0) }, "\(text.debugDescription)")
-            if let duration { try #require(Quantity.duration(Quantity.format(duration)) == duration, "\(text)") }
+            if let duration {
+                try #require(QuantitySyntax.parseDuration(QuantitySyntax.format(duration)) == duration, "\(text)")
+            }
         }
     }
 
@@ -47,13 +49,15 @@ import Testing
             else { return nil }
             return Int(exactly: Int128(number) * Int128(unit))
         }
-        try await checkProperty(1_500) { maker in
+        try await checkProperty(1_500) { generator in
             let text =
-                maker.text(of: Self.numbers, below: 3)
-                + maker.text(of: ["B", "KiB", "Mi", "GIB", "KB", "M", " ", "bytes"], below: 3)
-            let size = Quantity.size(text)
+                generator.text(of: Self.numbers, below: 3)
+                + generator.text(of: ["B", "KiB", "Mi", "GIB", "KB", "M", " ", "bytes"], below: 3)
+            let size = QuantitySyntax.parseByteSize(text)
             try #require(size == reference(text), "\(text.debugDescription)")
-            if let size { try #require(Quantity.size(Quantity.format(bytes: size)) == size, "\(text)") }
+            if let size {
+                try #require(QuantitySyntax.parseByteSize(QuantitySyntax.format(bytes: size)) == size, "\(text)")
+            }
         }
     }
 
@@ -71,24 +75,24 @@ import Testing
     }
 
     @Test func anAddressIsReadAsTheSystemReadsIt() async throws {
-        try await checkProperty(2_000) { maker in
-            let text = maker.mutated(maker.element(Self.addresses), changes: 3, pieces: Self.addressPieces)
-            let literal = ScopedAddress(text)
+        try await checkProperty(2_000) { generator in
+            let text = generator.mutated(generator.element(Self.addresses), changes: 3, pieces: Self.addressPieces)
+            let literal = ScopedIPAddress(text)
             // The system accepts only zones of existing interfaces.
-            if literal?.zone.isEmpty != false {
+            if literal?.zoneID.isEmpty != false {
                 try #require(literal?.bytes == Self.bytes(text), "\(text.debugDescription)")
             }
         }
     }
 
     @Test func aNetworkHasNoHostBits() async throws {
-        try await checkProperty(1_500) { maker in
-            let address = maker.mutated(maker.element(Self.addresses), changes: 1, pieces: Self.addressPieces)
-            let prefix = maker.text(of: ["0", "-", "8", "1", "32", "33", "64", "128", "129", "x", " "], below: 3)
+        try await checkProperty(1_500) { generator in
+            let address = generator.mutated(generator.element(Self.addresses), changes: 1, pieces: Self.addressPieces)
+            let prefix = generator.text(of: ["0", "-", "8", "1", "32", "33", "64", "128", "129", "x", " "], below: 3)
             let report = ValidationReport(file: "apus.yaml")
             let text = "\(address)/\(prefix)"
-            let place = SourceLocation(line: 1, column: 1)
-            let found = ConfigurationValue(value: .quoted(text), location: place, path: "a", report: report)
+            let position = SourceLocation(line: 1, column: 1)
+            let found = ConfigurationValue(value: .quoted(text), location: position, keyPath: "a", report: report)
                 .addressRanges()
             var expected: [AddressRange] = []
             if let bytes = Self.bytes(address), prefix == "0" || prefix.wholeMatch(of: #/[1-9][0-9]*/#) != nil,
@@ -109,16 +113,16 @@ import Testing
         let pieces = [":", "[", "]", "/", ".", "%", "unix:", "http://", " ", ",", "*", "65536", "0", "-", "é", "\n"]
         let uses = [Endpoint.Purpose.listening, .connecting, .gossip, .advertising, .joining]
         var taken = 0
-        try await checkProperty(3_000) { maker in
-            let text = maker.mutated(maker.element(samples), changes: 2, pieces: pieces)
-            let use = maker.element(uses)
+        try await checkProperty(3_000) { generator in
+            let text = generator.mutated(generator.element(samples), changes: 2, pieces: pieces)
+            let use = generator.element(uses)
             guard let endpoint = try? Endpoint(text, for: use) else { return }
             taken += 1
             try #require(try Endpoint(endpoint.text, for: use) == endpoint, "\(text.debugDescription)")
             switch endpoint {
             case .ip(_, let port): try #require((use.isBindAddress ? 0...65_535 : 1...65_535).contains(port))
             case .host(_, let port): try #require(use.allowsHostNames && (1...65_535).contains(port))
-            case .unix: try #require(use.allowsUnix)
+            case .unix: try #require(use.allowsUnixSockets)
             }
         }
         #expect(taken > 100, "there are good ones")
@@ -130,16 +134,16 @@ import Testing
             ("cookie:Id", .cookie("Id")), ("7", .group(7)),
             ("query:a b", .parameter("a b")),
         ]
-        try await checkProperty(2_000) { maker in
+        try await checkProperty(2_000) { generator in
             var (text, parts, literal) = ("", [Template.Part](), "")
-            for _ in 0..<maker.below(8) {
-                if maker.chance(50) {
-                    let piece = maker.element(["a", "$", "}", "|", "\\", "${nobody}", "${}", "é", "\n"])
-                    literal += piece
-                    text += piece
+            for _ in 0..<generator.below(8) {
+                if generator.chance(50) {
+                    let fragment = generator.element(["a", "$", "}", "|", "\\", "${nobody}", "${}", "é", "\n"])
+                    literal += fragment
+                    text += fragment
                 } else {
-                    let (name, value) = maker.element(values)
-                    let fallback = maker.element(["", "-", "a|b", "$", "{"])
+                    let (name, value) = generator.element(values)
+                    let fallback = generator.element(["", "-", "a|b", "$", "{"])
                     if !literal.isEmpty { parts.append(.text(literal)) }
                     literal = ""
                     parts.append(.value(value, fallback: fallback))
@@ -153,13 +157,14 @@ import Testing
 
     @Test func theFullMatchRegexIsEquivalentToTheSearch() async throws {
         let pieces = ["^", "$", "a", "b", ".", ".*", "|", "(a|b)", "[a$|]", #"\$"#, #"\.*"#, "a*", "b?"]
-        try await checkProperty(200) { maker in
-            let expression = maker.text(of: pieces, below: 5)
-            guard let whole = PatternConversion.fullMatchForm(of: expression), let searched = try? Regex(expression)
+        try await checkProperty(200) { generator in
+            let expression = generator.text(of: pieces, below: 5)
+            guard let whole = GlobAndRegexConverter.fullMatchRegexIfAnchored(of: expression),
+                let searched = try? Regex(expression)
             else { return }
             let matched = try Regex(whole)
             for _ in 0..<5 {
-                let text = maker.text(of: ["a", "b", "$", ".", "|", "c"], below: 5)
+                let text = generator.text(of: ["a", "b", "$", ".", "|", "c"], below: 5)
                 let isFound = text.firstMatch(of: searched) != nil
                 try #require(
                     (text.wholeMatch(of: matched) != nil) == isFound,

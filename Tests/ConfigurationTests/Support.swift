@@ -97,7 +97,7 @@ enum Sample {
 extension ConfigurationFragment {
     /// Creates a fragment from YAML.
     init(_ origin: String, created: Int = 0, yaml: String) throws {
-        let tree = try #require(YAMLReader.tree(of: yaml, report: ValidationReport(file: "")))
-        self.init(origin: origin, creationTime: created, tree: tree)
+        let tree = try #require(YAMLReader.makeTree(of: yaml, report: ValidationReport(file: "")))
+        self.init(origin: origin, createdAtUnixSeconds: created, tree: tree)
     }
 }

@@ -12,9 +12,9 @@ import Testing
 
     @Test func poolIsACatchAllRoute() throws {
         let listener = try listener("address: 0.0.0.0:5432", "pool: api")
-        #expect(listener.streams == [StreamRoute(pool: 0)])
-        #expect(listener.routes == [] && listener.tls == nil && listener.acceptProxy == [])
-        #expect(listener.timeouts.head == .seconds(10) && listener.timeouts.idle == .seconds(600))
+        #expect(listener.tcpRoutes == [TCPListenerRoute(poolIndex: 0)])
+        #expect(listener.routes == [] && listener.tls == nil && listener.proxyProtocolSenders == [])
+        #expect(listener.timeouts.requestHead == .seconds(10) && listener.timeouts.idle == .seconds(600))
     }
 
     @Test func everyKeyLoads() throws {
@@ -30,14 +30,19 @@ import Testing
             "    pool: api",
             "  - pool: web"
         )
-        #expect(listener.socket == "db" && listener.address == nil)
-        #expect(listener.acceptProxy == [.network(bytes: [10, 0, 0, 0], prefix: 8)])
-        #expect(listener.timeouts.head == .seconds(1) && listener.timeouts.idle == .seconds(86_400))
-        #expect(listener.tls?.carriesRawTCP == true)
+        #expect(listener.systemdSocketName == "db" && listener.address == nil)
+        #expect(listener.proxyProtocolSenders == [.network(bytes: [10, 0, 0, 0], prefix: 8)])
+        #expect(listener.timeouts.requestHead == .seconds(1) && listener.timeouts.idle == .seconds(86_400))
+        #expect(listener.tls?.isUsedByTCPListener == true)
         #expect(
-            listener.streams == [
-                StreamRoute(names: [.exact("a.example"), .wildcard(suffix: "b.example")], protocols: ["h2"], pool: 1),
-                StreamRoute(protocols: ["postgresql", "http/1.1"], pool: 0), StreamRoute(pool: 1),
+            listener.tcpRoutes == [
+                TCPListenerRoute(
+                    sniPatterns: [.exact("a.example"), .wildcard(suffix: "b.example")],
+                    alpnProtocols: ["h2"],
+                    poolIndex: 1
+                ),
+                TCPListenerRoute(alpnProtocols: ["postgresql", "http/1.1"], poolIndex: 0),
+                TCPListenerRoute(poolIndex: 1),
             ]
         )
     }
@@ -52,8 +57,8 @@ import Testing
               two: {backends: ["a.example:2"], tls: {}, on_down: close, drain_deadline: 90s}
             """
         let pools = try load(yaml).pools
-        #expect(pools.map { $0.tls?.carriesRawTCP } == [false, true])
-        #expect(pools.map(\.onDown) == [.keep, .close])
+        #expect(pools.map { $0.tls?.isUsedByTCPListener } == [false, true])
+        #expect(pools.map(\.onBackendDown) == [.keep, .close])
         #expect(pools.map(\.drainDeadline) == [nil, .seconds(90)])
     }
 

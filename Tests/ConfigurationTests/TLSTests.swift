@@ -17,19 +17,20 @@ import Testing
         let tls = try #require(try load(yaml).listeners[0].tls)
         #expect(
             tls.certificates == [
-                .init(certificate: "/a.pem", key: "/a.key"), .init(certificate: "/b.pem", key: "/b.pem"),
-                .init(certificate: "/c.pem", key: "/c.pem"),
+                .init(certificatePath: "/a.pem", privateKeyPath: "/a.key"),
+                .init(certificatePath: "/b.pem", privateKeyPath: "/b.pem"),
+                .init(certificatePath: "/c.pem", privateKeyPath: "/c.pem"),
             ]
         )
-        #expect(tls.rejectsUnknownNames)
+        #expect(tls.rejectsUnknownSNI)
         #expect(tls.minimumVersion == .version12)
         #expect(tls.ciphers == ["ECDHE-RSA-AES128-SHA", "AES128-SHA"])
         #expect(
             tls.clientCertificates
                 == .init(caFile: "/ca.pem", crlFile: "/revoked.pem", areRequired: false)
         )
-        #expect(tls.hsts == .init(maxAge: .seconds(86_400), includesSubdomains: true, isPreloaded: false))
-        #expect(tls.handshakes == .init(limit: 7, timeout: .seconds(3)))
+        #expect(tls.hsts == .init(maxAge: .seconds(86_400), includesSubdomains: true, sendsPreloadDirective: false))
+        #expect(tls.handshakeLimits == .init(maxConcurrent: 7, timeout: .seconds(3)))
     }
 
     @Test func everyKeyOfAPoolsTLSLoads() throws {
@@ -37,14 +38,14 @@ import Testing
             "tls: {ca: /ca.pem, server_name: app.example, certificate: /a.pem, key: /a.key, minimum_version: \"1.3\"}"
         )
         let expected = Pool.TLS(
-            verifies: true,
+            verifiesCertificate: true,
             caFile: "/ca.pem",
             serverName: "app.example",
-            certificate: .init(certificate: "/a.pem", key: "/a.key"),
+            clientCertificate: .init(certificatePath: "/a.pem", privateKeyPath: "/a.key"),
             minimumVersion: .version13
         )
         #expect(try load(yaml).pools[0].tls == expected)
-        #expect(try load(Sample.pool("tls: {verify: false}")).pools[0].tls?.verifies == false)
+        #expect(try load(Sample.pool("tls: {verify: false}")).pools[0].tls?.verifiesCertificate == false)
         let byHost = try load(Sample.pool("tls: {server_name: \"${host}\"}")).pools[0].tls
         #expect(byHost?.usesRequestHostForSNI == true && byHost?.serverName == nil)
     }
@@ -65,7 +66,7 @@ import Testing
 
     @Test(arguments: [("{}", true), ("{type: tcp}", true), ("{host: a.example}", false), ("{port: 8080}", false)])
     func aHealthCheckWithoutAHostWarns(check: String, isWarned: Bool) throws {
-        for (name, asks) in [("\"${host}\"", true), ("a.example", false)] {
+        for (name, usesRequestHost) in [("\"${host}\"", true), ("a.example", false)] {
             var warnings: [String] = []
             let yaml = Sample.pool("health_check: \(check)", "tls: {server_name: \(name)}")
             _ = try Configuration.load(
@@ -74,7 +75,7 @@ import Testing
                 checkRegex: { _ in nil },
                 warn: { warnings.append($0.description) }
             )
-            #expect(warnings.contains { $0.contains("health_check: verifies the") } == (isWarned && asks))
+            #expect(warnings.contains { $0.contains("health_check: verifies the") } == (isWarned && usesRequestHost))
         }
     }
 
@@ -83,9 +84,9 @@ import Testing
         #expect(tls.minimumVersion == .version12)
         #expect(tls.ciphers == TLSCiphers.mozillaIntermediate)
         #expect(tls.clientCertificates == nil && tls.hsts == nil)
-        #expect(tls.handshakes == .init(limit: 1_024, timeout: .seconds(10)))
+        #expect(tls.handshakeLimits == .init(maxConcurrent: 1_024, timeout: .seconds(10)))
         let pool = try load(Sample.pool("tls: {}")).pools[0].tls
-        #expect(pool == Pool.TLS(verifies: true, minimumVersion: .version12))
+        #expect(pool == Pool.TLS(verifiesCertificate: true, minimumVersion: .version12))
         let two = try load(Sample.listener("tls: {certificates: [/a.pem], hsts: {}, client_certificates: {ca: /c}}"))
         #expect(two.listeners[0].tls?.hsts?.maxAge == .seconds(63_072_000))
         #expect(two.listeners[0].tls?.clientCertificates?.areRequired == true)
@@ -99,7 +100,7 @@ import Testing
             "    - {certificate: /a.pem, key: /a.key}",
             "  client_certificates: {ca: /ca.pem, crl: /revoked.pem}"
         )
-        var asked: [ConfiguredFile] = []
+        var requested: [ReferencedFile] = []
         var warnings: [String] = []
         do throws(ConfigurationErrors) {
             _ = try Configuration.load(
@@ -107,41 +108,41 @@ import Testing
                 file: "apus.yaml",
                 checkRegex: { _ in nil },
                 checkFile: { file in
-                    asked.append(file)
+                    requested.append(file)
                     if case .caFile = file { return [] }
                     if case .crlFile = file { return [] }
-                    if case .key = file { return [FileProblem("is another's; give the right one")] }
-                    return [FileProblem("expires; renew it", isWarning: true)]
+                    if case .key = file { return [ReferencedFileDiagnostic("is another's; give the right one")] }
+                    return [ReferencedFileDiagnostic("expires; renew it", isWarning: true)]
                 },
                 warn: { warnings.append($0.description) }
             )
             Issue.record("the key is not told")
         } catch {
-            let place = "apus.yaml:10:38: error: listeners.web.tls.certificates[0].key: "
-            #expect(error.errors.map(\.description) == [place + "is another's; give the right one"])
+            let prefix = "apus.yaml:10:38: error: listeners.web.tls.certificates[0].key: "
+            #expect(error.errors.map(\.description) == [prefix + "is another's; give the right one"])
         }
         #expect(
-            asked == [
+            requested == [
                 .certificate("/a.pem"), .key("/a.key", certificate: "/a.pem"), .caFile("/ca.pem"),
                 .crlFile("/revoked.pem", caFile: "/ca.pem"),
             ]
         )
-        let place = "apus.yaml:10:25: warning: listeners.web.tls.certificates[0].certificate: "
-        #expect(warnings == [place + "expires; renew it"])
+        let prefix = "apus.yaml:10:25: warning: listeners.web.tls.certificates[0].certificate: "
+        #expect(warnings == [prefix + "expires; renew it"])
     }
 
     @Test func filesOfStickyKeysAreCheckedToo() throws {
-        var asked: [ConfiguredFile] = []
+        var requested: [ReferencedFile] = []
         let yaml = Sample.pool("sticky: {cookie: {}, key_file: /sticky.key}")
         _ = try Configuration.load(
             yaml: yaml,
             file: "apus.yaml",
             checkRegex: { _ in nil },
             checkFile: { file in
-                asked.append(file)
+                requested.append(file)
                 return []
             }
         )
-        #expect(asked == [.sharedKeys("/sticky.key")])
+        #expect(requested == [.sharedKeys("/sticky.key")])
     }
 }

@@ -12,7 +12,7 @@ import Testing
                 .value(.parameter("a b"), fallback: ""), .text("!"),
             ]
         )
-        #expect(template.hasVariables && template.unknownNames == [])
+        #expect(template.hasVariables && template.unknownVariableNames == [])
     }
 
     @Test(arguments: [

@@ -4,11 +4,11 @@ import Testing
 
 @Suite("The traces section") struct TracingSettingsTests {
     private func traces(_ text: String) throws -> TracingSettings {
-        try #require(try load(Sample.root("traces: {to: \"http://a:1\", \(text)}")).traces)
+        try #require(try load(Sample.root("traces: {to: \"http://a:1\", \(text)}")).tracing)
     }
 
     private func url(_ text: String) throws -> String? {
-        try load(Sample.root("traces: {to: \"\(text)\"}")).traces?.url
+        try load(Sample.root("traces: {to: \"\(text)\"}")).tracing?.collectorURL
     }
 
     @Test(
@@ -31,11 +31,15 @@ import Testing
             """
         )
         #expect(
-            all.sample.ratePerMillion == 2_500 && all.sample.header == "x-trace" && all.sample.followsParents == false
+            all.sampling.ratePerMillion == 2_500 && all.sampling.controlHeader == "x-trace"
+                && all.sampling.honorsTraceparent == false
         )
-        #expect(all.headers == [.init(name: "authorization", value: "Bearer x")] && all.caFile == "/ca.pem")
-        #expect(all.attributes == ["deployment.environment.name": "test", "number": "1"] && all.queueSize == 1 << 20)
-        #expect(try load(Sample.root("traces: off")).traces == nil)
+        #expect(all.exportHeaders == [.init(name: "authorization", value: "Bearer x")] && all.caFile == "/ca.pem")
+        #expect(
+            all.resourceAttributes == ["deployment.environment.name": "test", "number": "1"]
+                && all.maxQueuedBytes == 1 << 20
+        )
+        #expect(try load(Sample.root("traces: off")).tracing == nil)
     }
 
     @Test(
@@ -43,7 +47,7 @@ import Testing
         arguments: [("0%", 0), ("10%", 100_000), ("0.0001%", 1), ("12.5%", 125_000), ("100%", 1_000_000)]
     )
     func shares(written: String, millionths: Int) throws {
-        #expect(try self.traces("sample: \(written)").sample.ratePerMillion == millionths)
+        #expect(try self.traces("sample: \(written)").sampling.ratePerMillion == millionths)
     }
 
     @Test func listeners_and_routes_override_sampling() throws {
@@ -51,12 +55,12 @@ import Testing
             let web = "listeners: {web: {address: \"0.0.0.0:80\", \(keys)}}\n"
             return try load("\(web)\(Sample.pools)\(traces)\n").listeners[0]
         }
-        #expect(try listener("pool: api").sample?.ratePerMillion == 100_000)
-        #expect(try listener("pool: api, traces: off").sample == nil)
-        let own = try listener("pool: api, traces: {parent: ignore}").sample
-        #expect(own?.ratePerMillion == 100_000 && own?.followsParents == false)
-        #expect(try listener("pool: api, traces: 1%").sample?.ratePerMillion == 10_000)
-        #expect(try listener("pool: api, traces: 1%", traces: "").sample == nil)
+        #expect(try listener("pool: api").traceSampling?.ratePerMillion == 100_000)
+        #expect(try listener("pool: api, traces: off").traceSampling == nil)
+        let own = try listener("pool: api, traces: {parent: ignore}").traceSampling
+        #expect(own?.ratePerMillion == 100_000 && own?.honorsTraceparent == false)
+        #expect(try listener("pool: api, traces: 1%").traceSampling?.ratePerMillion == 10_000)
+        #expect(try listener("pool: api, traces: 1%", traces: "").traceSampling == nil)
         let routes = try listener("routes: [{match: {path: /a}, respond: {}, traces: off}, {pool: api}]").routes
         #expect(routes.map(\.isTraced) == [false, true])
     }

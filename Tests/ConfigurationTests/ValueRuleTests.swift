@@ -16,7 +16,7 @@ import Testing
     )
     func anIPv6AddressIsRead(_ text: String, _ groups: [UInt16]) {
         let bytes = groups.flatMap { [UInt8($0 >> 8), UInt8($0 & 0xFF)] }
-        #expect(ScopedAddress(v6: text)?.bytes == bytes)
+        #expect(ScopedIPAddress(v6: text)?.bytes == bytes)
     }
 
     @Test(arguments: [
@@ -26,11 +26,11 @@ import Testing
         "fe80::1%", "fe80::1%a/b", "fe80::1%interface-name-too-long", "fe80::1%a%b", "+1::", "-1::", "1 ::", "１::",
     ])
     func invalidIPv6AddressesAreRejected(_ text: String) {
-        #expect(ScopedAddress(v6: text) == nil)
+        #expect(ScopedIPAddress(v6: text) == nil)
     }
 
     @Test func aLinkLocalAddressMayHaveAZone() throws {
-        #expect(ScopedAddress(v6: "fe80::1%eth0.10")?.zone == "eth0.10")
+        #expect(ScopedIPAddress(v6: "fe80::1%eth0.10")?.zoneID == "eth0.10")
         #expect(try Endpoint("[fe80::1%eth0]:80", for: .connecting) == .ip("fe80::1%eth0", port: 80))
     }
 
@@ -39,24 +39,24 @@ import Testing
         "", "1.2.3", "1.2.3.4.5", "256.1.1.1", "01.2.3.4", "1..2.3", "1.2.3.4 ", "0x1.2.3.4", "1.2.3.-4", "+1.2.3.4",
     ])
     func invalidIPv4AddressesAreRejected(_ text: String) {
-        #expect(ScopedAddress(v4: text) == nil)
+        #expect(ScopedIPAddress(v4: text) == nil)
     }
 
     @Test func durationsAndSizesAreShownInTheLargestUnit() {
-        #expect(Quantity.format(.milliseconds(1_500)) == "1500ms")
-        #expect(Quantity.format(.seconds(90)) == "90s")
-        #expect(Quantity.format(.seconds(7_200)) == "2h")
-        #expect(Quantity.format(bytes: 65_536) == "64KiB")
-        #expect(Quantity.format(bytes: 1_000) == "1000B")
+        #expect(QuantitySyntax.format(.milliseconds(1_500)) == "1500ms")
+        #expect(QuantitySyntax.format(.seconds(90)) == "90s")
+        #expect(QuantitySyntax.format(.seconds(7_200)) == "2h")
+        #expect(QuantitySyntax.format(bytes: 65_536) == "64KiB")
+        #expect(QuantitySyntax.format(bytes: 1_000) == "1000B")
     }
 
     @Test(arguments: ["", "s", "5", "5S", "+5s", "05s", "5ss", "5us", "٥s", "-5s", "1e3s"])
     func invalidDurationsAreRejected(_ text: String) {
-        #expect(Quantity.duration(text) == nil)
+        #expect(QuantitySyntax.parseDuration(text) == nil)
     }
 
     @Test(arguments: ["", "B", "5", "5KB", "5M", "-5B", "05B", "5TiB", "9999999999GiB"])
     func invalidSizesAreRejected(_ text: String) {
-        #expect(Quantity.size(text) == nil)
+        #expect(QuantitySyntax.parseByteSize(text) == nil)
     }
 }

@@ -10,12 +10,12 @@ import Testing
         ("90 seconds", 90_000), ("2min", 120_000), ("1h5m", 3_900_000), ("250msec", 250), ("1d", 86_400_000), ("0", 0),
     ])
     func durations(_ written: String, _ milliseconds: Int) throws {
-        #expect(try load(Sample.root("drain: {notice: \(written)}")).drain.notice == .milliseconds(milliseconds))
+        #expect(try load(Sample.root("drain: {notice: \(written)}")).drain.noticePeriod == .milliseconds(milliseconds))
     }
 
     @Test(arguments: ["", "5", "1.5s", "5x", "30s1m", "5s5s", "5s5", "m", "-5s", "1m-5s", "99999999999999999h1m"])
     func invalidDurations(_ written: String) {
-        #expect(Quantity.duration(written) == nil)
+        #expect(QuantitySyntax.parseDuration(written) == nil)
     }
 
     @Test(arguments: [
@@ -23,12 +23,14 @@ import Testing
         ("1MiB", 1 << 20), ("2048B", 2_048), ("2048 bytes", 2_048),
     ])
     func sizes(_ written: String, _ bytes: Int) throws {
-        #expect(try load(Sample.listener("limits: {header_size: \(written)}")).listeners[0].limits.headerSize == bytes)
+        #expect(
+            try load(Sample.listener("limits: {header_size: \(written)}")).listeners[0].limits.maxHeadBytes == bytes
+        )
     }
 
     @Test(arguments: ["", "64", "64k", "64KB", "64M", "1.5MiB", "64KiB1B", "i", "64i"])
     func invalidSizes(_ written: String) {
-        #expect(Quantity.size(written) == nil)
+        #expect(QuantitySyntax.parseByteSize(written) == nil)
     }
 
     @Test(arguments: [
@@ -36,8 +38,8 @@ import Testing
         ("no", false), ("off", false), ("FALSE", false),
     ])
     func booleans(_ written: String, _ truth: Bool) throws {
-        #expect(try load(Sample.pool("critical: \(written)")).pools[0].critical == truth)
-        let sticky = try load(Sample.pool("sticky: {cookie: {secure: \(written)}}")).pools[0].sticky
+        #expect(try load(Sample.pool("critical: \(written)")).pools[0].isRequiredForReadiness == truth)
+        let sticky = try load(Sample.pool("sticky: {cookie: {secure: \(written)}}")).pools[0].stickySessions
         guard case .cookie(let cookie)? = sticky?.kind else {
             Issue.record("there is no cookie")
             return
@@ -47,13 +49,13 @@ import Testing
 
     @Test(arguments: ["off", #""off""#, "no", "false", "Off"])
     func spellingsOfOff(_ written: String) throws {
-        #expect(try load(Sample.root("admin: \(written)")).admin == nil)
+        #expect(try load(Sample.root("admin: \(written)")).adminAddress == nil)
         let pool = try load(
             Sample.pool("passive_health: \(written)", "panic_threshold: \(written)", "retries: \(written)")
         ).pools[0]
         #expect(pool.passiveHealth == nil)
-        #expect(pool.panicThreshold == nil)
-        #expect(pool.retries?.attempts == 1)
+        #expect(pool.panicThresholdPercent == nil)
+        #expect(pool.retries?.maxAttempts == 1)
     }
 
     /// JSON has no other way to write durations, sizes and words.

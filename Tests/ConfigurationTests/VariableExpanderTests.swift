@@ -24,8 +24,8 @@ import Testing
             + "node: {threads: \"${env:THREADS}\", name: \"lb-${env:NUMBER|7}\"}\n"
         let configuration = try host(yaml).load("/etc/apus.yaml")
         #expect(configuration.pools[0].backends.map(\.address) == [.ip("10.0.0.1", port: 8_000)])
-        #expect(configuration.pools[0].keepalive == 3)
-        #expect(configuration.node.threads == 3)
+        #expect(configuration.pools[0].maxIdleConnections == 3)
+        #expect(configuration.node.threadCount == 3)
         #expect(configuration.node.name == "lb-7")
     }
 
@@ -57,24 +57,25 @@ import Testing
 
     @Test func missingVariablesAndFilesAreReported() {
         func failure(_ name: String) -> [String] { failures(Sample.root("node: {name: \"\(name)\"}")) }
-        let place = "/etc/apus.yaml:8:14: error: node.name: "
+        let prefix = "/etc/apus.yaml:8:14: error: node.name: "
         #expect(
             failure("${env:NONE}") == [
-                place + "environment variable NONE is not set; set it, or write ${env:NONE|VALUE} to give a default"
+                prefix + "environment variable NONE is not set; set it, or write ${env:NONE|VALUE} to give a default"
             ]
         )
-        #expect(failure("${file:none}") == [place + "/etc/none cannot be read: No such file or directory"])
-        #expect(failure("${file:/run}") == [place + "/run is a directory; name a file in it"])
-        #expect(failure("${file:/run/empty}") == [place + "/run/empty is empty; write the text into it"])
+        #expect(failure("${file:none}") == [prefix + "/etc/none cannot be read: No such file or directory"])
+        #expect(failure("${file:/run}") == [prefix + "/run is a directory; name a file in it"])
+        #expect(failure("${file:/run/empty}") == [prefix + "/run/empty is empty; put the value in this file"])
         #expect(
             failure("${env:TEMPLATE}") == [
-                place
+                prefix
                     + "the text of TEMPLATE contains ${}, which would be expanded as a request variable; remove it"
             ]
         )
         #expect(
             failure("${file:token}") == [
-                place + "is not kept secret, so it cannot use ${file:PATH}; write it out, or use ${env:NAME}"
+                prefix
+                    + "cannot use ${file:PATH}, which is only for secret settings; use a literal value or ${env:NAME}"
             ]
         )
     }
@@ -85,5 +86,15 @@ import Testing
     func otherTextStaysAsItIs(_ text: String) throws {
         let yaml = Sample.routes("- {request_headers: {set: {x-a: '\(text)'}}, pool: api}")
         #expect(try host(yaml).load("/etc/apus.yaml").listeners[0].routes[0].requestHeaders.set.map(\.value) == [text])
+    }
+
+    @Test(arguments: ["equals", "prefix"])
+    func bodyConditionsAcceptSecretsAndNeverPrintThem(comparison: String) throws {
+        let yaml = Sample.routes("- {match: {body: {form_field: key, \(comparison): '${file:token}*'}}, pool: api}")
+        var warnings: [String] = []
+        let route = try host(yaml).load("/etc/apus.yaml") { warnings.append($0.description) }.listeners[0].routes[0]
+        let value = Self.secret + "*"
+        #expect(route.match.body?.test == (comparison == "equals" ? .text(value) : .prefix(value)))
+        #expect(!warnings.joined().contains(Self.secret))
     }
 }

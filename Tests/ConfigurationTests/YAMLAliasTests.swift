@@ -47,9 +47,9 @@ import Testing
 
             """
         let pool = try load(yaml).pools[0]
-        #expect(pool.keepalive == 3)
+        #expect(pool.maxIdleConnections == 3)
         #expect(pool.maxConnections == 1)
-        #expect(pool.critical)
+        #expect(pool.isRequiredForReadiness)
     }
 
     @Test func anAliasUsesTheLatestAnchor() throws {
@@ -63,7 +63,7 @@ import Testing
               four: {backends: [10.0.0.1:80], keepalive: *n}
 
             """
-        #expect(try load(yaml).pools.map(\.keepalive) == [1, 1, 3, 3])
+        #expect(try load(yaml).pools.map(\.maxIdleConnections) == [1, 1, 3, 3])
     }
 
     @Test func aParameterMayBeNamedAsAMergeKey() throws {
@@ -105,7 +105,7 @@ import Testing
         #expect(try load(file(100)) == load(Sample.minimal))
         #expect(
             failures(of: file(110)) == [
-                "apus.yaml:9:307: error: x-b[100]: aliases expand to more than 100000 values; use fewer"
+                "apus.yaml:9:307: error: x-b[100]: aliases expand to more than 100000 values; use fewer aliases"
             ]
         )
     }

@@ -45,19 +45,19 @@ import Testing
 
     @Test func anErrorHasLocationAndContextAndRepeats() throws {
         var parser = try YAMLParser("a:\n  - [b\n")
-        var errors: [YAMLError] = []
+        var errors: [LibYAMLError] = []
         for _ in 0..<20 {
-            do throws(YAMLError) {
+            do throws(LibYAMLError) {
                 _ = try parser.next()
             } catch {
                 errors.append(error)
             }
         }
-        let expected = YAMLError(
+        let expected = LibYAMLError(
             problem: "did not find expected ',' or ']'",
             location: SourceLocation(line: 3, column: 1),
             context: .init(text: "while parsing a flow sequence", location: SourceLocation(line: 2, column: 5)),
-            scalar: .init(
+            precedingScalar: .init(
                 isPlain: true,
                 begin: SourceLocation(line: 2, column: 6),
                 end: SourceLocation(line: 2, column: 7)

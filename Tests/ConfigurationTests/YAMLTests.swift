@@ -20,10 +20,10 @@ import Testing
     }
 
     @Test func aFileOverTheSizeLimitIsReported() {
-        let yaml = Sample.minimal + "#" + String(repeating: "x", count: Configuration.fileSizeLimit)
+        let yaml = Sample.minimal + "#" + String(repeating: "x", count: Configuration.maxFileBytes)
         #expect(
             failures(of: yaml) == [
-                "apus.yaml:1:1: error: must be at most 1 MiB; split the node's work or shorten the file"
+                "apus.yaml:1:1: error: must be at most 1 MiB; shorten the file or split it across nodes"
             ]
         )
     }
@@ -94,8 +94,8 @@ import Testing
     }
 
     static let syntax = [
-        ErrorCase("", "1:1", "is empty; it needs at least listeners and pools"),
-        ErrorCase("# nothing\n", "1:1", "is empty; it needs at least listeners and pools"),
+        ErrorCase("", "1:1", "is empty; a configuration needs at least 'listeners' and 'pools'"),
+        ErrorCase("# nothing\n", "1:1", "is empty; a configuration needs at least 'listeners' and 'pools'"),
         ErrorCase(
             "listeners:\n\tweb: 1\n",
             "2:1",
@@ -184,16 +184,16 @@ import Testing
             "a: [\"b, \"c\"]\n",
             "1:5",
             """
-            not valid YAML: the string that begins here ends at the next ", and more follows; close it where it ends, \
-            and write a " in it as \\"
+            not valid YAML: unexpected text after the quoted string that begins here; check its closing ", \
+            and escape an inner " as \\"
             """
         ),
         ErrorCase(
             "a: 'it's'\n",
             "1:4",
             """
-            not valid YAML: the string that begins here ends at the next ', and more follows; close it where it ends, \
-            and write a ' in it as ''
+            not valid YAML: unexpected text after the quoted string that begins here; check its closing ', \
+            and escape an inner ' as ''
             """
         ),
         ErrorCase("a:\n  b:\"c\"\n  d: e\n", "2:5", "not valid YAML: put a space after the colon of \"b:\""),
@@ -224,7 +224,7 @@ import Testing
         ErrorCase(
             "a: 1\n---\nb: 1\n",
             "2:1",
-            "must be a single YAML document; remove the \"---\" line and what does not belong to this node"
+            "must be a single YAML document; remove the \"---\" line and any other documents"
         ),
         ErrorCase("a\n\u{0}b: 1\n", "2:1", "contains the control character U+0000; remove it"),
         ErrorCase("a: \u{1B}[0m\n", "1:4", "contains the control character U+001B; remove it"),

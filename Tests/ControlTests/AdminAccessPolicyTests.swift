@@ -56,7 +56,7 @@ struct AdminAccessPolicyTests {
     private func withTokens(_ lines: String, _ body: (AdminTokens, String) async throws -> Void) async throws {
         try await ServerHarness.withSocketPath { path in
             try ServerHarness.write(lines, to: path)
-            try await body(try AdminTokens(path: path), path)
+            try await body(try AdminTokens(tokenFilePath: path), path)
         }
     }
 
@@ -71,7 +71,8 @@ struct AdminAccessPolicyTests {
         ]
     )
     func browserReads(host: String, status: Int) async throws {
-        try await ServerHarness.with(server(ServerHarness.loopback, .init(hosts: ["lb.example.com"]))) { endpoint in
+        try await ServerHarness.with(server(ServerHarness.loopback, .init(allowedHostNames: ["lb.example.com"]))) {
+            endpoint in
             for field in ["Sec-Fetch-Site: none", "sec-fetch-mode: navigate", "Origin: http://\(host)"] {
                 for request in [Request.status, .metrics, .ready] {
                     try await expect(status, request, ["Host: \(host)", field], at: endpoint)
@@ -96,7 +97,8 @@ struct AdminAccessPolicyTests {
         ]
     )
     func browserCommands(fields: [String], status: Int) async throws {
-        try await ServerHarness.with(server(ServerHarness.loopback, .init(hosts: ["lb.example.com"]))) { endpoint in
+        try await ServerHarness.with(server(ServerHarness.loopback, .init(allowedHostNames: ["lb.example.com"]))) {
+            endpoint in
             for request in Request.openCommands {
                 try await expect(status, request, fields, at: endpoint)
             }
@@ -117,7 +119,9 @@ struct AdminAccessPolicyTests {
     @Test("without a token, TCP accepts only legacy commands and a Unix socket accepts all")
     func withoutToken() async throws {
         try await ServerHarness.withSocketPath { path in
-            try await ServerHarness.with(server(ServerHarness.loopback, .init(otherAddresses: [.unix(path)]))) { tcp in
+            try await ServerHarness.with(
+                server(ServerHarness.loopback, .init(additionalListenAddresses: [.unix(path)]))
+            ) { tcp in
                 for request in Request.laterCommands {
                     try await expect(403, request, ["Host: x"], at: tcp)
                     try await expect(200, request, ["Host: x"], at: .unix(path))
@@ -176,12 +180,18 @@ struct AdminAccessPolicyTests {
         try await withTokens("old") { tokens, path in
             try ServerHarness.write("new", to: path)
             let use = try tokens.prepareReload()
-            #expect(tokens.accepts(["Bearer old"]) && !tokens.accepts(["Bearer new"]))
+            #expect(
+                tokens.accepts(authorizationHeaders: ["Bearer old"])
+                    && !tokens.accepts(authorizationHeaders: ["Bearer new"])
+            )
             use()
-            #expect(tokens.accepts(["Bearer new"]) && !tokens.accepts(["Bearer old"]))
+            #expect(
+                tokens.accepts(authorizationHeaders: ["Bearer new"])
+                    && !tokens.accepts(authorizationHeaders: ["Bearer old"])
+            )
             try ServerHarness.write("", to: path)
             #expect(throws: TokenFile.LoadError.self) { _ = try tokens.prepareReload() }
-            #expect(tokens.accepts(["Bearer new"]))
+            #expect(tokens.accepts(authorizationHeaders: ["Bearer new"]))
         }
     }
 
@@ -189,7 +199,7 @@ struct AdminAccessPolicyTests {
     func socketOnly() async throws {
         try await withTokens(Self.token) { tokens, path in
             let socket = Endpoint.unix(path + "ocket")
-            let access = Configuration.AdminAccess(otherAddresses: [socket], commands: .socket)
+            let access = Configuration.AdminAccess(additionalListenAddresses: [socket], commandPolicy: .socket)
             let clients: [(AdminTokens?, String)] = [
                 (nil, "Accept: */*"), (tokens, "Authorization: Bearer \(Self.token)"),
             ]

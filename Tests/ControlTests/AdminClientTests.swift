@@ -50,6 +50,17 @@ struct AdminClientTests {
         ]
     )
     func invalidResponse(bytes: String, reason: String) async throws {
+        let (endpoint, error) = try await failure(ofServerSending: bytes)
+        #expect(error == .invalidResponse(address: endpoint.text, reason: reason))
+    }
+
+    @Test("an error from another HTTP server points to --admin")
+    func otherServer() async throws {
+        let (_, error) = try await failure(ofServerSending: "HTTP/1.1 502 Bad Gateway\r\nContent-Length: 0\r\n\r\n")
+        #expect(error?.description.contains("check that --admin") == true)
+    }
+
+    private func failure(ofServerSending bytes: String) async throws -> (Endpoint, AdminClientError?) {
         let server = try await ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
@@ -61,7 +72,7 @@ struct AdminClientTests {
         let endpoint = Endpoint.ip("127.0.0.1", port: server.localAddress?.port ?? 0)
         let error = await failure(of: endpoint)
         try await server.close()
-        #expect(error == .invalidResponse(address: endpoint.text, reason: reason))
+        return (endpoint, error)
     }
 
     private func failure(of endpoint: Endpoint) async -> AdminClientError? {

@@ -8,33 +8,33 @@ import Testing
 struct CertificateCommandTests {
     private static let certificates = [
         CertificateReport(
-            name: "*.a.example",
+            domainName: "*.a.example",
             issuer: "CN=E7",
             secondsUntilExpiry: 86_400,
             secondsUntilRenewal: 0,
             orderingMember: "lb-2",
-            failures: 0,
-            error: nil,
+            failedAttemptCount: 0,
+            lastError: nil,
             challengeType: "dns-01"
         ),
         CertificateReport(
-            name: "b.example",
+            domainName: "b.example",
             issuer: nil,
             secondsUntilExpiry: nil,
             secondsUntilRenewal: 60,
             orderingMember: nil,
-            failures: 1,
-            error: "no address"
+            failedAttemptCount: 1,
+            lastError: "no address"
         ),
     ]
 
     @Test("certificates are listed, and a renewal reaches the handler with its name")
     func renewal() async throws {
-        let asked = Mutex<[String]>([])
+        let requested = Mutex<[String]>([])
         var sources = Fixtures.sources()
         sources.certificates = { Self.certificates }
         sources.renewCertificate = { name in
-            asked.withLock { $0.append(name) }
+            requested.withLock { $0.append(name) }
             return name == "b.example" ? .notFound("no such name") : .done
         }
         let (listed, status) = try await ServerHarness.withSocketPath { path in
@@ -53,7 +53,7 @@ struct CertificateCommandTests {
             }
         }
         #expect(listed == Self.certificates)
-        #expect(asked.withLock { $0 } == ["*.a.example", "b.example"])
+        #expect(requested.withLock { $0 } == ["*.a.example", "b.example"])
         #expect(status == 404)
     }
 

@@ -42,8 +42,8 @@ struct ClientLimitsTests {
             maxBodySize: 10
         )
         try ControlConnectionHandler(limits: limits) { _, eventLoop in
-            eventLoop.makeSucceededFuture(.text("yes", type: "text/plain"))
-        }.serve(channel)
+            eventLoop.makeSucceededFuture(.text("yes", contentType: "text/plain"))
+        }.configurePipeline(channel)
         try channel.connect(to: .init(ipAddress: "127.0.0.1", port: 1)).wait()
         return channel
     }
@@ -52,8 +52,8 @@ struct ClientLimitsTests {
     func neverReads() async throws {
         // Exceeds both socket buffers. Filling them with small responses takes minutes on a busy machine.
         let text = String(repeating: "a", count: 32 << 20)
-        let long = RouteTable.Entry(method: .GET, path: .exactly("/long"), accessLevel: .report) { _ in
-            .text(text, type: "text/plain")
+        let long = ControlServerRouter.Entry(method: .GET, path: .exactly("/long"), accessLevel: .report) { _ in
+            .text(text, contentType: "text/plain")
         }
         let request = "GET /long HTTP/1.1\r\nHost: a\r\n\r\n"
         let code = try await self.sendUntilClosed("", request, count: 10_000, to: self.singleConnectionServer([long]))
@@ -119,7 +119,7 @@ struct ClientLimitsTests {
     }
 
     /// A server with a connection limit of one.
-    private func singleConnectionServer(_ routes: [RouteTable.Entry]) -> ControlServer {
+    private func singleConnectionServer(_ routes: [ControlServerRouter.Entry]) -> ControlServer {
         ControlServer(
             name: "test",
             endpoint: ServerHarness.loopback,
@@ -147,15 +147,15 @@ struct ClientLimitsTests {
         "an idle connection is evicted for a new one, whatever it sent before",
         arguments: ["", "GET /livez HT", "PUT /x HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n", request]
     )
-    func silent(said: String) async throws {
-        let routes = ControlRoutes.healthRoutes(Fixtures.sources(), isShared: false) { _ in }
+    func silent(sentText: String) async throws {
+        let routes = ControlRoutes.healthRoutes(Fixtures.sources(), isSharedSocket: false) { _ in }
         try await ServerHarness.with(singleConnectionServer(routes)) { endpoint in
             try await ServerHarness.blocking {
                 let first = try BlockingSocket(to: endpoint, timeout: .seconds(50))
-                try first.send(Array(said.utf8))
-                if said == Self.request { _ = try first.receive() }
+                try first.send(Array(sentText.utf8))
+                if sentText == Self.request { _ = try first.receive() }
                 let second = try BlockingSocket(to: endpoint, timeout: .seconds(50))
-                #expect(try ServerHarness.ask(second, Self.request).hasPrefix("HTTP/1.1 200 "))
+                #expect(try ServerHarness.sendRequest(second, Self.request).hasPrefix("HTTP/1.1 200 "))
                 let isClosed = try self.isClosed(first)
                 #expect(isClosed)
             }
@@ -167,14 +167,14 @@ struct ClientLimitsTests {
         let (begun, begin) = AsyncStream.makeStream(of: Void.self)
         let (released, release) = AsyncStream.makeStream(of: Void.self)
         let isDone = Atomic(false)
-        let slow = RouteTable.Entry(method: .GET, path: .exactly("/slow"), accessLevel: .report) { _ in
+        let slow = ControlServerRouter.Entry(method: .GET, path: .exactly("/slow"), accessLevel: .report) { _ in
             begin.yield()
             for await _ in released { break }
             isDone.store(true, ordering: .releasing)
-            return .text("slow", type: "text/plain")
+            return .text("slow", contentType: "text/plain")
         }
-        let quick = RouteTable.Entry(method: .GET, path: .exactly("/quick"), accessLevel: .report) { _ in
-            .text(isDone.load(ordering: .acquiring) ? "after" : "before", type: "text/plain")
+        let quick = ControlServerRouter.Entry(method: .GET, path: .exactly("/quick"), accessLevel: .report) { _ in
+            .text(isDone.load(ordering: .acquiring) ? "after" : "before", contentType: "text/plain")
         }
         try await ServerHarness.with(singleConnectionServer([slow, quick])) { endpoint in
             async let first = ServerHarness.exchange(
@@ -195,7 +195,7 @@ struct ClientLimitsTests {
 
     @Test("unused connections are evicted first, then those idle longest")
     func order() {
-        var silent = IdleEvictionQueue<String>()
+        var silent = IdleConnectionEvictionQueue<String>()
         for id in ["a", "b", "c", "d", "e"] { silent.insert(id, hasSentRequest: false) }
         for id in ["b", "a", "e"] {
             silent.remove(id)
@@ -203,12 +203,12 @@ struct ClientLimitsTests {
         }
         silent.remove("e")
         var order: [String] = []
-        while let id = silent.removeFirst() { order.append(id) }
+        while let id = silent.popConnectionToEvict() { order.append(id) }
         #expect(order == ["c", "d", "b", "a"])
         #expect(silent.isEmpty)
         // Many idle periods on one connection.
         for _ in 0..<1_000 { silent.insert("a", hasSentRequest: true) }
-        let (first, second) = (silent.removeFirst(), silent.removeFirst())
+        let (first, second) = (silent.popConnectionToEvict(), silent.popConnectionToEvict())
         #expect(first == "a" && second == nil)
     }
 }

@@ -9,8 +9,8 @@ struct ClusterOverviewTests {
     private static let report: NodeReport = {
         var (backend, pool, report) = (BackendReport(), PoolReport(), NodeReport())
         (backend.name, backend.state) = ("one", .down)
-        backend.down = .init(reason: "connection refused", seconds: 5)
-        backend.traffic = TrafficStats(requests: 90, failures: 6, inFlight: 2, durations: [0, 90])
+        backend.downStatus = .init(reason: "connection refused", elapsedSeconds: 5)
+        backend.traffic = TrafficStats(requests: 90, failures: 6, inFlight: 2, durationBucketCounts: [0, 90])
         (pool.name, pool.traffic, pool.backends) = ("api", backend.traffic, [backend])
         (report.traffic, report.pools) = (backend.traffic, [pool])
         return report
@@ -18,12 +18,14 @@ struct ClusterOverviewTests {
 
     private static var sources: AdminHandlers {
         var sources = Fixtures.sources()
-        sources.overview = { question in
-            guard question.member != "nobody" else { return nil }
+        sources.clusterOverview = { query in
+            guard query.member != "nobody" else { return nil }
             var overview = ClusterOverview()
-            (overview.node, overview.members, overview.unresponsiveMembers) = ("lb-1", Fixtures.members, ["lb-2-1"])
+            (overview.respondingNode, overview.members, overview.unresponsiveMembers) = (
+                "lb-1", Fixtures.members, ["lb-2-1"]
+            )
             overview.report = Self.report
-            overview.report.pools[0].omitsBackends = question.pools?.contains("api") == false
+            overview.report.pools[0].omitsBackends = query.pools?.contains("api") == false
             return overview
         }
         return sources
@@ -78,7 +80,7 @@ struct ClusterOverviewTests {
         #expect(try await get("/v1/cluster?member=nobody").hasPrefix("HTTP/1.1 404 "))
         #expect(try await get("/v1/cluster?pol=web").hasPrefix("HTTP/1.1 400 "))
         #expect(
-            try await get("/v1/cluster", access: .init(commands: .socket)).contains(
+            try await get("/v1/cluster", access: .init(commandPolicy: .socket)).contains(
                 #""commands_refused":"commands are only accepted"#
             )
         )
@@ -88,7 +90,7 @@ struct ClusterOverviewTests {
     func client() async throws {
         let overview = try await ServerHarness.with(ServerHarness.admin(ServerHarness.loopback, Self.sources)) {
             endpoint in
-            try await ServerHarness.blocking { try AdminClient(endpoint: endpoint).clusterOverview() }
+            try await ServerHarness.blocking { try AdminClient(of: endpoint).clusterOverview() }
         }
         #expect(overview.report.pools.first?.backends.first?.state == .down)
         #expect(
@@ -97,8 +99,8 @@ struct ClusterOverviewTests {
                     requestsPerSecond: 1.5,
                     failuresPerSecond: 0.1,
                     inFlight: 2,
-                    median: 0.00075,
-                    p99: 0.000995
+                    medianSeconds: 0.00075,
+                    p99Seconds: 0.000995
                 )
         )
     }
@@ -107,7 +109,7 @@ struct ClusterOverviewTests {
     func tokens() async throws {
         try await ServerHarness.withSocketPath { path in
             try ServerHarness.write("secret\n", to: path)
-            let tokens = try AdminTokens(path: path)
+            let tokens = try AdminTokens(tokenFilePath: path)
             #expect(try await get("/", tokens: tokens).hasPrefix("HTTP/1.1 200 "))
             for target in ["/v1/cluster", "/v1/cluster/history", "/v1/cluster/events"] {
                 #expect(try await get(target, tokens: tokens).hasPrefix("HTTP/1.1 401 "))
@@ -152,33 +154,35 @@ struct DashboardProxyTests {
         try await ServerHarness.withSocketPath { path in
             try await ServerHarness.with(ServerHarness.admin(.unix(path))) { endpoint in
                 let relay = DashboardProxy(
-                    to: AdminClient(endpoint: endpoint),
+                    to: AdminClient(of: endpoint),
                     port: 0,
                     group: ServerHarness.group,
                     logger: ServerHarness.logger
                 )
                 async let serving: Void = relay.run()
-                let link = try await relay.link
+                let link = try await relay.oneTimeLoginURL
                 let parts = link.dropFirst("http://".count).split(separator: "/", maxSplits: 1).map(String.init)
-                let place = try #require(Endpoint(text: parts[0]))
-                func ask(_ target: String, _ method: String = "GET", _ fields: String = "") async throws -> String {
+                let adminEndpoint = try #require(Endpoint(text: parts[0]))
+                func sendRequest(_ target: String, _ method: String = "GET", _ fields: String = "") async throws
+                    -> String
+                {
                     try await ServerHarness.exchange(
                         "\(method) /\(target) HTTP/1.1\r\nHost: \(parts[0])\r\n\(fields)Connection: close\r\n\r\n",
-                        with: place
+                        with: adminEndpoint
                     )
                 }
                 let directory = String(parts[1].prefix { $0 != "?" })
-                #expect(try await ask(directory).hasPrefix("HTTP/1.1 403 "))
-                let welcome = try await ask(parts[1])
+                #expect(try await sendRequest(directory).hasPrefix("HTTP/1.1 403 "))
+                let welcome = try await sendRequest(parts[1])
                 let cookie = try #require(welcome.firstMatch(of: /Set-Cookie: (apus=[0-9a-f]+);/)).1
                 let known = "Cookie: \(cookie)\r\n"
-                #expect(try await ask(directory, "GET", known).contains("<title>Apus</title>"))
-                #expect(try await ask(directory + "metrics", "GET", known).hasPrefix("HTTP/1.1 404 "))
+                #expect(try await sendRequest(directory, "GET", known).contains("<title>Apus</title>"))
+                #expect(try await sendRequest(directory + "metrics", "GET", known).hasPrefix("HTTP/1.1 404 "))
                 let body = "Content-Type: application/json\r\nContent-Length: 14\r\nOrigin: http://\(parts[0])\r\n"
                 let response = try await ServerHarness.exchange(
                     "PUT /\(directory)v1/pools/api/backends/one HTTP/1.1\r\nHost: \(parts[0])\r\n\(known)\(body)"
                         + "Connection: close\r\n\r\n{\"drain\":true}",
-                    with: place
+                    with: adminEndpoint
                 )
                 #expect(response.hasPrefix("HTTP/1.1 200 ") && response.contains(#""pool":"api""#))
                 await relay.stop()

@@ -7,16 +7,16 @@ import Testing
 
 /// Records the commands that a node receives.
 private final class Commands: Sendable {
-    private let backends = Mutex<[BackendCommand]>([])
+    private let backends = Mutex<[BackendOverrideCommand]>([])
     private let drains = Mutex<[Bool]>([])
     private let names = Mutex<[String?]>([])
 
-    var given: [BackendCommand] { backends.withLock { $0 } }
+    var received: [BackendOverrideCommand] { backends.withLock { $0 } }
     var drained: [Bool] { drains.withLock { $0 } }
     /// The names of the queried pools, with nil for a query of all pools.
-    var askedPools: [String?] { names.withLock { $0 } }
+    var queriedPools: [String?] { names.withLock { $0 } }
 
-    func sources(_ outcome: CommandOutcome = .done) -> AdminHandlers {
+    func sources(_ outcome: AdminCommandOutcome = .done) -> AdminHandlers {
         var sources = Fixtures.sources(
             override: { command in
                 self.backends.withLock { $0.append(command) }
@@ -27,12 +27,12 @@ private final class Commands: Sendable {
                 return outcome
             }
         )
-        let (pools, backends) = (sources.pools, sources.backends)
+        let (pools, backends) = (sources.pools, sources.findBackendReports)
         sources.pools = {
             self.names.withLock { $0.append(nil) }
             return await pools()
         }
-        sources.backends = { pool, name in
+        sources.findBackendReports = { pool, name in
             self.names.withLock { $0.append(pool) }
             return await backends(pool, name)
         }
@@ -46,18 +46,18 @@ struct CommandServerTests {
     func override() async throws {
         let commands = Commands()
         let sent = [
-            BackendCommand(pool: "api", backend: "one", change: .weight(5)),
-            BackendCommand(pool: "api", backend: "two", change: .drain(true), expires: .seconds(3_600)),
-            BackendCommand(pool: "api", backend: "two", change: .drain(false)),
+            BackendOverrideCommand(pool: "api", backend: "one", change: .weight(5)),
+            BackendOverrideCommand(pool: "api", backend: "two", change: .drain(true), expiresAfter: .seconds(3_600)),
+            BackendOverrideCommand(pool: "api", backend: "two", change: .drain(false)),
         ]
         let responses = try await with(commands.sources()) { client in try sent.map { try client.send($0) } }
-        #expect(commands.given == sent)
+        #expect(commands.received == sent)
         #expect(
             responses.map(\.backend)
                 == [Fixtures.pools[0].backends[0], Fixtures.pools[0].backends[1], Fixtures.pools[0].backends[1]]
         )
         // Querying all pools would take seconds on a node with thousands of them.
-        #expect(Set(commands.askedPools) == ["api"])
+        #expect(Set(commands.queriedPools) == ["api"])
     }
 
     @Test("a node can be drained and undrained")
@@ -97,9 +97,9 @@ struct CommandServerTests {
     @Test("the connectivity check returns its report, or an error on a standalone node")
     func check() async throws {
         let report = ConnectivityReport(
-            members: [.init(name: "lb-1", address: "10.0.0.5:7946", response: .outdated)],
+            members: [.init(name: "lb-1", address: "10.0.0.5:7946", responseStatus: .outdated)],
             passingPathCount: 2,
-            failedPaths: [.init(from: "lb-1", to: "lb-2", udp: nil, tcp: false)]
+            failedPaths: [.init(from: "lb-1", to: "lb-2", isUDPReachable: nil, isTCPReachable: false)]
         )
         let response = try await with(Fixtures.sources(checkMembers: { report })) { try $0.checkConnectivity() }
         #expect(response.report == report)
@@ -117,18 +117,18 @@ struct CommandServerTests {
     func gone() async throws {
         let commands = Commands()
         let sent = [
-            BackendCommand(pool: "api", backend: "three", change: .weight(nil)),
-            BackendCommand(pool: "web", backend: "one", change: .drain(false)),
+            BackendOverrideCommand(pool: "api", backend: "three", change: .weight(nil)),
+            BackendOverrideCommand(pool: "web", backend: "one", change: .drain(false)),
         ]
         let responses = try await with(commands.sources()) { client in try sent.map { try client.send($0) } }
-        #expect(commands.given == sent && responses.map(\.backend) == [nil, nil])
+        #expect(commands.received == sent && responses.map(\.backend) == [nil, nil])
     }
 
     @Test("an override that was not persisted succeeds, and the response has the reason")
     func notKept() async throws {
-        let command = BackendCommand(pool: "api", backend: "one", change: .drain(true))
+        let command = BackendOverrideCommand(pool: "api", backend: "one", change: .drain(true))
         let kept = try await with(Commands().sources()) { try $0.send(command) }
-        #expect(kept == BackendCommandResponse(pool: "api", backend: Fixtures.pools[0].backends[0]))
+        #expect(kept == BackendOverrideResponse(pool: "api", backend: Fixtures.pools[0].backends[0]))
         let unkept = try await with(Commands().sources(.notPersisted("the disk is full"))) { try $0.send(command) }
         #expect(unkept.persistenceError == "the disk is full" && unkept.backend == kept.backend)
         let sources = Commands().sources(.notPersisted("the disk is full"))
@@ -143,7 +143,9 @@ struct CommandServerTests {
         let commands = Commands()
         let failures = try await with(commands.sources()) { client in
             ["web", "api"].map { pool in
-                failure { _ = try client.send(BackendCommand(pool: pool, backend: "three", change: .drain(true))) }
+                failure {
+                    _ = try client.send(BackendOverrideCommand(pool: pool, backend: "three", change: .drain(true)))
+                }
             }
         }
         #expect(
@@ -152,7 +154,7 @@ struct CommandServerTests {
                 .rejected(status: 404, message: #"no backend of the pool "api" is named "three""#),
             ]
         )
-        #expect(commands.given == [])
+        #expect(commands.received == [])
     }
 
     @Test(
@@ -161,12 +163,14 @@ struct CommandServerTests {
             (.notFound("gone"), 404, "gone"),
             (.conflict("the node is shutting down"), 409, "the node is shutting down"),
             (.unavailable("too many"), 503, "too many"), (.unsupported, 503, "this node does not accept commands"),
-        ] as [(CommandOutcome, Int, String)]
+        ] as [(AdminCommandOutcome, Int, String)]
     )
-    func outcomes(outcome: CommandOutcome, status: Int, message: String) async throws {
+    func outcomes(outcome: AdminCommandOutcome, status: Int, message: String) async throws {
         let failures = try await with(Commands().sources(outcome)) { client in
             [
-                failure { _ = try client.send(BackendCommand(pool: "api", backend: "one", change: .drain(true))) },
+                failure {
+                    _ = try client.send(BackendOverrideCommand(pool: "api", backend: "one", change: .drain(true)))
+                },
                 failure { _ = try client.setNodeDrain(true) },
             ]
         }
@@ -194,7 +198,7 @@ struct CommandServerTests {
                 )
             )
         }
-        #expect(commands.given.isEmpty && commands.drained.isEmpty)
+        #expect(commands.received.isEmpty && commands.drained.isEmpty)
     }
 
     @Test("Content-Type may have parameters", arguments: ["application/json; charset=utf-8", "Application/JSON;x=1"])

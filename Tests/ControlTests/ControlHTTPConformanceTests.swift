@@ -10,15 +10,15 @@ import Testing
 struct ControlHTTPConformanceTests {
     /// Records the commands that the node receives.
     private final class Commands: Sendable {
-        private let given = Mutex<[BackendCommand]>([])
+        private let received = Mutex<[BackendOverrideCommand]>([])
 
-        var all: [BackendCommand] { given.withLock { $0 } }
+        var all: [BackendOverrideCommand] { received.withLock { $0 } }
 
         var admin: AdminServer {
             ServerHarness.admin(
                 ServerHarness.loopback,
                 Fixtures.sources(override: { command in
-                    self.given.withLock { $0.append(command) }
+                    self.received.withLock { $0.append(command) }
                     return .done
                 })
             )
@@ -29,7 +29,7 @@ struct ControlHTTPConformanceTests {
     private static let live =
         #"{"checks":{"process":{"detail":"the process is responsive","ok":true}},"live":true}"# + "\n"
 
-    private func ask(_ request: String) async throws -> String {
+    private func sendRequest(_ request: String) async throws -> String {
         try await ServerHarness.with(ServerHarness.admin()) { try await ServerHarness.exchange(request, with: $0) }
     }
 
@@ -50,7 +50,7 @@ struct ControlHTTPConformanceTests {
 
     @Test("a response has exactly the expected headers")
     func fields() async throws {
-        let response = try await ask("GET /livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
+        let response = try await sendRequest("GET /livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
         let head = response.split(separator: "\r\n").dropLast()
         #expect(head.first == "HTTP/1.1 200 OK")
         let names = head.dropFirst().map { $0.prefix { $0 != ":" } }
@@ -60,7 +60,7 @@ struct ControlHTTPConformanceTests {
 
     @Test("pipelined requests get responses in order, and none after the closing request")
     func pipelining() async throws {
-        let responses = try await ask(
+        let responses = try await sendRequest(
             "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"
                 + "PUT \(Self.path) HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}"
                 + "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\nGET /v1/pool HTTP/1.1\r\nHost: x\r\n\r\n"
@@ -69,14 +69,14 @@ struct ControlHTTPConformanceTests {
         let bodies = try bodies(responses)
         #expect(bodies.count == 5)
         #expect(bodies.first == Self.live && bodies.last == Self.live)
-        #expect(bodies[1] == #"{"error":{"message":"must have exactly one of 'weight' and 'drain'"}}"# + "\n")
+        #expect(bodies[1] == #"{"error":{"message":"the body must have exactly one of 'weight' and 'drain'"}}"# + "\n")
         #expect(bodies[2].contains("\napus_x 1\n"))
         #expect(bodies[3] == #"{"error":{"message":"no such path: /v1/pool"}}"# + "\n")
     }
 
     @Test("HEAD responses have no body", arguments: ["/livez", "/nowhere", "/v1/node"])
     func head(path: String) async throws {
-        let responses = try await ask(
+        let responses = try await sendRequest(
             "HEAD \(path) HTTP/1.1\r\nHost: x\r\n\r\nGET /livez HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
         )
         let second = try #require(responses.firstRange(of: "\r\n\r\n")).upperBound
@@ -97,9 +97,9 @@ struct ControlHTTPConformanceTests {
         try await ServerHarness.with(ServerHarness.admin()) { endpoint in
             try await ServerHarness.blocking {
                 let socket = try BlockingSocket(to: endpoint, timeout: .seconds(20))
-                let first = try ServerHarness.ask(socket, request)
+                let first = try ServerHarness.sendRequest(socket, request)
                 #expect(first.hasPrefix("HTTP/1.1 200 OK\r\n"))
-                let second = try ServerHarness.ask(socket, staysOpen ? request : "")
+                let second = try ServerHarness.sendRequest(socket, staysOpen ? request : "")
                 #expect(second.isEmpty != staysOpen)
             }
         }
@@ -119,8 +119,13 @@ struct ControlHTTPConformanceTests {
                     shutdown(descriptor, CInt(SHUT_WR))
                     var responses: [UInt8] = []
                     var chunk = [UInt8](repeating: 0, count: 4_096)
-                    while case let count = recv(descriptor, &chunk, chunk.count, 0), count > 0 {
-                        responses += chunk[..<count]
+                    var timeout = timeval(tv_sec: 90, tv_usec: 0)
+                    setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &timeout, socklen_t(MemoryLayout<timeval>.size))
+                    while true {
+                        let count = recv(descriptor, &chunk, chunk.count, 0)
+                        let code = count < 0 ? errno : 0
+                        try #require(code != EAGAIN, "the connection was not closed")
+                        if count > 0 { responses += chunk[..<count] } else if code != EINTR { break }
                     }
                     return String(decoding: responses, as: UTF8.self)
                 }
@@ -140,7 +145,7 @@ struct ControlHTTPConformanceTests {
             )
         }
         #expect(response.hasPrefix("HTTP/1.1 200 OK\r\n"))
-        #expect(commands.all == [BackendCommand(pool: "api", backend: "one", change: .weight(3))])
+        #expect(commands.all == [BackendOverrideCommand(pool: "api", backend: "one", change: .weight(3))])
     }
 
     @Test("a chunked body over the size limit is rejected")
@@ -167,15 +172,15 @@ struct ControlHTTPConformanceTests {
         try await ServerHarness.with(commands.admin) { endpoint in
             try await ServerHarness.blocking {
                 let socket = try BlockingSocket(to: endpoint, timeout: .seconds(20))
-                let interim = try ServerHarness.ask(socket, "\(head)Content-Length: 14\r\n\r\n")
+                let interim = try ServerHarness.sendRequest(socket, "\(head)Content-Length: 14\r\n\r\n")
                 #expect(interim == "HTTP/1.1 100 Continue\r\n\r\n")
-                let response = try ServerHarness.ask(socket, #"{"drain":true}"#)
+                let response = try ServerHarness.sendRequest(socket, #"{"drain":true}"#)
                 #expect(response.hasPrefix("HTTP/1.1 200 OK\r\n"))
-                let rejection = try ServerHarness.ask(socket, "\(head)Content-Length: 65537\r\n\r\n")
+                let rejection = try ServerHarness.sendRequest(socket, "\(head)Content-Length: 65537\r\n\r\n")
                 #expect(rejection.hasPrefix("HTTP/1.1 413 "))
             }
         }
-        #expect(commands.all == [BackendCommand(pool: "api", backend: "one", change: .drain(true))])
+        #expect(commands.all == [BackendOverrideCommand(pool: "api", backend: "one", change: .drain(true))])
     }
 
     @Test(
@@ -184,7 +189,7 @@ struct ControlHTTPConformanceTests {
     )
     func encodedNames(name: String) async throws {
         let commands = Commands()
-        let command = BackendCommand(pool: "api", backend: name, change: .weight(nil))
+        let command = BackendOverrideCommand(pool: "api", backend: name, change: .weight(nil))
         try await ServerHarness.with(commands.admin) { endpoint in
             _ = try await ServerHarness.blocking { try AdminClient(of: endpoint).send(command) }
         }
@@ -196,7 +201,7 @@ struct ControlHTTPConformanceTests {
         arguments: ["/livez?verbose", "/livez/", "//livez", "http://x/livez", "http://x:1/livez?a=/b"]
     )
     func paths(target: String) async throws {
-        let response = try await ask("GET \(target) HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
+        let response = try await sendRequest("GET \(target) HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
         #expect(response.hasPrefix("HTTP/1.1 200 OK\r\n"))
     }
 
@@ -210,8 +215,8 @@ struct ControlHTTPConformanceTests {
     )
     func noHTTP(text: String) async throws {
         let rejection = "HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
-        #expect(try await ask(text) == rejection)
-        let responses = try await ask("GET /livez HTTP/1.1\r\nHost: x\r\n\r\n" + text)
+        #expect(try await sendRequest(text) == rejection)
+        let responses = try await sendRequest("GET /livez HTTP/1.1\r\nHost: x\r\n\r\n" + text)
         #expect(responses.hasPrefix("HTTP/1.1 200 OK\r\n"))
         #expect(responses.hasSuffix(Self.live + rejection))
     }

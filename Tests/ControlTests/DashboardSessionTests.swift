@@ -8,14 +8,14 @@ struct DashboardSessionTests {
     private let cookie = ("Cookie", "other=1; apus=secret")
 
     private func decide(
-        _ visitor: inout DashboardSession,
+        _ session: inout DashboardSession,
         _ uri: String,
         method: HTTPMethod = .GET,
         host: String = "127.0.0.1:9900",
         _ fields: (String, String)...
     ) -> DashboardSession.AuthorizationResult {
         let headers = HTTPHeaders([("Host", host)] + fields)
-        return visitor.authorize(
+        return session.authorize(
             ControlRequest(HTTPRequestHead(version: .http1_1, method: method, uri: uri, headers: headers))
         )
     }
@@ -26,16 +26,16 @@ struct DashboardSessionTests {
 
     @Test("the link works once, and the cookie for the whole session")
     func link() {
-        var visitor = DashboardSession(pathPrefix: "folder", key: "key", secret: "secret")
-        #expect(isRefused(decide(&visitor, "/folder/?key=no")))
-        #expect(isRefused(decide(&visitor, "/folder/")))
-        #expect(decide(&visitor, "/folder/?key=key") == .startSession)
-        #expect(isRefused(decide(&visitor, "/folder/?key=key")))
-        #expect(decide(&visitor, "/folder/?key=key", cookie) == .startSession)
-        #expect(decide(&visitor, "/folder/", cookie) == .forward(path: "/"))
-        #expect(decide(&visitor, "/folder/v1/cluster?pool=", cookie) == .forward(path: "/v1/cluster"))
-        #expect(isRefused(decide(&visitor, "/folder/", ("Cookie", "apus=secre"))))
-        #expect(visitor.cookie == "apus=secret; Path=/folder/; HttpOnly; SameSite=Strict")
+        var session = DashboardSession(pathPrefix: "folder", singleUseLinkToken: "key", cookieSecret: "secret")
+        #expect(isRefused(decide(&session, "/folder/?key=no")))
+        #expect(isRefused(decide(&session, "/folder/")))
+        #expect(decide(&session, "/folder/?key=key") == .startSession)
+        #expect(isRefused(decide(&session, "/folder/?key=key")))
+        #expect(decide(&session, "/folder/?key=key", cookie) == .startSession)
+        #expect(decide(&session, "/folder/", cookie) == .forward(path: "/"))
+        #expect(decide(&session, "/folder/v1/cluster?pool=", cookie) == .forward(path: "/v1/cluster"))
+        #expect(isRefused(decide(&session, "/folder/", ("Cookie", "apus=secre"))))
+        #expect(session.setCookieHeaderValue == "apus=secret; Path=/folder/; HttpOnly; SameSite=Strict")
     }
 
     @Test(
@@ -46,22 +46,22 @@ struct DashboardSessionTests {
             ("/folder/", ""),
         ]
     )
-    func place(uri: String, host: String) {
-        var visitor = DashboardSession(pathPrefix: "folder", key: "key", secret: "secret")
-        #expect(isRefused(decide(&visitor, uri, host: host, cookie)))
+    func wrongPrefixOrHost(uri: String, host: String) {
+        var session = DashboardSession(pathPrefix: "folder", singleUseLinkToken: "key", cookieSecret: "secret")
+        #expect(isRefused(decide(&session, uri, host: host, cookie)))
     }
 
     @Test("cross-origin reads and commands are rejected")
     func site() {
-        var visitor = DashboardSession(pathPrefix: "folder", key: "key", secret: "secret")
+        var session = DashboardSession(pathPrefix: "folder", singleUseLinkToken: "key", cookieSecret: "secret")
         let path = "/folder/v1/pools/web/backends/one"
-        #expect(isRefused(decide(&visitor, "/folder/v1/cluster", cookie, ("Sec-Fetch-Site", "cross-site"))))
-        #expect(isRefused(decide(&visitor, "/folder/v1/cluster", cookie, ("Sec-Fetch-Site", "same-site"))))
-        #expect(isRefused(decide(&visitor, path, method: .PUT, cookie)))
-        #expect(isRefused(decide(&visitor, path, method: .PUT, cookie, ("Origin", "http://127.0.0.1:1"))))
-        #expect(isRefused(decide(&visitor, path, method: .PUT, cookie, ("Origin", "null"))))
+        #expect(isRefused(decide(&session, "/folder/v1/cluster", cookie, ("Sec-Fetch-Site", "cross-site"))))
+        #expect(isRefused(decide(&session, "/folder/v1/cluster", cookie, ("Sec-Fetch-Site", "same-site"))))
+        #expect(isRefused(decide(&session, path, method: .PUT, cookie)))
+        #expect(isRefused(decide(&session, path, method: .PUT, cookie, ("Origin", "http://127.0.0.1:1"))))
+        #expect(isRefused(decide(&session, path, method: .PUT, cookie, ("Origin", "null"))))
         let own = decide(
-            &visitor,
+            &session,
             path,
             method: .PUT,
             cookie,
@@ -73,8 +73,8 @@ struct DashboardSessionTests {
 
     @Test("each session has different secrets")
     func random() {
-        let (one, other) = (DashboardSession.random(), DashboardSession.random())
-        #expect(one.link != other.link && one.visitor.cookie != other.visitor.cookie)
+        let (one, other) = (DashboardSession.makeWithOneTimeLoginLink(), DashboardSession.makeWithOneTimeLoginLink())
+        #expect(one.link != other.link && one.session.setCookieHeaderValue != other.session.setCookieHeaderValue)
         #expect(one.link.wholeMatch(of: /\/[0-9a-f]{32}\/\?key=[0-9a-f]{32}/) != nil)
     }
 }

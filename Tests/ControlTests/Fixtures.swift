@@ -13,14 +13,20 @@ enum Fixtures {
 
     static let status = StatusReport(
         name: "lb-1",
-        instance: nil,
+        instanceNumber: nil,
         version: "1.2.3",
         draining: false,
         readiness: ready,
         uptimeSeconds: 12.5,
         inFlight: 3,
         memberCount: 3,
-        cluster: ClusterStatus(name: "blue", keyID: "1f2e3d4c", insecure: false, joined: true, protocolNumber: 1),
+        cluster: ClusterStatus(
+            name: "blue",
+            keyID: "1f2e3d4c",
+            isEncryptionDisabled: false,
+            hasJoined: true,
+            gossipProtocolVersion: 1
+        ),
         listeners: [.init(name: "web", address: "127.0.0.1:8080")]
     )
 
@@ -28,8 +34,8 @@ enum Fixtures {
         var (one, two, pool) = (BackendReport(), BackendReport(), PoolReport())
         (one.name, one.address, one.state) = ("one", "10.0.1.10:8000", .up)
         (one.weight, one.configuredWeight) = (5, 2)
-        one.weightOverride = .init(value: 5, origin: "lb-2", expiresSeconds: 90.5)
-        one.drainOverride = .init(value: false, origin: "lb-1")
+        one.weightOverride = .init(value: 5, originNode: "lb-2", secondsUntilExpiry: 90.5)
+        one.drainOverride = .init(value: false, originNode: "lb-1")
         one.inFlight = .init(local: 4, cluster: 9)
         (one.counts.requests, one.counts.failures) = (100, 1)
         (two.name, two.address, two.zone, two.state) = ("two", "unix:/run/two.sock", "a", .unchecked)
@@ -46,11 +52,11 @@ enum Fixtures {
             host: "host-1",
             version: "1.2.3",
             ready: true,
-            epoch: 1_700_000_000_000,
+            startUnixMilliseconds: 1_700_000_000_000,
             inFlight: 3,
             requestsPerSecond: 12.5,
-            ageSeconds: 0,
-            protocolNumber: 2,
+            secondsSinceLastReport: 0,
+            gossipProtocolVersion: 2,
             isLocal: true
         ),
         MemberReport(
@@ -58,16 +64,16 @@ enum Fixtures {
             state: .suspect,
             address: "[2001:db8::6]:7946",
             host: "host-2",
-            instance: 1,
+            instanceNumber: 1,
             zone: "a",
             version: "1.2.4",
             ready: false,
             draining: true,
-            epoch: 1_700_000_000_001,
+            startUnixMilliseconds: 1_700_000_000_001,
             inFlight: 40,
             requestsPerSecond: 0,
-            ageSeconds: 75.25,
-            tcpOnly: true
+            secondsSinceLastReport: 75.25,
+            isReachableOnlyOverTCP: true
         ),
     ]
 
@@ -75,9 +81,9 @@ enum Fixtures {
         readiness: ReadinessReport = ready,
         siblings: [String: ReadinessReport.Check] = [:],
         live: Bool = true,
-        override: @escaping @Sendable (BackendCommand) async -> CommandOutcome = { _ in .done },
-        nodeDrain: @escaping @Sendable (Bool) async -> CommandOutcome = { _ in .done },
-        forgetMember: @escaping @Sendable (String) async -> CommandOutcome = { _ in .done },
+        override: @escaping @Sendable (BackendOverrideCommand) async -> AdminCommandOutcome = { _ in .done },
+        nodeDrain: @escaping @Sendable (Bool) async -> AdminCommandOutcome = { _ in .done },
+        forgetMember: @escaping @Sendable (String) async -> AdminCommandOutcome = { _ in .done },
         checkMembers: @escaping @Sendable () async -> ConnectivityReport? = { nil },
         reload: @escaping @Sendable () async -> ReloadOutcome = { .applied }
     ) -> AdminHandlers {
@@ -85,17 +91,19 @@ enum Fixtures {
             status: { status },
             pools: { pools },
             backends: { pool, name in
-                pools.first { $0.name == pool }?.backends.filter { $0.name == name || $0.entry == name }
+                pools.first { $0.name == pool }?.backends.filter { $0.name == name || $0.configuredEntryName == name }
             },
             members: { members },
-            override: override,
+            applyBackendOverride: override,
             setNodeDrain: nodeDrain,
             forgetMember: forgetMember,
             checkConnectivity: checkMembers,
             reload: reload,
             metrics: { [.init(name: "apus_x", help: "X.", kind: .gauge, samples: [.init(.integer(1))])] },
             readiness: { readiness },
-            hostReadiness: { HostReadinessReport(instance: "lb-1", local: readiness, siblings: siblings) },
+            hostReadiness: {
+                HostReadinessReport(instance: "lb-1", instanceReadiness: readiness, siblingReadiness: siblings)
+            },
             isLive: { live }
         )
     }

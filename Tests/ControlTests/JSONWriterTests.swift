@@ -52,11 +52,11 @@ struct JSONWriterTests {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
         let expected = String(decoding: try encoder.encode(Everything()), as: UTF8.self)
-        #expect(String(decoding: try JSONDocument.encode(Everything()), as: UTF8.self) == expected + "\n")
+        #expect(String(decoding: try JSONDocumentCodec.encode(Everything()), as: UTF8.self) == expected + "\n")
     }
 
     @Test("infinity and NaN are rejected", arguments: [Double.nan, .infinity, -.infinity])
     func notFinite(number: Double) {
-        #expect(throws: EncodingError.self) { try JSONDocument.encode([number]) }
+        #expect(throws: EncodingError.self) { try JSONDocumentCodec.encode([number]) }
     }
 }

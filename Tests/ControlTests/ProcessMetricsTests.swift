@@ -10,7 +10,7 @@ struct ProcessMetricsTests {
         let stat = try #require(ProcessStat(line: "1234 (a) b (c 9 9) \(fields)\n"))
         #expect(stat.userTicks == 14)
         #expect(stat.systemTicks == 15)
-        #expect(stat.startTicks == 22)
+        #expect(stat.startTicksSinceBoot == 22)
         #expect(stat.residentPages == 24)
     }
 

@@ -44,26 +44,30 @@ struct ReleasedReportTests {
 
     private static let report: NodeReport = {
         var (one, two, pool) = (BackendReport(), BackendReport(), PoolReport())
-        (one.name, one.entry, one.address, one.zone) = ("one", "app:80", "10.0.0.1:80", "a")
+        (one.name, one.configuredEntryName, one.address, one.zone) = ("one", "app:80", "10.0.0.1:80", "a")
         (one.state, one.weight, one.configuredWeight, one.slowStartPercent) = (.up, 5, 2, 40)
-        one.weightOverride = .init(value: 5, origin: "lb-2", expiresSeconds: 90.75)
-        one.drainOverride = .init(value: false, origin: "lb-1")
-        one.traffic = TrafficStats(requests: 600, failures: 6, inFlight: 4, durations: [0, 500, 100])
+        one.weightOverride = .init(value: 5, originNode: "lb-2", secondsUntilExpiry: 90.75)
+        one.drainOverride = .init(value: false, originNode: "lb-1")
+        one.traffic = TrafficStats(requests: 600, failures: 6, inFlight: 4, durationBucketCounts: [0, 500, 100])
         (two.name, two.address, two.state) = ("two", "unix:/run/two.sock", .down)
-        (two.weight, two.configuredWeight, two.keepsSessions) = (1, 1, true)
-        two.down = .init(reason: "status 503", seconds: 12.5)
-        two.drainOverride = .init(value: true, origin: "lb-1")
-        (pool.name, pool.algorithm, pool.waiting) = ("api", "least_connections", 3)
+        (two.weight, two.configuredWeight, two.servesStickySessions) = (1, 1, true)
+        two.downStatus = .init(reason: "status 503", elapsedSeconds: 12.5)
+        two.drainOverride = .init(value: true, originNode: "lb-1")
+        (pool.name, pool.algorithm, pool.queuedRequestCount) = ("api", "least_connections", 3)
         (pool.traffic, pool.backends) = (one.traffic, [one, two])
         var (route, listener, report) = (RouteReport(), ListenerReport(), NodeReport())
-        (route.match, route.target, route.limit) = ("GET /a", "api", "9 per 1s")
+        (route.matchDescription, route.targetDescription, route.rateLimitDescription) = ("GET /a", "api", "9 per 1s")
         route.traffic = TrafficStats(requests: 60, failures: 0, inFlight: 0)
-        (listener.name, listener.address, listener.kind) = ("web", "0.0.0.0:443", "http")
-        (listener.isSecure, listener.limit, listener.routes) = (true, "20 at a time by client_ip", [route])
+        (listener.name, listener.address, listener.protocolName) = ("web", "0.0.0.0:443", "http")
+        (listener.usesTLS, listener.clientLimitDescription, listener.routes) = (
+            true, "20 at a time by client_ip", [route]
+        )
         listener.traffic = TrafficStats(requests: 30, failures: 1, inFlight: 2)
         (report.traffic, report.pools, report.listeners) = (pool.traffic, [pool], [listener])
-        report.certificates = [.init(user: "listener web", file: "/etc/web.pem", expiry: 1_800_000_000)]
-        report.messages = [.init(time: 1_700_000_000, level: "notice", text: "backend is down")]
+        report.certificates = [
+            .init(presentedBy: "listener web", file: "/etc/web.pem", expiryUnixSeconds: 1_800_000_000)
+        ]
+        report.recentLogMessages = [.init(unixSeconds: 1_700_000_000, level: "notice", text: "backend is down")]
         return report
     }()
 
@@ -73,9 +77,9 @@ struct ReleasedReportTests {
         let bytes = stride(from: 0, to: Self.packed.utf8.count, by: 2).compactMap { offset in
             UInt8(Self.packed.dropFirst(offset).prefix(2), radix: 16)
         }
-        let received = try #require(Packer.value(NodeReport.self, in: bytes))
+        let received = try #require(BinaryPacker.decode(NodeReport.self, in: bytes))
         #expect(try Self.document(received) == Self.json)
-        #expect(Packer.value(NodeReport.self, in: Packer.bytes(received)) == received)
+        #expect(BinaryPacker.decode(NodeReport.self, in: BinaryPacker.encode(received)) == received)
     }
 
     @Test("/v1/cluster has the same keys and values")
@@ -85,9 +89,9 @@ struct ReleasedReportTests {
 
     private static func document(_ report: NodeReport) throws -> String {
         var overview = ClusterOverview()
-        (overview.node, overview.report) = ("lb-1", report)
-        overview.report.beginClusterTotal(as: "lb-1")
-        let text = String(decoding: try JSONDocument.encode(overview).dropLast(), as: UTF8.self)
+        (overview.respondingNode, overview.report) = ("lb-1", report)
+        overview.report.beginClusterTotal(firstMember: "lb-1")
+        let text = String(decoding: try JSONDocumentCodec.encode(overview).dropLast(), as: UTF8.self)
         return text.replacing(Self.added, with: "")
     }
 }

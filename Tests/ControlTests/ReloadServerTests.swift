@@ -6,7 +6,9 @@ import Testing
 
 @Suite("Reload over the admin endpoint")
 struct ReloadServerTests {
-    private func ask(_ outcome: ReloadOutcome) async throws -> Result<AdminClient.ReloadResponse, AdminClientError> {
+    private func sendRequest(_ outcome: ReloadOutcome) async throws -> Result<
+        AdminClient.ReloadResponse, AdminClientError
+    > {
         let admin = ServerHarness.admin(ServerHarness.loopback, Fixtures.sources(reload: { outcome }))
         return try await ServerHarness.with(admin) { endpoint in
             try await ServerHarness.blocking {
@@ -26,13 +28,13 @@ struct ReloadServerTests {
 
     @Test("a successful reload returns the node's status")
     func applied() async throws {
-        #expect(try await ask(.applied) == .success(.applied(Fixtures.status)))
+        #expect(try await sendRequest(.applied) == .success(.applied(Fixtures.status)))
     }
 
     @Test("a rejected reload returns every error")
     func refused() async throws {
         let reasons = ["apus.yaml:3:5: error: pools: \"quoted\", {odd}", "apus.yaml:4:1: error: second"]
-        #expect(try await ask(.rejected(reasons)) == .success(.rejected(reasons)))
+        #expect(try await sendRequest(.rejected(reasons)) == .success(.rejected(reasons)))
     }
 
     @Test("a rejected reload is a 422 with a JSON body")
@@ -49,19 +51,19 @@ struct ReloadServerTests {
 
     @Test("a long error list is truncated with a note")
     func manyReasons() async throws {
-        let response = try await ask(.rejected((0..<5_000).map { "error \($0)" }))
-        guard case .success(.rejected(let told)) = response else {
+        let response = try await sendRequest(.rejected((0..<5_000).map { "error \($0)" }))
+        guard case .success(.rejected(let reported)) = response else {
             Issue.record("\(response)")
             return
         }
-        #expect(told.count == 1_001)
-        #expect(told.last == "... and 4000 more")
+        #expect(reported.count == 1_001)
+        #expect(reported.last == "... and 4000 more")
     }
 
     @Test("a node that cannot reload returns the reason")
     func unavailable() async throws {
         #expect(
-            try await ask(.unavailable("the node is shutting down"))
+            try await sendRequest(.unavailable("the node is shutting down"))
                 == .failure(.rejected(status: 503, message: "the node is shutting down"))
         )
     }

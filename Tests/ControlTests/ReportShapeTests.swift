@@ -38,9 +38,9 @@ struct ReportShapeTests {
     @Test("a down backend reports the reason and duration")
     func down() throws {
         var backend = Fixtures.pools[0].backends[0]
-        backend.down = .init(reason: "status 503", seconds: 12.5)
+        backend.downStatus = .init(reason: "status 503", elapsedSeconds: 12.5)
         #expect(try text(backend).contains(#""down":{"reason":"status 503","seconds":12.5}"#))
-        #expect(try JSONDocument.decode(BackendReport.self, from: JSONDocument.encode(backend)) == backend)
+        #expect(try JSONDocumentCodec.decode(BackendReport.self, from: JSONDocumentCodec.encode(backend)) == backend)
     }
 
     @Test("/v1/members has every key, with null for missing values")
@@ -64,7 +64,7 @@ struct ReportShapeTests {
         status.cluster = nil
         #expect(try text(status).contains(#""cluster":null"#))
         #expect(
-            try text(ClusterStatus(name: "a", keyID: nil, insecure: true, joined: false))
+            try text(ClusterStatus(name: "a", keyID: nil, isEncryptionDisabled: true, hasJoined: false))
                 == #"{"alone":null,"cut_off":null,"insecure":true,"joined":false,"key_id":null,"name":"a","protocol":null}"#
                 + "\n"
         )
@@ -76,7 +76,7 @@ struct ReportShapeTests {
         pool.backends += pool.backends
         for index in pool.backends.indices.dropFirst(2) {
             pool.backends[index].name += "-of-app"
-            pool.backends[index].entry = "app:80"
+            pool.backends[index].configuredEntryName = "app:80"
         }
         #expect(pool.backends.named("one") == pool.backends[0])
         #expect(pool.backends.named("two-of-app") == pool.backends[3])
@@ -92,7 +92,7 @@ struct ReportShapeTests {
 
     @Test("a backend source has every key")
     func sources() throws {
-        var source = PoolReport.Source()
+        var source = PoolReport.DiscoverySource()
         (source.kind, source.name, source.state) = ("srv", "app", "unknown")
         #expect(
             try text(source) == #"{"age_seconds":null,"entries":0,"error":null,"failures":0,"kind":"srv","name":"app","#
@@ -103,17 +103,17 @@ struct ReportShapeTests {
     @Test("pools and errors name their originating container")
     func origins() throws {
         var pool = PoolReport()
-        pool.origin = "container a"
-        let fault = OriginDiagnostic(origin: "container a", level: "error", text: "x")
-        let document = PoolsDocument(pools: [pool], sourceErrors: [fault])
+        pool.configurationSource = "container a"
+        let failure = ConfigurationSourceDiagnostic(sourceName: "container a", level: "error", text: "x")
+        let document = PoolsDocument(pools: [pool], sourceErrors: [failure])
         #expect(
             try text(document)
                 == #"{"faults":[{"level":"error","origin":"container a","text":"x"}],"#
                 + #""pools":[{"algorithm":"","backends":[],"name":"","origin":"container a"}]}"# + "\n"
         )
-        let read = try JSONDocument.decode(PoolsDocument.self, from: JSONDocument.encode(document))
+        let read = try JSONDocumentCodec.decode(PoolsDocument.self, from: JSONDocumentCodec.encode(document))
         #expect(read.pools == [pool])
-        #expect(read.sourceErrors == [fault])
+        #expect(read.sourceErrors == [failure])
     }
 
     @Test("reports from a release without clustering are decoded")
@@ -122,7 +122,7 @@ struct ReportShapeTests {
             #"{"pools":[{"algorithm":"random","backends":[{"address":"a:1","failures":0,"#
             + #""in_flight":{"cluster":0,"local":0},"name":"a","requests":0,"state":"up","weight":1,"zone":null}],"#
             + #""name":"api"}]}"#
-        let pools = try JSONDocument.decode(PoolsDocument.self, from: Array(text.utf8)).pools
+        let pools = try JSONDocumentCodec.decode(PoolsDocument.self, from: Array(text.utf8)).pools
         #expect(pools.first?.backends.first?.configuredWeight == 1)
         #expect(pools.first?.backends.first?.weightOverride == nil)
     }
@@ -130,12 +130,14 @@ struct ReportShapeTests {
     @Test("reports from a release without protocol versions are decoded")
     func withoutProtocol() throws {
         let cluster = #"{"insecure":false,"joined":true,"key_id":"1f2e3d4c","name":"blue"}"#
-        #expect(try JSONDocument.decode(ClusterStatus.self, from: Array(cluster.utf8)).protocolNumber == nil)
+        #expect(
+            try JSONDocumentCodec.decode(ClusterStatus.self, from: Array(cluster.utf8)).gossipProtocolVersion == nil
+        )
         let member =
             #"{"address":"10.0.0.5:7946","age_seconds":0,"draining":false,"epoch":1700000000000,"host":"host-1","#
             + #""in_flight":3,"instance":null,"name":"lb-1","ready":true,"requests_per_second":12.5,"self":true,"#
             + #""state":"alive","tcp_only":false,"version":"1.2.3","zone":null}"#
-        #expect(try JSONDocument.decode(MemberReport.self, from: Array(member.utf8)).protocolNumber == nil)
+        #expect(try JSONDocumentCodec.decode(MemberReport.self, from: Array(member.utf8)).gossipProtocolVersion == nil)
     }
 
     @Test("readiness follows from the checks")
@@ -149,17 +151,20 @@ struct ReportShapeTests {
 
     @Test("reports round-trip through JSON")
     func roundTrip() throws {
-        let status = try JSONDocument.decode(StatusReport.self, from: JSONDocument.encode(Fixtures.status))
+        let status = try JSONDocumentCodec.decode(StatusReport.self, from: JSONDocumentCodec.encode(Fixtures.status))
         #expect(status == Fixtures.status)
-        let pools = try JSONDocument.encode(PoolsDocument(pools: Fixtures.pools))
-        #expect(try JSONDocument.decode(PoolsDocument.self, from: pools).pools == Fixtures.pools)
-        let members = try JSONDocument.encode(MembersDocument(members: Fixtures.members))
-        #expect(try JSONDocument.decode(MembersDocument.self, from: members).members == Fixtures.members)
-        let readiness = try JSONDocument.decode(ReadinessReport.self, from: JSONDocument.encode(Fixtures.unready))
+        let pools = try JSONDocumentCodec.encode(PoolsDocument(pools: Fixtures.pools))
+        #expect(try JSONDocumentCodec.decode(PoolsDocument.self, from: pools).pools == Fixtures.pools)
+        let members = try JSONDocumentCodec.encode(MembersDocument(members: Fixtures.members))
+        #expect(try JSONDocumentCodec.decode(MembersDocument.self, from: members).members == Fixtures.members)
+        let readiness = try JSONDocumentCodec.decode(
+            ReadinessReport.self,
+            from: JSONDocumentCodec.encode(Fixtures.unready)
+        )
         #expect(readiness == Fixtures.unready)
     }
 
     private func text(_ value: some Encodable) throws -> String {
-        String(decoding: try JSONDocument.encode(value), as: UTF8.self)
+        String(decoding: try JSONDocumentCodec.encode(value), as: UTF8.self)
     }
 }

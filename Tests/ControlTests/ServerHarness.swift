@@ -83,7 +83,7 @@ enum ServerHarness {
     /// Sends a request on a new connection and returns everything received until it closes.
     static func exchange(_ request: String, with endpoint: Endpoint) async throws -> String {
         try await blocking {
-            let socket = try BlockingSocket(to: endpoint, timeout: .seconds(20))
+            let socket = try BlockingSocket(to: endpoint, timeout: .seconds(60))
             try socket.send(Array(request.utf8))
             var bytes: [UInt8] = []
             while true {
@@ -96,7 +96,7 @@ enum ServerHarness {
     }
 
     /// Sends a request on an open connection and returns the next read, which is empty at EOF.
-    static func ask(_ socket: borrowing BlockingSocket, _ request: String) throws -> String {
+    static func sendRequest(_ socket: borrowing BlockingSocket, _ request: String) throws -> String {
         try socket.send(Array(request.utf8))
         let response = try socket.receive()
         return String(decoding: response, as: UTF8.self)

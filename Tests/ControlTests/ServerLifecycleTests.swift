@@ -35,11 +35,14 @@ struct ServerLifecycleTests {
     }
 
     @Test("the error names the address in use when there are several", arguments: [0, 1, 2])
-    func severalAddresses(place: Int) async throws {
+    func severalAddresses(index: Int) async throws {
         try await ServerHarness.with(ServerHarness.health()) { taken in
             var addresses = [ServerHarness.loopback, ServerHarness.loopback]
-            addresses.insert(taken, at: place)
-            let server = ServerHarness.admin(addresses[0], access: .init(otherAddresses: Array(addresses[1...])))
+            addresses.insert(taken, at: index)
+            let server = ServerHarness.admin(
+                addresses[0],
+                access: .init(additionalListenAddresses: Array(addresses[1...]))
+            )
             let expected = ControlServerError(
                 serverName: "admin",
                 address: taken,

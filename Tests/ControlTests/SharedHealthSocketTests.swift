@@ -17,8 +17,8 @@ struct SharedHealthSocketTests {
 
         init() throws {
             let loopback = try SocketAddress(ipAddress: "127.0.0.1", port: 0)
-            #expect(loopback.withSockAddr { bind(self.descriptor, $0, socklen_t($1)) } == 0)
-            #expect(listen(self.descriptor, 128) == 0)
+            try #require(loopback.withSockAddr { bind(self.descriptor, $0, socklen_t($1)) } == 0)
+            try #require(listen(self.descriptor, 128) == 0)
         }
 
         deinit { close(self.descriptor) }
@@ -85,11 +85,11 @@ struct SharedHealthSocketTests {
     func shape() throws {
         let report = HostReadinessReport(
             instance: "lb-1",
-            local: Fixtures.unready,
-            siblings: ["lb-2": .init(ok: true, detail: "ready")]
+            instanceReadiness: Fixtures.unready,
+            siblingReadiness: ["lb-2": .init(ok: true, detail: "ready")]
         )
-        let bytes = try JSONDocument.encode(report)
-        #expect(try JSONDocument.decode(HostReadinessReport.self, from: bytes) == report)
+        let bytes = try JSONDocumentCodec.encode(report)
+        #expect(try JSONDocumentCodec.decode(HostReadinessReport.self, from: bytes) == report)
     }
 
     @Test("an instance does not accept until it knows its siblings' state")
@@ -139,7 +139,7 @@ struct SharedHealthSocketTests {
 
     @Test("a PROXY header is skipped once, even if it arrives byte by byte")
     func fragmentedProxyHeader() throws {
-        let channel = EmbeddedChannel(handler: ProxyHeaderSkipper())
+        let channel = EmbeddedChannel(handler: ProxyProtocolHeaderSkipper())
         let header = "PROXY UNKNOWN\r\n"
         for byte in (header + header).utf8 { try channel.writeInbound(ByteBuffer(bytes: [byte])) }
         var passed = ""

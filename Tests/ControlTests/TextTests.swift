@@ -32,9 +32,9 @@ struct TextTests {
     @Test("control characters in JSON are escaped losslessly")
     func controlCharactersInJSON() throws {
         let text = "é\u{9B}31m\u{7F}\u{202E}\u{E0041}\n👩‍💻"
-        let bytes = try JSONDocument.encode([text])
+        let bytes = try JSONDocumentCodec.encode([text])
         #expect(String(decoding: bytes, as: UTF8.self) == #"["é\u009b31m\u007f\u202e\udb40\udc41\n👩‍💻"]"# + "\n")
-        #expect(try JSONDocument.decode([String].self, from: bytes) == [text])
+        #expect(try JSONDocumentCodec.decode([String].self, from: bytes) == [text])
     }
 
     @Test("the pools table has one row per backend")
@@ -52,7 +52,7 @@ struct TextTests {
     func down() {
         var pools = Fixtures.pools
         pools[0].backends[1].state = .down
-        pools[0].backends[1].down = .init(reason: "gRPC: status 14 (\u{1B}[2Jno)", seconds: 75)
+        pools[0].backends[1].downStatus = .init(reason: "gRPC: status 14 (\u{1B}[2Jno)", elapsedSeconds: 75)
         let lines = ReportFormatter.pools(pools)
         #expect(lines[0].hasSuffix("FAILURES  DOWN BECAUSE"))
         #expect(lines[1].hasSuffix("       1"))
@@ -61,16 +61,16 @@ struct TextTests {
 
     @Test("backend sources are listed, and host names only if they have a problem")
     func sources() {
-        func source(_ kind: String, _ name: String, _ state: String, _ error: String?) -> PoolReport.Source {
-            var source = PoolReport.Source()
-            (source.kind, source.name, source.state, source.error) = (kind, name, state, error)
-            (source.entries, source.ageSeconds) = error == nil ? (2, 75) : (0, nil)
+        func source(_ kind: String, _ name: String, _ state: String, _ error: String?) -> PoolReport.DiscoverySource {
+            var source = PoolReport.DiscoverySource()
+            (source.kind, source.name, source.state, source.lastLookupError) = (kind, name, state, error)
+            (source.entryCount, source.secondsSinceLastSuccess) = error == nil ? (2, 75) : (0, nil)
             return source
         }
         var pools = Fixtures.pools
-        pools[0].sources = [source("host", "app", "current", nil)]
+        pools[0].discoverySources = [source("host", "app", "current", nil)]
         #expect(ReportFormatter.pools(pools) == ReportFormatter.pools(Fixtures.pools))
-        pools[0].sources = [
+        pools[0].discoverySources = [
             source("file", "/x", "current", nil), source("host", "app", "current", nil),
             source("host", "old", "missing", "DNS has no address for it"),
         ]
@@ -87,13 +87,17 @@ struct TextTests {
     @Test("container pools show their origin, followed by container errors")
     func origins() {
         var pools = Fixtures.pools
-        pools[0].origin = "container shop-web-1"
-        let faults = [
-            OriginDiagnostic(origin: "container a", level: "error", text: "apus.pool.algorithm: must be random"),
-            OriginDiagnostic(origin: "docker", level: "warning", text: "gives no answer"),
+        pools[0].configurationSource = "container shop-web-1"
+        let errors = [
+            ConfigurationSourceDiagnostic(
+                sourceName: "container a",
+                level: "error",
+                text: "apus.pool.algorithm: must be random"
+            ),
+            ConfigurationSourceDiagnostic(sourceName: "docker", level: "warning", text: "gives no answer"),
         ]
         #expect(
-            ReportFormatter.pools(pools, sourceErrors: faults).dropFirst(3) == [
+            ReportFormatter.pools(pools, sourceErrors: errors).dropFirst(3) == [
                 "",
                 "POOL  BACKENDS FROM         STATE  ENTRIES  AGE  ERROR",
                 "api   container shop-web-1               2    -",
@@ -123,13 +127,13 @@ struct TextTests {
     )
     func age(seconds: Double?, text: String) {
         var member = Fixtures.members[0]
-        member.ageSeconds = seconds
+        member.secondsSinceLastReport = seconds
         #expect(ReportFormatter.lastReportAge(of: member) == text)
     }
 
     @Test("the cluster summary shows its encryption state")
     func cluster() {
-        let cluster = ClusterStatus(name: "blue", keyID: nil, insecure: true, joined: false)
+        let cluster = ClusterStatus(name: "blue", keyID: nil, isEncryptionDisabled: true, hasJoined: false)
         #expect(ReportFormatter.clusterSummary(cluster) == "blue, insecure, not joined")
     }
 
@@ -147,7 +151,9 @@ struct TextTests {
     func drainingRow(isDraining: Bool) {
         var status = Fixtures.status
         status.draining = isDraining
-        status.checks = ["draining": .init(ok: !isDraining, detail: isDraining ? "drained by an operator" : "no")]
+        status.readinessChecks = [
+            "draining": .init(ok: !isDraining, detail: isDraining ? "drained by an operator" : "no")
+        ]
         let rows = ReportFormatter.status(status).filter { $0.lowercased().hasPrefix("draining") }
         #expect(rows == [isDraining ? "Draining   yes, drained by an operator" : "Draining   no"])
     }

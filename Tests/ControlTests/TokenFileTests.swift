@@ -13,7 +13,7 @@ struct TokenFileTests {
         ]
     )
     func good(text: String, tokens: [String]) throws {
-        #expect(try TokenFile.parseTokens(in: Array(text.utf8), of: "t") == tokens)
+        #expect(try TokenFile.parseTokens(in: Array(text.utf8), fromFile: "t") == tokens)
     }
 
     @Test(
@@ -29,7 +29,7 @@ struct TokenFileTests {
     )
     func bad(text: String, message: String) {
         do throws(TokenFile.LoadError) {
-            _ = try TokenFile.parseTokens(in: Array(text.utf8), of: "t")
+            _ = try TokenFile.parseTokens(in: Array(text.utf8), fromFile: "t")
             Issue.record("taken")
         } catch {
             #expect(error.description.hasPrefix(message))
@@ -39,8 +39,8 @@ struct TokenFileTests {
 
     @Test("a missing file reports the system error")
     func missing() {
-        let fault = TokenFile.LoadError(description: "/nonexistent/t: cannot be read: No such file or directory")
-        #expect(throws: fault) { _ = try TokenFile.read(at: "/nonexistent/t") }
+        let failure = TokenFile.LoadError(description: "/nonexistent/t: cannot be read: No such file or directory")
+        #expect(throws: failure) { _ = try TokenFile.read(at: "/nonexistent/t") }
     }
 
     @Test("a directory or endless file is rejected with a remedy", arguments: ["/", "/dev/zero"])
@@ -60,17 +60,17 @@ struct TokenFileTests {
             ("abc", "abcabc", false), ("a", "aa", false),
         ]
     )
-    func equal(own: String, given: String, isEqual: Bool) {
-        #expect(AdminTokens.constantTimeEquals(Array(own.utf8), Array(given.utf8)) == isEqual)
+    func equal(own: String, presented: String, isEqual: Bool) {
+        #expect(AdminTokens.constantTimeEquals(Array(own.utf8), Array(presented.utf8)) == isEqual)
     }
 
     @Test("a mutated file yields valid tokens or an error")
     func fuzzMutations() async throws {
         let text = "# secret\nsecret-1\r\n  secret-2\t\n\n"
-        try await checkProperty(1_000) { maker in
-            let changed = maker.mutated(text, pieces: ["\n", "#", " ", "\0", "é", "secret\n"])
+        try await checkProperty(1_000) { generator in
+            let changed = generator.mutated(text, pieces: ["\n", "#", " ", "\0", "é", "secret\n"])
             do throws(TokenFile.LoadError) {
-                let tokens = try TokenFile.parseTokens(in: Array(changed.utf8), of: "t")
+                let tokens = try TokenFile.parseTokens(in: Array(changed.utf8), fromFile: "t")
                 let isGood = tokens.allSatisfy { !$0.isEmpty && $0.utf8.allSatisfy { (0x21...0x7E).contains($0) } }
                 if tokens.isEmpty || !isGood { throw TokenFile.LoadError(description: "secret") }
             } catch {
@@ -81,6 +81,6 @@ struct TokenFileTests {
 
     @Test func aFileFromWindowsIsRead() throws {
         let bytes = Array("\u{FEFF}one \r\ntwo\r\n".utf16).withUnsafeBytes { Array($0) }
-        #expect(try TokenFile.parseTokens(in: bytes, of: "tokens") == ["one", "two"])
+        #expect(try TokenFile.parseTokens(in: bytes, fromFile: "tokens") == ["one", "two"])
     }
 }

@@ -22,11 +22,11 @@ import Testing
     }
 
     @Test func hkdf_matches_RFC_5869() {
-        let key = HKDFSHA256.key(
+        let key = HKDFSHA256.deriveKey(
             from: SymmetricKey(data: Array(repeating: 0x0b, count: 22)),
             salt: Array(0...0x0c),
             info: Array(0xf0...0xf9),
-            count: 42
+            outputByteCount: 42
         )
         let expected = "3cb25f25faacd57a90434f64d0362f2a2d2d0a90cf1a5a4c5db02d56ecc4c5bf34007208d5b887185865"
         #expect(hex(key.bytes) == expected)
@@ -65,9 +65,9 @@ import Testing
             AES256GCM.open(sealed[...], key: key, nonce: nonce, authenticating: authentic)
         }
         #expect(open(sealed, nonce, authentic) == plain)
-        for place in [0, sealed.count / 2, sealed.count - 1] {
+        for offset in [0, sealed.count / 2, sealed.count - 1] {
             var changed = sealed
-            changed[place] ^= 1
+            changed[offset] ^= 1
             #expect(open(changed, nonce, authentic) == nil)
         }
         #expect(open(sealed, nonce, authentic + [0]) == nil)

@@ -8,12 +8,12 @@ import Testing
         for count in [0, 1, 127, 128, 255, 256, 70_000] {
             let content = [UInt8](repeating: 7, count: count)
             var reader = DERReader((DERWriter.value(4, content) + [5, 0])[...])
-            #expect(reader.take(tag: 5) == nil)
+            #expect(reader.readValue(tag: 5) == nil)
             #expect(reader.peek(tag: 4) == content[...])
-            #expect(reader.take(tag: 4) == content[...])
-            let last = reader.takeAny()
+            #expect(reader.readValue(tag: 4) == content[...])
+            let last = reader.readAnyValue()
             #expect(last?.whole == [5, 0] && last?.content == [])
-            #expect(reader.takeAny() == nil && reader.remainingBytes == [])
+            #expect(reader.readAnyValue() == nil && reader.remainingBytes == [])
         }
     }
 
@@ -22,7 +22,7 @@ import Testing
     ])
     func truncated_input_is_rejected(bytes: [UInt8]) {
         var reader = DERReader(bytes[...])
-        #expect(reader.takeAny() == nil && reader.remainingBytes == bytes[...])
+        #expect(reader.readAnyValue() == nil && reader.remainingBytes == bytes[...])
     }
 
     @Test func identifiers_are_written_with_dots() {

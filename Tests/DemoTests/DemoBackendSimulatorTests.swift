@@ -11,75 +11,82 @@ struct DemoBackendSimulatorTests {
 
     @Test("eight requests run concurrently, and the ninth is queued")
     func workers() {
-        let behaviour = DemoBackendSimulator(.steady, start: Self.start)
+        let behaviour = DemoBackendSimulator(.steady, startTime: Self.start)
         for _ in 0..<8 {
             #expect(
-                behaviour.beginRequest(now: time(0), difficulty: 0.5) == .respond(status: 200, after: .milliseconds(40))
+                behaviour.beginRequest(now: time(0), relativeCost: 0.5)
+                    == .respond(status: 200, after: .milliseconds(40))
             )
         }
         #expect(
-            behaviour.beginRequest(now: time(10), difficulty: 0.5) == .respond(status: 200, after: .milliseconds(70))
+            behaviour.beginRequest(now: time(10), relativeCost: 0.5) == .respond(status: 200, after: .milliseconds(70))
         )
-        #expect(behaviour.inFlight == 9 && behaviour.requests == 9 && behaviour.failures == 0)
+        #expect(
+            behaviour.inFlightRequestCount == 9 && behaviour.requestCount == 9 && behaviour.droppedRequestCount == 0
+        )
         behaviour.endRequest()
-        #expect(behaviour.inFlight == 8)
+        #expect(behaviour.inFlightRequestCount == 8)
     }
 
     @Test("service time ranges from 0.5 to 1.5 times the mean")
     func luck() {
-        let behaviour = DemoBackendSimulator(.slow, start: Self.start)
-        #expect(behaviour.beginRequest(now: time(0), difficulty: 0) == .respond(status: 200, after: .milliseconds(40)))
-        #expect(behaviour.beginRequest(now: time(0), difficulty: 1) == .respond(status: 200, after: .milliseconds(120)))
+        let behaviour = DemoBackendSimulator(.slow, startTime: Self.start)
+        #expect(
+            behaviour.beginRequest(now: time(0), relativeCost: 0) == .respond(status: 200, after: .milliseconds(40))
+        )
+        #expect(
+            behaviour.beginRequest(now: time(0), relativeCost: 1) == .respond(status: 200, after: .milliseconds(120))
+        )
     }
 
     @Test("the weak backend slows down with concurrency")
     func weak() {
-        let behaviour = DemoBackendSimulator(.weak, start: Self.start)
+        let behaviour = DemoBackendSimulator(.weak, startTime: Self.start)
         #expect(
-            behaviour.beginRequest(now: time(0), difficulty: 0.5) == .respond(status: 200, after: .milliseconds(10))
+            behaviour.beginRequest(now: time(0), relativeCost: 0.5) == .respond(status: 200, after: .milliseconds(10))
         )
-        _ = behaviour.beginRequest(now: time(0), difficulty: 0.5)
-        _ = behaviour.beginRequest(now: time(0), difficulty: 0.5)
+        _ = behaviour.beginRequest(now: time(0), relativeCost: 0.5)
+        _ = behaviour.beginRequest(now: time(0), relativeCost: 0.5)
         #expect(
-            behaviour.beginRequest(now: time(0), difficulty: 0.5) == .respond(status: 200, after: .milliseconds(190))
+            behaviour.beginRequest(now: time(0), relativeCost: 0.5) == .respond(status: 200, after: .milliseconds(190))
         )
     }
 
     @Test("the flaky backend fails for two of every five seconds unless failures are disabled")
     func flaky() {
-        let behaviour = DemoBackendSimulator(.flaky, start: Self.start)
-        #expect(behaviour.healthReaction(now: time(500)) == .respond(status: 200, after: .zero))
+        let behaviour = DemoBackendSimulator(.flaky, startTime: Self.start)
+        #expect(behaviour.healthCheckResponse(now: time(500)) == .respond(status: 200, after: .zero))
         for second in [1_000, 2_999, 6_500] as [Int64] {
-            #expect(behaviour.beginRequest(now: time(second), difficulty: 0.5) == .hangUp)
-            #expect(behaviour.healthReaction(now: time(second)) == .respond(status: 503, after: .zero))
+            #expect(behaviour.beginRequest(now: time(second), relativeCost: 0.5) == .hangUp)
+            #expect(behaviour.healthCheckResponse(now: time(second)) == .respond(status: 503, after: .zero))
         }
-        #expect(behaviour.failures == 3)
-        #expect(behaviour.healthReaction(now: time(3_000)) == .respond(status: 200, after: .zero))
+        #expect(behaviour.droppedRequestCount == 3)
+        #expect(behaviour.healthCheckResponse(now: time(3_000)) == .respond(status: 200, after: .zero))
         behaviour.mode = .reliable
-        #expect(behaviour.healthReaction(now: time(6_500)) == .respond(status: 200, after: .zero))
+        #expect(behaviour.healthCheckResponse(now: time(6_500)) == .respond(status: 200, after: .zero))
     }
 
     @Test("a limited backend queues and counts requests over its limit", arguments: DemoBackendKind.allCases)
     func limited(kind: DemoBackendKind) {
-        let backend = DemoBackendSimulator(kind, start: Self.start)
+        let backend = DemoBackendSimulator(kind, startTime: Self.start)
         backend.mode = .limited
         #expect(
-            backend.beginRequest(now: time(1_000), difficulty: 0) == .respond(status: 200, after: .milliseconds(100))
+            backend.beginRequest(now: time(1_000), relativeCost: 0) == .respond(status: 200, after: .milliseconds(100))
         )
         backend.endRequest()
-        _ = backend.beginRequest(now: time(1_100), difficulty: 0)
-        #expect(backend.requestsOverLimit == 0)
+        _ = backend.beginRequest(now: time(1_100), relativeCost: 0)
+        #expect(backend.requestsOverConnectionLimit == 0)
         #expect(
-            backend.beginRequest(now: time(1_130), difficulty: 1) == .respond(status: 200, after: .milliseconds(170))
+            backend.beginRequest(now: time(1_130), relativeCost: 1) == .respond(status: 200, after: .milliseconds(170))
         )
-        #expect(backend.requestsOverLimit == 1)
+        #expect(backend.requestsOverConnectionLimit == 1)
     }
 
     @Test("the other backends never fail", arguments: [DemoBackendKind.steady, .slow, .weak])
     func reliable(kind: DemoBackendKind) {
-        let behaviour = DemoBackendSimulator(kind, start: Self.start)
+        let behaviour = DemoBackendSimulator(kind, startTime: Self.start)
         for second in 0..<10 as Range<Int64> {
-            #expect(behaviour.healthReaction(now: time(second * 1_000)) == .respond(status: 200, after: .zero))
+            #expect(behaviour.healthCheckResponse(now: time(second * 1_000)) == .respond(status: 200, after: .zero))
         }
     }
 }

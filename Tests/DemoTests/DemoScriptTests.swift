@@ -5,7 +5,7 @@ import Testing
 @Suite("The demo's script")
 struct DemoScriptTests {
     private func length(_ script: DemoScript) -> Duration {
-        script.steps.reduce(script.warmUp) { $0 + $1.length }
+        script.steps.reduce(script.warmUpDuration) { $0 + $1.length }
     }
 
     @Test(

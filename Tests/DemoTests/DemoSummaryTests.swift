@@ -4,27 +4,39 @@ import Testing
 
 @Suite("The demo's summary")
 struct DemoSummaryTests {
-    private static let comparison = DemoComparison(
-        rate: 400,
-        clustered: .init(seconds: 5.04, responses: 2_000, peakToMeanLoad: 1.052, p50: 45_000, p99: 180_400),
-        standalone: .init(seconds: 5, responses: 1_990, peakToMeanLoad: nil, p50: 50_000, p99: 412_000)
+    private static let comparison = BalancingComparison(
+        requestsPerSecond: 400,
+        clustered: .init(
+            durationSeconds: 5.04,
+            responses: 2_000,
+            peakToMeanLoad: 1.052,
+            p50Microseconds: 45_000,
+            p99Microseconds: 180_400
+        ),
+        standalone: .init(
+            durationSeconds: 5,
+            responses: 1_990,
+            peakToMeanLoad: nil,
+            p50Microseconds: 50_000,
+            p99Microseconds: 412_000
+        )
     )
 
-    private func lines(comparison: DemoComparison? = DemoSummaryTests.comparison, omitted: [DemoScenario] = [])
+    private func lines(comparison: BalancingComparison? = DemoSummaryTests.comparison, omitted: [DemoScenario] = [])
         -> [String]
     {
-        var load = LoadResults()
+        var load = LoadGeneratorResults()
         load.responsesByStatusClass = [0, 12_340, 0, 0, 5]
         load.requestsLostToNodeKill = 7
         load.noResponseCount = 2
         load.failoverCount = 31
         var line = DemoBackendReport()
-        line.requests = 100
+        line.requestCount = 100
         let backends = DemoBackendKind.allCases.map { (kind: $0, line: line) }
         return DemoSummary(
-            load: load,
+            loadResults: load,
             backends: backends,
-            comparison: comparison,
+            balancingComparison: comparison,
             omittedScenarios: omitted,
             elapsed: .seconds(60)
         ).lines
@@ -44,7 +56,7 @@ struct DemoSummaryTests {
     func cut() throws {
         let failures = try #require(lines().first { $0.hasPrefix("failures seen by clients") })
         #expect(failures.contains("7 (5 got 5xx, 2 got no response)"))
-        let cut = try #require(lines().first { $0.hasPrefix("cut off by kill -9") })
+        let cut = try #require(lines().first { $0.hasPrefix("lost to kill -9") })
         #expect(cut.contains("  7 (expected"))
     }
 
@@ -62,9 +74,9 @@ struct DemoSummaryTests {
 
     @Test("the limit comparison shows the backends' counts and the clients' latencies")
     func limits() {
-        let comparison = LimitComparison(
-            clustered: .init(requests: 120, requestsOverLimit: 0, mean: 125_000, p99: 240_000),
-            standalone: .init(requests: 120, requestsOverLimit: 66, mean: 170_500, p99: 330_000)
+        let comparison = ConnectionLimitComparison(
+            clustered: .init(requests: 120, requestsOverLimit: 0, meanLatency: 125_000, p99: 240_000),
+            standalone: .init(requests: 120, requestsOverLimit: 66, meanLatency: 170_500, p99: 330_000)
         )
         #expect(
             comparison.lines == [
@@ -90,8 +102,11 @@ struct DemoSummaryTests {
         #expect(DemoNumberFormat.wholeMilliseconds(.microseconds(1_068_400)) == "1,068 ms")
         #expect(DemoNumberFormat.seconds(.milliseconds(1_460)) == "1.5 s")
         #expect(
-            DemoNumberFormat.outcome(.milliseconds(68), "applied on all nodes") == "applied on all nodes after 68 ms"
+            DemoNumberFormat.describeOutcome(elapsed: .milliseconds(68), "applied on all nodes")
+                == "applied on all nodes after 68 ms"
         )
-        #expect(DemoNumberFormat.outcome(nil, "applied on all nodes") == "not applied on all nodes in time")
+        #expect(
+            DemoNumberFormat.describeOutcome(elapsed: nil, "applied on all nodes") == "not applied on all nodes in time"
+        )
     }
 }

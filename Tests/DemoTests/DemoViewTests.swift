@@ -29,17 +29,17 @@ struct DemoViewTests {
             host: "here",
             version: "1",
             ready: state == .alive,
-            epoch: 1,
+            startUnixMilliseconds: 1,
             inFlight: 0,
-            ageSeconds: 0
+            secondsSinceLastReport: 0
         )
     }
 
     /// A snapshot in which the second of three nodes is dead.
     private func moment(after time: Duration, requests: Int, failures: Int = 0) -> DemoView.Snapshot {
         var line = DemoBackendReport()
-        line.requests = requests
-        var load = LoadResults()
+        line.requestCount = requests
+        var load = LoadGeneratorResults()
         load.responsesByStatusClass = [0, requests, 0, 0, failures]
         load.responsesByNode = [requests, 0, requests / 2]
         load.requestsLostToNodeKill = 3
@@ -49,7 +49,7 @@ struct DemoViewTests {
             nodes: ["node-1", "node-2", "node-3"],
             observingNodeName: "node-1",
             members: [member("node-1", .alive), member("node-2", .dead), member("node-3", .alive)],
-            reports: [
+            backendReportsByNode: [
                 [report(.steady, .up, local: 7, cluster: 9), report(.flaky, .down, local: 0, cluster: 0)], nil,
                 [report(.steady, .up, local: 2, cluster: 9), report(.flaky, .draining, local: 0, cluster: 0)],
             ],
@@ -60,7 +60,7 @@ struct DemoViewTests {
 
     private func lines(_ now: DemoView.Snapshot, before: DemoView.Snapshot? = nil, story: [String] = []) -> [ScreenLine]
     {
-        DemoView(current: now, previous: before).lines(elapsed: .seconds(12), events: story)
+        DemoView(currentSnapshot: now, previousSnapshot: before).lines(elapsed: .seconds(12), events: story)
     }
 
     private func line(_ lines: [ScreenLine], _ beginning: String) throws -> ScreenLine {
@@ -92,7 +92,7 @@ struct DemoViewTests {
     func limited() throws {
         var snapshot = moment(after: .zero, requests: 1)
         snapshot.backendMode = .limited
-        #expect(try line(lines(snapshot), "flaky").text.contains("100 ms; max 1"))
+        #expect(try line(lines(snapshot), "flaky").text.contains("100 ms, 1 worker"))
     }
 
     @Test("the first snapshot has no rates")
@@ -121,11 +121,11 @@ struct DemoViewTests {
 
     @Test("a split is shown as a percentage, or as counts for few requests")
     func split() {
-        let split = RequestSplit(
+        let split = RequestCountsByNodeAndBackend(
             from: [["steady": 10, "slow": 10], ["steady": 0, "slow": 0], ["steady": 500, "slow": 0]],
             to: [["steady": 70, "slow": 50], ["steady": 3, "slow": 2], ["steady": 30, "slow": 10]]
         )
-        let text = split.formatShare(of: .steady, by: ["a", "b", "c"])
+        let text = split.formatRequestShare(of: .steady, nodeNames: ["a", "b", "c"])
         #expect(text == "60 % at a, 3 of 5 at b, 75 % at c")
     }
 }

@@ -11,7 +11,7 @@ struct DiscoveryTests {
     /// A running discovery with its mock DNS and the backend lists that it reports.
     private struct Running {
         let discovery: Discovery
-        let told: AsyncStream<[String]>
+        let reported: AsyncStream<[String]>
 
         /// Runs discovery for a pool while `body` runs, passing it the initial backends.
         static func with(
@@ -19,19 +19,25 @@ struct DiscoveryTests {
             backends: String,
             _ body: (Running, [String]) async throws -> Void
         ) async throws {
-            let discovery = Discovery(lookup: names, logger: DiscoveryTests.silent, initialLookupTimeout: .seconds(60))
+            let discovery = Discovery(
+                nameResolver: names,
+                logger: DiscoveryTests.silent,
+                initialLookupTimeout: .seconds(60)
+            )
             let first = await discovery.apply(try DiscoveryTests.configuration(backends))
-            let (told, teller) = AsyncStream.makeStream(of: [String].self)
+            let (reported, teller) = AsyncStream.makeStream(of: [String].self)
             let run = Task {
-                await discovery.run { for pool in discovery.takeChanges() { teller.yield(pool.backends.map(\.name)) } }
+                await discovery.run {
+                    for pool in discovery.takeChangedPools() { teller.yield(pool.backends.map(\.name)) }
+                }
             }
             defer { run.cancel() }
-            try await body(Running(discovery: discovery, told: told), first.pools[0].backends.map(\.name))
+            try await body(Running(discovery: discovery, reported: reported), first.pools[0].backends.map(\.name))
         }
 
         /// Waits until the pool has these backends.
         func until(_ backends: [String]) async {
-            for await list in told where list == backends { return }
+            for await list in reported where list == backends { return }
         }
 
         /// Waits until the only list is in a state.
@@ -60,7 +66,7 @@ struct DiscoveryTests {
     @Test("resolves backends at startup", .timeLimit(.minutes(3)))
     func start() async throws {
         let names = MockNameLookup(["app": ["10.0.0.1", "10.0.0.2"], "one": ["10.0.0.3"]])
-        names.serve("_x._tcp.app", [ServiceRecord(target: "one", port: 81)])
+        names.serve("_x._tcp.app", [SRVRecord(target: "one", port: 81)])
         try await Running.with(names, backends: #"["app:80", {srv: _x._tcp.app}]"#) { _, first in
             #expect(first == ["10.0.0.1:80", "10.0.0.2:80", "one:81"])
         }
@@ -71,7 +77,7 @@ struct DiscoveryTests {
         let names = MockNameLookup()
         names.isSilent = true
         defer { names.isSilent = false }
-        let discovery = Discovery(lookup: names, logger: Self.silent, initialLookupTimeout: .milliseconds(50))
+        let discovery = Discovery(nameResolver: names, logger: Self.silent, initialLookupTimeout: .milliseconds(50))
         let configuration = try Self.configuration(#"["app:80", "10.0.0.1:80"]"#)
         #expect(
             discovery.applyWithoutLookups(configuration).pools[0].backends.map(\.name) == ["app:80", "10.0.0.1:80"]
@@ -98,42 +104,51 @@ struct DiscoveryTests {
         let names = MockNameLookup()
         names.isSilent = true
         defer { names.isSilent = false }
-        let discovery = Discovery(lookup: names, logger: Self.silent, initialLookupTimeout: .seconds(30))
-        #expect(discovery.unloadedListNames == nil)
+        let discovery = Discovery(nameResolver: names, logger: Self.silent, initialLookupTimeout: .seconds(30))
+        #expect(discovery.neverLoadedSourceNames == nil)
         let configuration = try Self.configuration(#"["app:80"]"#)
         _ = discovery.applyWithoutLookups(configuration)
-        #expect(discovery.unloadedListNames == ["app"])
-        let told = AgedList(values: [ScopedAddress("10.0.0.1")].compactMap(\.self), age: .seconds(1))
-        discovery.apply(PeerListQueries(addresses: { _ in told }, services: { _ in nil }, backends: { _ in nil }))
+        #expect(discovery.neverLoadedSourceNames == ["app"])
+        let reported = DiscoveryEntriesWithAge(
+            values: [ScopedIPAddress("10.0.0.1")].compactMap(\.self),
+            age: .seconds(1)
+        )
+        discovery.setPeerFallbackLookups(
+            PeerAssistedDiscoveryLookups(addresses: { _ in reported }, srvRecords: { _ in nil }, backends: { _ in nil })
+        )
         // The name server has not answered yet.
-        #expect(await discovery.apply(configuration).pools[0].backends.first?.resolved == [.ip("10.0.0.1", port: 80)])
-        #expect(discovery.unloadedListNames == [])
+        #expect(
+            await discovery.apply(configuration).pools[0].backends.first?.resolvedAddresses == [
+                .ip("10.0.0.1", port: 80)
+            ]
+        )
+        #expect(discovery.neverLoadedSourceNames == [])
     }
 
     @Test("a backend counts as unlisted only after a successful lookup", .timeLimit(.minutes(3)))
     func leftOut() async throws {
         let names = MockNameLookup(["app": ["10.0.0.1", "10.0.0.2"]])
-        let asked: Set = ["10.0.0.1:80", "10.0.0.3:80", "10.0.0.9:80", "app:80"]
+        let queried: Set = ["10.0.0.1:80", "10.0.0.3:80", "10.0.0.9:80", "app:80"]
         try await Running.with(names, backends: #"["app:80", "10.0.0.9:80"]"#) { running, _ in
-            #expect(running.discovery.unlistedBackends(asked, of: "main") == ["10.0.0.3:80"])
-            #expect(running.discovery.origin(of: "10.0.0.1:80", in: "main") == .list)
-            #expect(running.discovery.origin(of: "10.0.0.9:80", in: "main") == .alongsideLists)
-            #expect(running.discovery.origin(of: "app:80", in: "main") == .alongsideLists)
+            #expect(running.discovery.backendsMissingFromDiscovery(queried, of: "main") == ["10.0.0.3:80"])
+            #expect(running.discovery.origin(ofBackend: "10.0.0.1:80", inPool: "main") == .list)
+            #expect(running.discovery.origin(ofBackend: "10.0.0.9:80", inPool: "main") == .alongsideLists)
+            #expect(running.discovery.origin(ofBackend: "app:80", inPool: "main") == .alongsideLists)
         }
         try await Running.with(names, backends: #"["10.0.0.9:80"]"#) { running, _ in
-            #expect(running.discovery.unlistedBackends(asked, of: "main") == [])
-            #expect(running.discovery.origin(of: "10.0.0.9:80", in: "main") == .configuration)
+            #expect(running.discovery.backendsMissingFromDiscovery(queried, of: "main") == [])
+            #expect(running.discovery.origin(ofBackend: "10.0.0.9:80", inPool: "main") == .configuration)
         }
     }
 
     @Test("a pool keeps its backends until their replacements are resolved", .timeLimit(.minutes(3)))
     func replacedHosts() async throws {
         let names = MockNameLookup(["a": ["10.0.0.1"], "b": ["10.0.0.2"]])
-        names.serve("_x._tcp.app", [ServiceRecord(target: "a", port: 80)])
+        names.serve("_x._tcp.app", [SRVRecord(target: "a", port: 80)])
         try await Running.with(names, backends: "{srv: _x._tcp.app}") { running, first in
             #expect(first == ["a:80"])
-            names.serve("_x._tcp.app", [ServiceRecord(target: "b", port: 80)])
-            for await list in running.told {
+            names.serve("_x._tcp.app", [SRVRecord(target: "b", port: 80)])
+            for await list in running.reported {
                 #expect(list == ["b:80"])
                 break
             }
@@ -144,7 +159,7 @@ struct DiscoveryTests {
     func additions() async throws {
         try await Running.with(backends: #"["10.0.0.1:80"]"#) { running, _ in
             let address = Endpoint.ip("10.0.0.2", port: 80)
-            running.discovery.apply(["main": [BackendAddition(address: address, change: .added(weight: 1))]])
+            running.discovery.apply(["main": [PoolMembershipOverride(address: address, change: .added(weight: 1))]])
             await running.until(["10.0.0.1:80", "10.0.0.2:80"])
             running.discovery.apply([:])
             await running.until(["10.0.0.1:80"])
@@ -168,13 +183,15 @@ struct DiscoveryTests {
         .timeLimit(.minutes(3))
     )
     func sameAfterReload() async throws {
-        let discovery = Discovery(lookup: MockNameLookup(), logger: Self.silent)
+        let discovery = Discovery(nameResolver: MockNameLookup(), logger: Self.silent)
         var configuration = try Self.configuration(#"["10.0.0.9:80"]"#)
-        configuration.pools[0].sources = [.init(kind: .supplied("list"), template: .template)]
+        configuration.pools[0].backendSources = [.init(kind: .supplied("list"), backendDefaults: .externalListDefaults)]
         let first = await discovery.apply(configuration).pools[0].backends
-        #expect(await discovery.apply(configuration).pools[0].backends == first && discovery.takeChanges().isEmpty)
-        discovery.supply(["list": [BackendListEntry(name: "new", address: .ip("10.0.0.1", port: 80))]])
-        #expect(discovery.takeChanges().map { $0.backends.map(\.name) } == [["10.0.0.9:80", "new"]])
+        #expect(await discovery.apply(configuration).pools[0].backends == first && discovery.takeChangedPools().isEmpty)
+        discovery.replaceKubernetesBackendLists([
+            "list": [BackendListEntry(name: "new", address: .ip("10.0.0.1", port: 80))]
+        ])
+        #expect(discovery.takeChangedPools().map { $0.backends.map(\.name) } == [["10.0.0.9:80", "new"]])
     }
 
     /// Ways to replace a file's content.
@@ -228,7 +245,7 @@ struct DiscoveryTests {
             if let text { try directory.write("list", text) } else { try directory.delete("list") }
             let held = try await running.until(.held)
             #expect(held.error?.contains(reason) == true, "got \(held)")
-            #expect(held.count == 1)
+            #expect(held.entryCount == 1)
             try directory.write("list", "[10.0.0.2:1]")
             await running.until(["10.0.0.2:1"])
             #expect(running.discovery.sourceStatuses.first?.error == nil)
@@ -254,7 +271,7 @@ struct DiscoveryTests {
         try directory.makePipe("pipe")
         for (name, reason) in [("pipe", "is a pipe or a device"), ("", "is a directory"), ("../../dev/zero", "device")]
         {
-            let file = BackendFile(path: "\(directory.path)/\(name)")
+            let file = BackendListFile(path: "\(directory.path)/\(name)")
             guard case .failed(let found) = file.result else {
                 Issue.record("\(file.result)")
                 continue
@@ -263,7 +280,7 @@ struct DiscoveryTests {
             #expect(!file.isMissing)
         }
         try directory.write("huge", String(repeating: "#", count: 1 << 21))
-        let huge = BackendFile(path: "\(directory.path)/huge").result
+        let huge = BackendListFile(path: "\(directory.path)/huge").result
         #expect("\(huge)".contains("at most 1 MiB"))
     }
 }

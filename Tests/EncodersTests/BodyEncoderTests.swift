@@ -20,12 +20,12 @@ struct BodyEncoderTests {
     /// Encodes all input using a small output buffer.
     private func encode(
         _ bytes: [UInt8],
-        _ purpose: FlushMode,
+        _ purpose: CompressionFlushMode,
         by encoder: any BodyEncoder,
-        room: Int = 100
+        outputCapacity: Int = 100
     ) -> [UInt8] {
         var output: [UInt8] = []
-        var buffer = [UInt8](repeating: 0, count: room)
+        var buffer = [UInt8](repeating: 0, count: outputCapacity)
         var position = 0
         while true {
             let step = bytes[position...].withUnsafeBytes { input in
@@ -71,8 +71,8 @@ struct BodyEncoderTests {
 
     @Test("successive bodies decode correctly", arguments: ContentCoding.allCases, [1, 6, 9])
     func whole(coding: ContentCoding, level: Int) throws {
-        let encoder = try #require(coding.encoder(level: level, usesLowMemory: level == 6))
-        #expect(encoder.coding == coding && encoder.memorySize < (level == 6 ? 100_000 : 1_200_000))
+        let encoder = try #require(coding.makeEncoder(level: level, usesLowMemory: level == 6))
+        #expect(encoder.coding == coding && encoder.memoryFootprintBytes < (level == 6 ? 100_000 : 1_200_000))
         // `last` is the number of bytes passed together with `.end`.
         for (size, last) in [
             (0, 0), (1, 0), (5_000, 0), (5_000, 5_000), (300_000, 0), (300_000, 90_000), (300_000, 300_000),
@@ -95,12 +95,12 @@ struct BodyEncoderTests {
         arguments: ContentCoding.allCases
     )
     func flushed(coding: ContentCoding) throws {
-        let encoder = try #require(coding.encoder(level: 1, usesLowMemory: true))
+        let encoder = try #require(coding.makeEncoder(level: 1, usesLowMemory: true))
         var encoded: [UInt8] = []
         var sent: [UInt8] = []
         for event in ["data: 1\n\n", "data: two\n\n", String(repeating: "x", count: 9_000)] {
             sent += Array(event.utf8)
-            encoded += encode(Array(event.utf8), .flush, by: encoder, room: 16)
+            encoded += encode(Array(event.utf8), .flush, by: encoder, outputCapacity: 16)
             let decoded = decode(encoded, coding)
             #expect(!decoded.isWhole && decoded.bytes == sent)
         }

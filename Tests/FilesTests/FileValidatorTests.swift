@@ -34,7 +34,7 @@ import Testing
     @Test func precompressedVariantsHaveDistinctETags() {
         let site = site(["a": "1", "a.gz": "2", "a.zst": "3"], modified: 1_700_000_001)
         let etags = ["identity", "gzip", "zstd"].map { coding in
-            site.header("ETag", of: "/a", ["accept-encoding": coding]) { $0.isPrecompressed = true }
+            site.header("ETag", of: "/a", ["accept-encoding": coding]) { $0.servesPrecompressedFiles = true }
         }
         #expect(Set(etags).count == 3)
     }

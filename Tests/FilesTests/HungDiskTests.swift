@@ -6,9 +6,9 @@ import Testing
 
 @Suite struct HungDiskTests {
     private let site = TestSite(["a": "a"])
-    private let lookup = StaticFileLookup(path: Array("/a".utf8), isHead: true) { _ in [] }
+    private let lookup = StaticFileLookup(path: Array("/a".utf8), isHeadRequest: true) { _ in [] }
 
-    private func runJob(on queue: DiskQueue) async {
+    private func runJob(on queue: DiskIOQueue) async {
         await withCheckedContinuation { continuation in queue.submit { continuation.resume() } }
     }
 
@@ -18,7 +18,7 @@ import Testing
         try #require(pipe(&ends) == 0)
         let queue = StaticFileServer(Route.Files(directory: site.path)).diskQueue
         let (finished, signal) = AsyncStream<Void>.makeStream()
-        for _ in 0..<DiskQueue.maxUnfinishedJobs {
+        for _ in 0..<DiskIOQueue.maxUnfinishedJobs {
             queue.submit { [reader = ends[0]] in
                 var event = pollfd(fd: reader, events: Int16(POLLIN), revents: 0)
                 poll(&event, 1, -1)
@@ -29,7 +29,7 @@ import Testing
         #expect(throws: StaticFileError.tooManyOpen) { try reloaded.response(lookup, mayBlock: false) }
         await runJob(on: StaticFileServer(Route.Files(directory: site.path + "-other")).diskQueue)
         #expect(write(ends[1], "x", 1) == 1)
-        for await _ in finished.prefix(DiskQueue.maxUnfinishedJobs) {}
+        for await _ in finished.prefix(DiskIOQueue.maxUnfinishedJobs) {}
         #expect(!queue.isFull)
         for end in ends { close(end) }
     }
@@ -39,9 +39,9 @@ import Testing
         let server = StaticFileServer(Route.Files(directory: site.path))
         #expect(throws: StaticFileError.wouldBlock) { try server.response(lookup, mayBlock: false) }
         _ = try server.response(lookup, mayBlock: true)
-        #expect(server.disk.isKnownToBeLocal)
+        #expect(server.fileSystem.isKnownToBeLocal)
         let nfs: UInt32 = 0x6969
-        server.disk.record(fileSystemType: nfs)
+        server.fileSystem.record(fileSystemType: nfs)
         #expect(throws: StaticFileError.wouldBlock) { try server.response(lookup, mayBlock: false) }
     }
 }

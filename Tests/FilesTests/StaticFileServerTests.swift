@@ -64,7 +64,7 @@ struct StaticFileServerTests {
     }
 
     @Test("the first existing candidate is served")
-    func places() {
+    func firstExistingCandidate() {
         let tries = { (files: inout Route.Files) in files.tryPaths = ["${path}", "${path}.html", "/docs/", "/a.txt"] }
         #expect(site.get("/a.txt", with: tries) == "200 a")
         #expect(site.get("/page", with: tries) == "200 page")
@@ -87,7 +87,7 @@ struct StaticFileServerTests {
     func siblings() {
         site.write("a.txt.gz", "gzip")
         site.write("docs/index.html.zst", "zstd")
-        let on = { (files: inout Route.Files) in files.isPrecompressed = true }
+        let on = { (files: inout Route.Files) in files.servesPrecompressedFiles = true }
         #expect(site.get("/a.txt", ["accept-encoding": "gzip, br"], with: on) == "200 gzip")
         #expect(site.get("/a.txt", ["accept-encoding": "zstd, gzip"], with: on) == "200 gzip")
         #expect(site.get("/a.txt", ["accept-encoding": "gzip;q=0"], with: on) == "200 a")
@@ -107,7 +107,10 @@ struct StaticFileServerTests {
             ("x.", "application/octet-stream"), ("x.own", "text/own"), ("a.b/x", "application/octet-stream"),
         ] {
             site.write(name, "")
-            #expect(site.header("Content-Type", of: "/\(name)") { $0.types = ["own": "text/own"] } == type, "\(name)")
+            #expect(
+                site.header("Content-Type", of: "/\(name)") { $0.mediaTypesByExtension = ["own": "text/own"] } == type,
+                "\(name)"
+            )
         }
     }
 
@@ -126,10 +129,10 @@ struct StaticDirectoryValidationTests {
     @Test("a missing or non-directory path is reported")
     func problems() {
         let site = TestSite(["a.txt": "a"])
-        #expect(StaticFileServer.problems(of: site.path) == [])
-        #expect(StaticFileServer.problems(of: "\(site.path)/a.txt").map(\.isWarning) == [true])
+        #expect(StaticFileServer.documentRootProblems(of: site.path) == [])
+        #expect(StaticFileServer.documentRootProblems(of: "\(site.path)/a.txt").map(\.isWarning) == [true])
         #expect(
-            StaticFileServer.problems(of: "\(site.path)/none").first?.message.hasSuffix(
+            StaticFileServer.documentRootProblems(of: "\(site.path)/none").first?.message.hasSuffix(
                 "create it, or correct the path"
             ) == true
         )
@@ -140,9 +143,9 @@ struct StaticDirectoryValidationTests {
         let site = TestSite(["a.txt": "a", "docs/index.html": "docs"])
         defer { withExtendedLifetime(site) {} }
         symlink("../a.txt", "\(site.path)/docs/inside")
-        #expect(StaticFileServer.problems(of: site.path).isEmpty)
+        #expect(StaticFileServer.documentRootProblems(of: site.path).isEmpty)
         symlink("../../storage", "\(site.path)/docs/storage")
-        let problems = StaticFileServer.problems(of: site.path)
+        let problems = StaticFileServer.documentRootProblems(of: site.path)
         #expect(problems.map(\.isWarning) == [true])
         #expect("\(problems)".contains("\(site.path)/docs/storage: symbolic link not followed"))
     }

@@ -55,7 +55,7 @@ final class TestSite {
         case .success(.buffered(let status, _, let body)): "\(status) \(String(decoding: body, as: UTF8.self))"
         case .success(.streamed(let status, _, let file, let part)): "\(status) \(part) of \(file.size)"
         case .success(.directoryRedirect): "folder"
-        case .failure(let fault): "\(fault)"
+        case .failure(let failure): "\(failure)"
         }
     }
 
@@ -81,9 +81,9 @@ final class TestSite {
     ) -> Result<FileResponse, StaticFileError> {
         var files = Route.Files(directory: self.path)
         change(&files)
-        let question = StaticFileLookup(path: RequestPath.normalized(path), isHead: isHead) { name in
+        let request = StaticFileLookup(path: RequestPath.normalized(path), isHeadRequest: isHead) { name in
             Array((headers["\(name)"] ?? "").utf8)
         }
-        return Result { () throws(StaticFileError) in try StaticFileServer(files).response(question, mayBlock: true) }
+        return Result { () throws(StaticFileError) in try StaticFileServer(files).response(request, mayBlock: true) }
     }
 }

@@ -23,31 +23,40 @@ extension FuzzTarget {
             .flatMap { try read("\($0).txt").split(separator: 10).dropFirst().dropLast().map { Array($0) } }
         let history = try read("stored/state/rollouts-lb/book").drop { $0 != 10 }.dropFirst()
         let files = try ["kept/cluster.key", "stored/state/bans-lb.bin", "stored/state/sessions-lb.bin"].map(read)
-        return lines + files + [Array(history), Packer.bytes(NodeReport())]
+        return lines + files + [Array(history), BinaryPacker.encode(NodeReport())]
     } parse: { input in
         // Writing the input as a line of a file gives it a valid checksum.
         let overrides = [BackendOverride.Kind.override, .addition].flatMap { kind in
-            (try? OverrideFileContents(OverrideFileContents(unknownLines: [input]).bytes(kind), kind))?.overrides ?? []
+            (try? BackendOverrideFileContents(
+                BackendOverrideFileContents(unknownLines: [input]).serialized(as: kind),
+                kind
+            ))?.overrides ?? []
         }
         let records =
-            (try? CertificateFileContents(CertificateFileContents(records: [], unknownLines: [input]).bytes))?.records
+            (try? CertificateStateFileContents(
+                CertificateStateFileContents(records: [], unknownLines: [input]).serializedBytes
+            ))?
+            .records
             ?? []
         for content in records.map({ Array($0.text.utf8) }) {
-            _ = (IssuedCertificate(record: content), SharedAccount(record: content), ACMEOrderState(record: content))
+            _ = (
+                IssuedCertificate(record: content), ClusterACMEAccount(record: content), ACMEOrderState(record: content)
+            )
         }
         let results: [Bool] = [
-            !overrides.isEmpty, !records.isEmpty, (try? KeyFile.read(input, file: "key")) != nil,
-            SharedTable(entries: 100, bytes: 1 << 20, seed: 1).read(file: input, now: 1),
-            Packer.value(RolloutHistory.self, in: input) != nil, Packer.value(NodeReport.self, in: input) != nil,
-            Packer.value(ConfigurationBundle.self, in: input) != nil,
+            !overrides.isEmpty, !records.isEmpty, (try? ClusterKeyFile.parse(input, fileName: "key")) != nil,
+            SharedTable(entries: 100, bytes: 1 << 20, seed: 1).mergeEntries(fromFile: input, now: 1),
+            BinaryPacker.decode(RolloutHistory.self, in: input) != nil,
+            BinaryPacker.decode(NodeReport.self, in: input) != nil,
+            BinaryPacker.decode(ConfigurationBundle.self, in: input) != nil,
         ]
         return results.contains(true)
     }
 
-    private static let signingKey = SigningKey.generate()
+    private static let signingKey = P256SigningKey.generate()
     private static let jwks = """
-        {"keys": [{"kty": "EC", "crv": "P-256", "x": "\(Base64.text(of: signingKey?.x ?? [], as: .url))",
-        "y": "\(Base64.text(of: signingKey?.y ?? [], as: .url))"}]}
+        {"keys": [{"kty": "EC", "crv": "P-256", "x": "\(Base64.encodedString(of: signingKey?.x ?? [], as: .url))",
+        "y": "\(Base64.encodedString(of: signingKey?.y ?? [], as: .url))"}]}
         """
     private static let keySet = try? JWKSet(document: Array(jwks.utf8))
     private static let pointers = JSONPointerTree([["a"]: 0, ["b", "0", "c"]: 1])
@@ -60,21 +69,28 @@ extension FuzzTarget {
         ])
     } parse: { input in
         guard let keySet else { return false }
-        _ = input.withUnsafeBytes { JSONScanner.values(at: pointers, in: $0, within: MatchBudget()) }
+        _ = input.withUnsafeBytes { JSONScanner.lookUpPointers(pointers, in: $0, within: RuleMatchingCPUBudget()) }
         _ = try? JWKSet(document: input)
         for token in [input, sign(input, Array("{}".utf8)), sign(Array(#"{"alg": "ES256"}"#.utf8), input)] {
-            _ = try? VerifiedJWT(token, keys: keySet, rules: JWTValidationRules(audiences: ["a"], leeway: 60), now: 1)
-                .claim(
-                    "b.c"
-                )
+            _ = try? VerifiedJWT(
+                token,
+                keys: keySet,
+                rules: JWTValidationRules(audiences: ["a"], leewaySeconds: 60),
+                now: 1
+            )
+            .claim(
+                atPath: "b.c"
+            )
         }
-        return Claims(json: input) != nil
+        return JWTClaims(json: input) != nil
     }
 
     private static func sign(_ header: [UInt8], _ claims: [UInt8]) -> [UInt8] {
-        let content = Array("\(Base64.text(of: header, as: .url)).\(Base64.text(of: claims, as: .url))".utf8)
+        let content = Array(
+            "\(Base64.encodedString(of: header, as: .url)).\(Base64.encodedString(of: claims, as: .url))".utf8
+        )
         let signature = signingKey?.signature(of: content) ?? []
-        return content + ".\(Base64.text(of: signature, as: .url))".utf8
+        return content + ".\(Base64.encodedString(of: signature, as: .url))".utf8
     }
 
     /// The seeds are a certificate and a CRL.
@@ -105,7 +121,7 @@ extension FuzzTarget {
         ]
     } parse: { input in
         _ = DERReader.dottedOID(input[...])
-        let subject = SubjectFormatter.format(der: input)
+        let subject = X509SubjectFormatter.format(der: input)
         return (try? CRL(input[...])) != nil || GnuTLSCertificate(der: input) != nil || !subject.isEmpty
     }
 }

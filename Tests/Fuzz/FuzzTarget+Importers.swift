@@ -7,10 +7,10 @@ extension FuzzTarget {
     private struct SingleFile: ConfigurationEnvironment {
         let contents: [UInt8]
 
-        func bytes(of path: String) -> [UInt8] { contents }
+        func readFile(at path: String) -> [UInt8] { contents }
         func paths(matching pattern: String) -> [String] { [] }
-        func identity(of path: String) -> String { path }
-        func variable(_ name: String) -> String? { nil }
+        func canonicalPath(of path: String) -> String { path }
+        func environmentVariable(_ name: String) -> String? { nil }
     }
 
     static let importers = Self(name: "importers") {
@@ -48,7 +48,10 @@ extension FuzzTarget {
             """
         return utf8(nginx + haproxy + [envoy])
     } parse: { input in
-        let importer = Importer(environment: SingleFile(contents: input), checkRegex: RegularExpression.validate)
-        return (try? importer.importFiles(of: ["input"])) != nil
+        let importer = Importer(
+            environment: SingleFile(contents: input),
+            checkRegex: RegularExpression.compilationError
+        )
+        return (try? importer.importFiles(at: ["input"])) != nil
     }
 }

@@ -14,15 +14,18 @@ extension FuzzTarget {
     } parse: { input in
         let lines = input.split(separator: 10).map { String(decoding: $0, as: UTF8.self) }
         guard lines.count == 2 else { return false }
-        _ = (PatternConversion.suggestedPattern(forPath: lines[0]), PatternConversion.regex(forValue: lines[0]))
-        let rewritten = Pattern(kind: .regexSearch, text: lines[0]).regex
+        _ = (
+            GlobAndRegexConverter.suggestedMatch(forGlobPath: lines[0]),
+            GlobAndRegexConverter.regex(forGlobValue: lines[0])
+        )
+        let rewritten = StringMatchPattern(kind: .regexSearch, text: lines[0]).regex
         guard let search = try? RegularExpression(lines[0], isUnanchored: true),
             let full = try? RegularExpression(rewritten)
         else { return false }
         // Verbs and recursion depend on where the match starts.
         if ["(*", "(?R", "(?0", "\\G", "\\g"].contains(where: { input.contains($0.utf8) }) { return true }
         let results = withBytes(lines[1]) { subject in
-            [search, full].compactMap { $0.matches(subject, within: MatchBudget()) }
+            [search, full].compactMap { $0.matches(subject, within: RuleMatchingCPUBudget()) }
         }
         precondition(Set(results).count <= 1, "\(lines) matches differently as \(rewritten)")
         return true
@@ -46,10 +49,10 @@ extension FuzzTarget {
     ) { _ in nil }
 
     /// Merges and compiles a tenant's routes, and returns whether there are any.
-    private static func compile(_ fragments: FragmentTable) -> Bool {
+    private static func compile(_ fragments: ConfigurationFragmentTable) -> Bool {
         guard let nodeFile else { return false }
-        var merger = FragmentMerger()
-        let (merged, _) = merger.merge(fragments, to: nodeFile, checkRegex: RegularExpression.validate)
+        var merger = ConfigFragmentMerger()
+        let (merged, _) = merger.merge(fragments, into: nodeFile, checkRegex: RegularExpression.compilationError)
         let routes = Array(merged.listeners[0].routeGroups.joined())
         precondition((try? Router(routes)) != nil, "one tenant's routes would block all updates of the listener")
         return !routes.isEmpty
@@ -81,18 +84,18 @@ extension FuzzTarget {
             name: "web",
             labels: pairs(input),
             networks: [network],
-            ports: [80],
+            exposedTCPPorts: [80],
             isReady: true,
             creationTime: 0
         )
-        let reader = LabelReader(listeners: ["web"]) { RegularExpression.validate($0) }
-        return compile(FragmentTable(reader.fragments(of: [container]).parts))
+        let reader = ContainerLabelParser(listeners: ["web"]) { RegularExpression.compilationError(for: $0) }
+        return compile(ConfigurationFragmentTable(reader.configurationFragments(of: [container]).parts))
     }
 
     /// Annotates an Ingress next to a plain one; the extra names `host` and `path` set its rule.
     static let annotations = Self(name: "annotations") {
         utf8(
-            AnnotationTable.supportByName.filter { $0.value == .applied }.keys.sorted().map {
+            IngressAnnotationSupportTable.supportByName.filter { $0.value == .applied }.keys.sorted().map {
                 "\($0)=9223372036854775807"
             }
         )
@@ -109,21 +112,28 @@ extension FuzzTarget {
         guard let nodeFile, let source = nodeFile.kubernetes else { return false }
         var objects = KubernetesObjects()
         let service = #"{"metadata": {"name": "web", "namespace": "shop"}, "spec": {"ports": [{"port": 80}]}}"#
-        objects.set(try? JSONDecoder().decode(ServiceObject.self, from: Data(service.utf8)), at: "shop/web")
-        objects.set(try? ingress("a", Array("path=/".utf8)), at: "shop/a")
-        objects.set(try? ingress("b", input), at: "shop/b")
-        var translator = ObjectTranslator(
+        objects.set(try? JSONDecoder().decode(KubernetesService.self, from: Data(service.utf8)), forKey: "shop/web")
+        objects.set(try? ingress("a", Array("path=/".utf8)), forKey: "shop/a")
+        objects.set(try? ingress("b", input), forKey: "shop/b")
+        var translator = KubernetesObjectTranslator(
             source,
             checks: .init(
-                checkRegex: { RegularExpression.validate($0) },
-                certificateNames: { _ in [] },
-                isCABundleUsable: { _ in true }
+                checkRegex: { RegularExpression.compilationError(for: $0) },
+                certificateHostnames: { _ in [] },
+                isCABundleUsable: { _ in true },
+                nextCRLExpiry: { _ in nil },
+                nextValidityChange: { _ in nil }
             )
         )
         let changes = objects.takeChanges()
         return compile(
-            translator.translate(objects, after: changes, for: IngressRouteBuilder.Listener.all(of: nodeFile)).state
-                .fragments
+            translator.translate(
+                objects,
+                after: changes,
+                for: IngressRouteBuilder.Listener.ingressListeners(in: nodeFile)
+            )
+            .fragmentsAndDiagnostics
+            .fragments
         )
     }
 
@@ -131,9 +141,9 @@ extension FuzzTarget {
         func encode(_ value: some Encodable) throws -> String {
             String(decoding: try JSONEncoder().encode(value), as: UTF8.self)
         }
-        var annotations = pairs(input, prefix: IngressAnnotations.prefix)
-        let host = annotations.removeValue(forKey: IngressAnnotations.prefix + "host") ?? "a.test"
-        let path = annotations.removeValue(forKey: IngressAnnotations.prefix + "path") ?? "/b"
+        var annotations = pairs(input, prefix: IngressAnnotations.annotationPrefix)
+        let host = annotations.removeValue(forKey: IngressAnnotations.annotationPrefix + "host") ?? "a.test"
+        let path = annotations.removeValue(forKey: IngressAnnotations.annotationPrefix + "path") ?? "/b"
         let document = try """
         {"metadata": {"name": "\(name)", "namespace": "shop", "annotations": \(encode(annotations))},
          "spec": {"ingressClassName": "nginx", "rules": [{"host": \(encode(host)), "http": {"paths": [{

@@ -25,15 +25,15 @@ extension FuzzTarget {
     private static func forwardRequest(_ input: UnsafeRawBufferPointer) -> Bool {
         let (parser, backend) = (HeadParser(), HeadParser())
         guard case .complete(let length) = parser.parseRequest(input, limits: limits) else { return false }
-        var client = RequestClient(address: IPAddress("192.0.2.1"), isSecure: false)
+        var client = EffectiveClientInfo(address: IPAddress("192.0.2.1"), isSecure: false)
         if length.isMultiple(of: 2) { client.trustedHeaders = .forwarded }
-        _ = ForwardedClientResolver.resolveClient(parser, in: input, peer: client, trusted: AddressSet())
+        _ = ForwardedClientResolver.resolveClient(parser, in: input, peer: client, trustedProxies: AddressSet())
         _ = RequestPath.normalized(parser.request.path.slice(of: input))
         withBytes("192.0.2.1") { name in
-            var rewrite = RequestRewrite(client: client, clientAddress: name, via: name, fallbackHost: name)
+            var rewrite = RequestHeadRewriteOptions(client: client, clientAddress: name, via: name, fallbackHost: name)
             rewrite.peerAddress = name
             var output = [UInt8](repeating: 0, count: parser.maxRewrittenRequestSize(rewrite))
-            let count = output.withUnsafeMutableBytes { parser.writeRequest(input, rewrite, into: $0) }
+            let count = output.withUnsafeMutableBytes { parser.writeRewrittenRequestHead(input, rewrite, into: $0) }
             let outcome = output[..<count].withUnsafeBytes { backend.parseRequest($0, limits: limits) }
             guard case .complete(count) = outcome, backend.request.framing == parser.request.framing else {
                 preconditionFailure("the forwarded request differs: \(outcome)")
@@ -56,10 +56,10 @@ extension FuzzTarget {
         return true
     }
 
-    private static func decodeChunks(_ body: Slice<UnsafeRawBufferPointer>, from sender: MessageOrigin) {
+    private static func decodeChunks(_ body: Slice<UnsafeRawBufferPointer>, from sender: HTTPMessageSenderRole) {
         var (decoder, rest) = (ChunkedDecoder(from: sender), body)
         while !rest.isEmpty {
-            switch decoder.next(UnsafeRawBufferPointer(rebasing: rest)) {
+            switch decoder.decodeNext(UnsafeRawBufferPointer(rebasing: rest)) {
             case .framing(let count), .data(let count), .nonCanonicalSizeLine(let count, _), .repaired(let count, _),
                 .drop(let count):
                 rest = rest[(rest.startIndex + count)...]
@@ -104,16 +104,16 @@ extension FuzzTarget {
         for index in 0..<2 { _ = network.add("lb-\(index + 1)", seeds: [0]) }
         network.run(for: .milliseconds(200))
         let (sender, receiver) = (network.nodes[0], network.nodes[1])
-        var opener = PacketOpener(
+        var opener = GossipPacketDecryptor(
             localIdentity: receiver.identity,
             cluster: "apus",
             security: .insecure,
-            maxTransfer: 1 << 20
+            maxTransferBytes: 1 << 20
         )
         _ = opener.openPacket(input)
         // The header has 27 bytes and the sender's name, "lb-1" in the seeds.
         let payload = Array(input.dropFirst(31))
-        if let message = BalancingMessage(payload: payload) { _ = message.payload }
+        if let message = DataPlanePeerMessage(payload: payload) { _ = message.payload }
         network.deliver(.packet(payload: payload, sender: sender.identity, source: sender.address), to: 1)
         let now = GossipTime(monotonic: network.now, wallMilliseconds: sender.identity.epoch)
         _ = network.nodes[1].machine.respond(now: now, request: payload, sender: sender.identity)

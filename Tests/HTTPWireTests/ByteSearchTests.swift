@@ -29,7 +29,7 @@ struct ByteSearchTests {
     }
 
     @Test func finds_every_control_character_at_every_offset() throws {
-        try self.expectSame(as: { $0 < 0x20 || $0 == 0x7F }, { $0.firstControlIndex(from: $1, to: $2) })
+        try self.expectSame(as: { $0 < 0x20 || $0 == 0x7F }, { $0.firstControlCharacterIndex(from: $1, to: $2) })
     }
 
     @Test func any_non_token_byte_ends_a_token() throws {
@@ -45,7 +45,7 @@ struct ByteSearchTests {
             for offset in 0..<length {
                 try withGuardedBytes((0..<length).map { $0 < offset ? UInt8(ascii: "a") : Octet.tab }) { bytes in
                     let base = try #require(bytes.baseAddress)
-                    #expect(base.firstControlIndex(from: 0, to: length) == offset)
+                    #expect(base.firstControlCharacterIndex(from: 0, to: length) == offset)
                     #expect(base.tokenEnd(from: 0, to: length) == offset)
                 }
             }

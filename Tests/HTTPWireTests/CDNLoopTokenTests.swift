@@ -3,7 +3,7 @@ import Testing
 
 @Suite("CDN-Loop tokens")
 struct CDNLoopTokenTests {
-    private let prefix = GuardedBytes(latin1(CDNLoopToken.prefix(node: "apus-1", listener: "web")))
+    private let prefix = GuardedBytes(latin1(CDNLoopToken.makeNodeAndListenerPrefix(node: "apus-1", listener: "web")))
     private let pool = GuardedBytes(latin1("api"))
 
     private func containsToken(_ headers: String) throws -> Bool {

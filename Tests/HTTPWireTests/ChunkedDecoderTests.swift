@@ -18,13 +18,13 @@ struct ChunkedDecoderTests {
     /// Decodes `content` as if it came in parts of the given lengths, the rest at once.
     static func decode(
         _ content: [UInt8],
-        from sender: MessageOrigin = .client,
+        from sender: HTTPMessageSenderRole = .client,
         parts: [Int] = [],
         rules: TrailerRules = TrailerRules(),
         hopNames: [String] = []
     ) -> Decoded {
         var decoder = ChunkedDecoder(from: sender)
-        decoder.trailers = rules
+        decoder.trailerRules = rules
         let hopNames = HeaderNameSet(hopNames)
         var decoded = Decoded()
         var available = 0
@@ -34,7 +34,7 @@ struct ChunkedDecoderTests {
                 // Copy each step's input to guarded memory, so that reading past it crashes.
                 let guarded = GuardedBytes(Array(content[decoded.length..<available]))
                 func slice(_ count: Int) -> UnsafeRawBufferPointer { .init(rebasing: guarded.bytes[..<count]) }
-                let event = decoder.next(guarded.bytes, hopByHopNames: hopNames)
+                let event = decoder.decodeNext(guarded.bytes, hopByHopNames: hopNames)
                 if case .needMore = event { break }
                 switch event {
                 case .framing(let count):
@@ -96,7 +96,7 @@ struct ChunkedDecoderTests {
         arguments: ["5 ", "5 \t ", "5 ;a", "5\t; a=b", "5;a = b", "5; a =\t\"b \"", "5 ; a ; b = c"]
     )
     func whiteSpace(line: String) {
-        for sender in [MessageOrigin.client, .backend] {
+        for sender in [HTTPMessageSenderRole.client, .backend] {
             let decoded = Self.decode(latin1("\(line)\r\nhello\r\n0 \r\n\r\n"), from: sender)
             #expect(text(decoded.forwarded) == "5\r\nhello\r\n0\r\n\r\n" && decoded.hasEnded)
         }
@@ -120,14 +120,14 @@ struct ChunkedDecoderTests {
     @Test("only hop-by-hop trailers are dropped when trailers stay separate from headers")
     func trailersApart() {
         var rules = TrailerRules()
-        rules.staySeparateFromHeaders = true
+        rules.receiverKeepsTrailersSeparate = true
         let kept = "Content-Type: a\r\nDate: b\r\nLocation: c\r\nAuthorization: d\r\nVia: e\r\n"
         let body = latin1("0\r\nTE: x\r\n\(kept)Connection: x\r\nTransfer-Encoding: x\r\n\r\n")
         #expect(text(Self.decode(body, rules: rules).forwarded) == "0\r\n\(kept)\r\n")
     }
 
-    @Test("trailers listed in Connection are dropped", arguments: [MessageOrigin.client, .backend])
-    func hopTrailers(sender: MessageOrigin) {
+    @Test("trailers listed in Connection are dropped", arguments: [HTTPMessageSenderRole.client, .backend])
+    func hopTrailers(sender: HTTPMessageSenderRole) {
         let body = latin1("0\r\nX-Hop: 1\r\nX-Sum: 2\r\nx-hop: 3\r\n\r\n")
         #expect(
             text(Self.decode(body, from: sender, hopNames: ["x-hop"]).forwarded) == "0\r\nX-Sum: 2\r\n\r\n"
@@ -205,8 +205,9 @@ struct ChunkedDecoderTests {
         var decoder = ChunkedDecoder()
         let guarded = GuardedBytes(latin1("0\r\n\r\n"))
         let events = [
-            decoder.next(guarded.bytes), decoder.next(UnsafeRawBufferPointer(rebasing: guarded.bytes[3...])),
-            decoder.next(guarded.bytes),
+            decoder.decodeNext(guarded.bytes),
+            decoder.decodeNext(UnsafeRawBufferPointer(rebasing: guarded.bytes[3...])),
+            decoder.decodeNext(guarded.bytes),
         ]
         #expect(events == [.framing(3), .end(2), .end(0)])
         #expect(decoder.hasEnded)

@@ -14,7 +14,7 @@ struct ConnectionAuthSchemeTests {
     )
     func requests(_ header: String, _ expected: Bool) throws {
         let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(header)\r\nX-Last: 1\r\n\r\n"))
-        #expect(head.parser.request.usesConnectionAuth == expected)
+        #expect(head.parser.request.usesNTLMOrNegotiateAuth == expected)
     }
 
     @Test(
@@ -30,6 +30,6 @@ struct ConnectionAuthSchemeTests {
     func responses(_ status: Int, _ headers: String, _ expected: Bool) throws {
         let text = "HTTP/1.1 \(status) No\r\nContent-Length: 0\r\n\(headers)\r\n\r\n"
         let head = try #require(ParsedHead(response: text))
-        #expect(head.withParser { $0.offersConnectionAuth(in: $1) } == expected)
+        #expect(head.withParser { $0.offersNTLMOrNegotiateAuth(in: $1) } == expected)
     }
 }

@@ -8,7 +8,9 @@ struct DotSegmentsTests {
         Array(path.utf8).withUnsafeBytes { bytes in
             let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: bytes.count, alignment: 1)
             defer { memory.deallocate() }
-            return DotSegments.resolve(bytes, into: memory).map { String(decoding: memory[..<$0], as: UTF8.self) }
+            return DotSegments.writeResolvedPath(bytes, into: memory).map {
+                String(decoding: memory[..<$0], as: UTF8.self)
+            }
         }
     }
 

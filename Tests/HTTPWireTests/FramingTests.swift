@@ -42,9 +42,9 @@ struct FramingTests {
 
     @Test("non-standard Connection options are header names")
     func connectionNames() throws {
-        #expect(try !request("Connection: close, keep-alive, Upgrade\r\n").connectionListsHeaders)
-        #expect(try request("Connection: close, X-Mine\r\n").connectionListsHeaders)
-        #expect(try response("HTTP/1.1 200 OK\r\nConnection: X-Mine\r\n").connectionListsHeaders)
+        #expect(try !request("Connection: close, keep-alive, Upgrade\r\n").listsHopByHopHeaders)
+        #expect(try request("Connection: close, X-Mine\r\n").listsHopByHopHeaders)
+        #expect(try response("HTTP/1.1 200 OK\r\nConnection: X-Mine\r\n").listsHopByHopHeaders)
     }
 
     @Test("Expect requires HTTP/1.1")

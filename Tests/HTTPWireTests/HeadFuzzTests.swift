@@ -54,7 +54,7 @@ struct HeadFuzzTests {
             try #require(again.request.method == head.request.method)
             try #require(again.text(again.request.query) == head.text(head.request.query))
             try #require(again.request.minorVersion == 1)
-            try #require(!again.request.connectionListsHeaders && !again.request.hasUpgrade)
+            try #require(!again.request.listsHopByHopHeaders && !again.request.hasUpgrade)
             if !head.request.authority.isEmpty {
                 try #require(again.text(again.request.authority) == head.text(head.request.authority))
             }
@@ -78,7 +78,7 @@ struct HeadFuzzTests {
             try #require(again.response.framing == head.response.framing)
             try #require(again.response.status == head.response.status)
             try #require(again.text(again.response.reason) == head.text(head.response.reason))
-            try #require(!again.response.connectionListsHeaders && !again.response.hasUpgrade)
+            try #require(!again.response.listsHopByHopHeaders && !again.response.hasUpgrade)
         }
     }
 
@@ -108,8 +108,8 @@ struct HeadFuzzTests {
             let whole = requestOutcome(content)
             var available: [UInt8] = []
             var last = HeadParseResult.incomplete
-            for piece in generator.randomChunks(of: content) where last == .incomplete {
-                available += piece
+            for chunk in generator.randomChunks(of: content) where last == .incomplete {
+                available += chunk
                 last = requestOutcome(available)
             }
             // A prefix of an invalid head may fail with a different error.

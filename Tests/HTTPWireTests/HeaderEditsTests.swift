@@ -7,13 +7,17 @@ struct HeaderEditsTests {
         "X-Forwarded-For: 203.0.113.7\r\nX-Forwarded-Proto: http\r\nX-Forwarded-Host: a\r\n"
         + "X-Forwarded-Port: 80\r\nX-Real-IP: 203.0.113.7\r\nVia: 1.1 apus\r\n"
 
-    private func rewritten(_ request: String, _ changes: RequestChanges, dropsExpect: Bool = false) throws -> String {
+    private func rewritten(_ request: String, _ changes: UpstreamRequestChanges, dropsExpect: Bool = false) throws
+        -> String
+    {
         let head = try #require(ParsedHead(request: request))
         return text(head.rewrittenRequest(changes: changes, dropsExpect: dropsExpect))
     }
 
-    private func headers(drop dropped: [String] = [], _ lines: (name: String, value: String)...) -> RequestChanges {
-        RequestChanges(headers: HeaderEdits(droppedNames: dropped, lines: lines), host: nil, path: nil)
+    private func headers(drop dropped: [String] = [], _ lines: (name: String, value: String)...)
+        -> UpstreamRequestChanges
+    {
+        UpstreamRequestChanges(headers: HeaderEdits(droppedNames: dropped, lines: lines), host: nil, path: nil)
     }
 
     @Test("* removes all headers except framing headers")
@@ -62,7 +66,11 @@ struct HeaderEditsTests {
         ]
     )
     func paths(line: String, expected: String) throws {
-        let changes = RequestChanges(headers: nil, host: nil, path: PathRewrite(prefix: "/v1", replacing: "/api"))
+        let changes = UpstreamRequestChanges(
+            headers: nil,
+            host: nil,
+            path: PathRewrite(replacementPrefix: "/v1", replacing: "/api")
+        )
         let host = "Host: a\r\n"
         #expect(try rewritten("\(line)\r\n\(host)\r\n", changes) == "\(expected)\r\n\(host)\(forwarded)\r\n")
     }
@@ -71,7 +79,7 @@ struct HeaderEditsTests {
     func hosts() throws {
         let host = String(repeating: "h", count: 250)
         let path = "/" + String(repeating: "p", count: 4_000)
-        let changes = RequestChanges(
+        let changes = UpstreamRequestChanges(
             headers: HeaderEdits(droppedNames: [], lines: [("X", String(repeating: "v", count: 4_000))]),
             host: host,
             path: PathRewrite(whole: path)

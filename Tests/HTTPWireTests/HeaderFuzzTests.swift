@@ -40,7 +40,7 @@ struct HeaderFuzzTests {
 
     @Test("the CDN-Loop token is found among others regardless of whitespace")
     func loopMarks() async throws {
-        let place = GuardedBytes(latin1("apus-1;listener=web;pool="))
+        let tokenPrefix = GuardedBytes(latin1("apus-1;listener=web;pool="))
         let pool = GuardedBytes(latin1("api"))
         let own = "apus-1;listener=web;pool=api"
         try await checkProperty(2_000) { generator in
@@ -52,8 +52,10 @@ struct HeaderFuzzTests {
             }
             let head = "GET / HTTP/1.1\r\nHost: a\r\nCDN-Loop: \(written.joined(separator: ","))\r\n\r\n"
             let parsed = try #require(ParsedHead(request: head))
-            let isFound = withExtendedLifetime((place, pool)) {
-                parsed.withParser { $0.containsLoopToken(CDNLoopToken(prefix: place.bytes, pool: pool.bytes), in: $1) }
+            let isFound = withExtendedLifetime((tokenPrefix, pool)) {
+                parsed.withParser {
+                    $0.containsLoopToken(CDNLoopToken(prefix: tokenPrefix.bytes, pool: pool.bytes), in: $1)
+                }
             }
             try #require(isFound == members.contains(own), "\(head)")
         }

@@ -23,7 +23,7 @@ import Testing
     }
 
     @Test func only_set_counts_as_replacing_a_header() {
-        let changes = RequestChanges(
+        let changes = UpstreamRequestChanges(
             headers: HeaderEdits(
                 droppedNames: ["x-set", "x-removed"],
                 lines: [("X-Set", "x-removed: 1"), ("x-added", "")]

@@ -37,7 +37,7 @@ struct HostAndPortFuzzTests {
             let text = generator.mutated(generator.element(Self.samples), changes: 3, pieces: Self.pieces)
             guard !text.utf8.contains(0) else { return }
             let end = withGuardedBytes(text.utf8) { bytes in
-                bytes.baseAddress.map { HostAndPort.hostEnd($0, from: 0, to: bytes.count) } ?? 0
+                bytes.baseAddress.map { HostAndPortValidator.hostEnd($0, from: 0, to: bytes.count) } ?? 0
             }
             try #require((end < 0 ? nil : end) == Self.hostEnd(text), "\(text.debugDescription)")
         }

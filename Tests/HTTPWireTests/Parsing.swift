@@ -80,12 +80,12 @@ final class ParsedHead {
         fallbackHost: String = "fallback.example",
         closeUpstream: Bool = false,
         isPeerTrusted: Bool = false,
-        asksForCertificates: Bool = false,
+        requestsCertificates: Bool = false,
         trust: TrustedForwardingHeaders = [],
         peer: String? = nil,
         cookie: CookieEdit = .none,
         ownCookie: String = "",
-        changes: RequestChanges? = nil,
+        changes: UpstreamRequestChanges? = nil,
         dropsExpect: Bool = false,
         certificate: String = "",
         via: String = "1.1 apus",
@@ -96,37 +96,42 @@ final class ParsedHead {
             client, peer ?? client, via, fallbackHost, certificate, "apus-1;listener=web;pool=", "api", ownCookie,
         ]
         let parts = texts.map { GuardedBytes(latin1($0)) }
-        var sender = RequestClient(address: IPAddress(client), isSecure: scheme == "https")
+        var sender = EffectiveClientInfo(address: IPAddress(client), isSecure: scheme == "https")
         sender.trustedHeaders = trust
         if isPeerTrusted {
-            sender.trustedHeaders.formUnion(asksForCertificates ? .forwarded : [.forwarded, .certificate])
+            sender.trustedHeaders.formUnion(requestsCertificates ? .forwarded : [.forwarded, .clientCertificate])
         }
-        var rewrite = RequestRewrite(
+        var rewrite = RequestHeadRewriteOptions(
             client: sender,
             clientAddress: parts[0].bytes,
             via: parts[2].bytes,
             fallbackHost: parts[3].bytes,
-            closeUpstream: closeUpstream,
+            closesBackendConnection: closeUpstream,
             clientCertificate: parts[4].bytes
         )
         rewrite.peerAddress = parts[1].bytes
         if !sender.trustedHeaders.isEmpty {
             let nobody = AddressSet()
-            let told = ForwardedClientResolver.resolveClient(parser, in: guarded.bytes, peer: sender, trusted: nobody)
-            rewrite.client.forwardedHostPort = told.forwardedHostPort
-            if let host = ForwardedClientResolver.host(parser, in: guarded.bytes, trusted: nobody) {
+            let resolved = ForwardedClientResolver.resolveClient(
+                parser,
+                in: guarded.bytes,
+                peer: sender,
+                trustedProxies: nobody
+            )
+            rewrite.client.forwardedHostPort = resolved.forwardedHostPort
+            if let host = ForwardedClientResolver.forwardedHost(parser, in: guarded.bytes, trustedProxies: nobody) {
                 rewrite.forwardedHost = host
             }
         }
         rewrite.cookieEdit = cookie
-        if !ownCookie.isEmpty { rewrite.internalCookie = parts[7].bytes }
+        if !ownCookie.isEmpty { rewrite.proxyCookieNameToRemove = parts[7].bytes }
         rewrite.changes = changes
-        rewrite.dropsExpect = dropsExpect
+        rewrite.dropsExpectHeader = dropsExpect
         rewrite.loopToken = isMarked ? CDNLoopToken(prefix: parts[5].bytes, pool: parts[6].bytes) : nil
         rewrite.maxForwards = maxForwards
         return withExtendedLifetime(parts) {
             written(atMost: parser.maxRewrittenRequestSize(rewrite)) {
-                parser.writeRequest(guarded.bytes, rewrite, into: $0)
+                parser.writeRewrittenRequestHead(guarded.bytes, rewrite, into: $0)
             }
         }
     }
@@ -152,13 +157,13 @@ final class ParsedHead {
     func rewrittenResponse(strictTransport: String, changes: HeaderEdits? = nil) -> [UInt8] {
         let value = GuardedBytes(latin1(strictTransport))
         return withExtendedLifetime(value) {
-            written(atMost: parser.maxRewrittenResponseSize(changes: changes, strictTransport: value.bytes)) {
+            written(atMost: parser.maxRewrittenResponseSize(changes: changes, hstsHeader: value.bytes)) {
                 parser.writeResponse(
                     guarded.bytes,
                     framing: .asIs,
                     connection: .close,
                     changes: changes,
-                    strictTransport: value.bytes,
+                    hstsHeader: value.bytes,
                     into: $0
                 )
             }

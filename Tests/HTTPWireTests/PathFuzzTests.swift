@@ -33,7 +33,9 @@ struct PathFuzzTests {
         withGuardedBytes(path.utf8) { bytes in
             let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: bytes.count, alignment: 1)
             defer { memory.deallocate() }
-            return DotSegments.resolve(bytes, into: memory).map { String(decoding: memory[..<$0], as: UTF8.self) }
+            return DotSegments.writeResolvedPath(bytes, into: memory).map {
+                String(decoding: memory[..<$0], as: UTF8.self)
+            }
         }
     }
 

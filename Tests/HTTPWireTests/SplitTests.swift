@@ -57,28 +57,28 @@ struct SplitTests {
                 let part = UnsafeRawBufferPointer(rebasing: guarded.bytes[..<length])
                 isWhole = progress.mayBeComplete(part, limits: generousLimits)
                 if isWhole { parses += 1 }
-                let asksAgain = progress.mayBeComplete(part, limits: generousLimits)
-                #expect(!asksAgain, "nothing new, nothing to parse")
+                let parsesAgain = progress.mayBeComplete(part, limits: generousLimits)
+                #expect(!parsesAgain, "nothing new, nothing to parse")
             }
             #expect(isWhole, "the last part completes the head")
             #expect(parses <= 2 || content.starts(with: [13, 10]))
             progress.reset()
-            let asksAfterReset = progress.mayBeComplete(guarded.bytes, limits: generousLimits)
-            #expect(asksAfterReset)
+            let parsesAfterReset = progress.mayBeComplete(guarded.bytes, limits: generousLimits)
+            #expect(parsesAfterReset)
         }
     }
 
     @Test("scan progress triggers a parse at a bare LF and at the size limit")
     func progressStops() {
         let guarded = GuardedBytes(latin1("GET / HTTP/1.1\r\nX: y\nZ"))
-        func asks(_ first: Int, _ second: Int, _ limits: HeadLimits) -> Bool {
+        func shouldParse(_ first: Int, _ second: Int, _ limits: HeadLimits) -> Bool {
             var progress = HeadScanProgress()
             _ = progress.mayBeComplete(UnsafeRawBufferPointer(rebasing: guarded.bytes[..<first]), limits: limits)
             return progress.mayBeComplete(UnsafeRawBufferPointer(rebasing: guarded.bytes[..<second]), limits: limits)
         }
-        #expect(!asks(15, 20, generousLimits))
-        #expect(asks(15, 21, generousLimits))
-        #expect(asks(15, 18, HeadLimits(headerSize: 18, headerCount: 1)))
+        #expect(!shouldParse(15, 20, generousLimits))
+        #expect(shouldParse(15, 21, generousLimits))
+        #expect(shouldParse(15, 18, HeadLimits(headerSize: 18, headerCount: 1)))
     }
 
     @Test("empty input is incomplete")
@@ -87,7 +87,7 @@ struct SplitTests {
         #expect(HeadParser().parseRequest(empty, limits: generousLimits) == .incomplete)
         #expect(HeadParser().parseResponse(empty, limits: generousLimits, requestMethod: .get) == .incomplete)
         var progress = HeadScanProgress()
-        let asks = progress.mayBeComplete(empty, limits: generousLimits)
-        #expect(!asks)
+        let shouldParse = progress.mayBeComplete(empty, limits: generousLimits)
+        #expect(!shouldParse)
     }
 }

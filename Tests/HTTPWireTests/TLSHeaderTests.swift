@@ -6,8 +6,8 @@ struct TLSHeaderTests {
     private func rewritten(
         _ headers: String,
         isPeerTrusted: Bool = false,
-        asksForCertificates: Bool = false,
-        changes: RequestChanges? = nil,
+        requestsCertificates: Bool = false,
+        changes: UpstreamRequestChanges? = nil,
         certificate: String = ""
     ) throws -> String {
         let parsed = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(headers)\r\n"))
@@ -15,7 +15,7 @@ struct TLSHeaderTests {
             parsed.rewrittenRequest(
                 scheme: "https",
                 isPeerTrusted: isPeerTrusted,
-                asksForCertificates: asksForCertificates,
+                requestsCertificates: requestsCertificates,
                 changes: changes,
                 certificate: certificate
             )
@@ -46,9 +46,9 @@ struct TLSHeaderTests {
         let header = "x-forwarded-client-cert: Hash=1\r\n"
         let kept = try rewritten(header, isPeerTrusted: true)
         #expect(kept.contains("\r\n" + header))
-        let dropped = try rewritten(header, isPeerTrusted: true, asksForCertificates: true)
+        let dropped = try rewritten(header, isPeerTrusted: true, requestsCertificates: true)
         #expect(!dropped.lowercased().contains("client-cert"))
-        let own = try rewritten(header, isPeerTrusted: true, asksForCertificates: true, certificate: "Hash=2")
+        let own = try rewritten(header, isPeerTrusted: true, requestsCertificates: true, certificate: "Hash=2")
         #expect(own.contains("\r\nX-Forwarded-Client-Cert: Hash=2\r\n") && !own.contains("Hash=1"))
     }
 
@@ -57,11 +57,11 @@ struct TLSHeaderTests {
         let set = HeaderEdits(droppedNames: ["x-forwarded-client-cert"], lines: [("x-forwarded-client-cert", "none")])
         let other = HeaderEdits(droppedNames: ["x-other"], lines: [])
         func seen(_ headers: HeaderEdits) throws -> [Substring] {
-            let changes = RequestChanges(headers: headers, host: nil, path: nil)
+            let changes = UpstreamRequestChanges(headers: headers, host: nil, path: nil)
             return try rewritten(
                 "X-Forwarded-Client-Cert: Hash=1\r\n",
                 isPeerTrusted: isPeerTrusted,
-                asksForCertificates: true,
+                requestsCertificates: true,
                 changes: changes,
                 certificate: "Hash=2"
             ).split(separator: "\r\n").filter { $0.lowercased().hasPrefix("x-forwarded-client-cert") }
@@ -79,7 +79,7 @@ struct TLSHeaderTests {
     )
     func similarNames(name: String) throws {
         let line = "\r\n\(name): 1\r\n"
-        let trusted = try rewritten("\(name): 1\r\n", isPeerTrusted: true, asksForCertificates: true)
+        let trusted = try rewritten("\(name): 1\r\n", isPeerTrusted: true, requestsCertificates: true)
         #expect(trusted.contains(line))
         let others = try rewritten("\(name): 1\r\n")
         #expect(others.contains(line) == !name.hasPrefix("X-Forwarded-"))

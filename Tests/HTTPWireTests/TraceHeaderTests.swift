@@ -6,13 +6,15 @@ struct TraceHeaderTests {
     private let context = GuardedBytes(latin1("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"))
 
     /// The rewritten request, in a buffer of exactly the computed bound.
-    private func written(_ headers: String, dropsState: Bool = false, changes: RequestChanges? = nil) throws -> String {
+    private func written(_ headers: String, dropsState: Bool = false, changes: UpstreamRequestChanges? = nil) throws
+        -> String
+    {
         let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\n\(headers)\r\n"))
         let address = GuardedBytes(latin1("203.0.113.7"))
         return withExtendedLifetime((self.context, address)) {
             let none = UnsafeRawBufferPointer(start: nil, count: 0)
-            var rewrite = RequestRewrite(
-                client: RequestClient(),
+            var rewrite = RequestHeadRewriteOptions(
+                client: EffectiveClientInfo(),
                 clientAddress: address.bytes,
                 via: none,
                 fallbackHost: none
@@ -25,7 +27,9 @@ struct TraceHeaderTests {
                 alignment: 1
             )
             defer { memory.deallocate() }
-            return text(Array(memory[..<head.parser.writeRequest(head.guarded.bytes, rewrite, into: memory)]))
+            return text(
+                Array(memory[..<head.parser.writeRewrittenRequestHead(head.guarded.bytes, rewrite, into: memory)])
+            )
         }
     }
 
@@ -41,7 +45,7 @@ struct TraceHeaderTests {
     @Test("a route that removes traceparent takes precedence")
     func removed() throws {
         let headers = HeaderEdits(droppedNames: ["traceparent"], lines: [])
-        let changes = RequestChanges(headers: headers, host: nil, path: nil, strippedPrefix: "")
+        let changes = UpstreamRequestChanges(headers: headers, host: nil, path: nil, strippedPrefix: "")
         #expect(try !written("traceparent: x\r\n", changes: changes).contains("traceparent"))
     }
 }

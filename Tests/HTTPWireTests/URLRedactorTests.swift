@@ -56,7 +56,7 @@ import Testing
 
     @Test func a_bare_query_is_redacted() {
         var redacted: [UInt8] = []
-        Array("token=x&b=c".utf8).withUnsafeBytes { URLRedactor.forEachSlice(ofQuery: $0) { redacted += $0 } }
+        Array("token=x&b=c".utf8).withUnsafeBytes { URLRedactor.forEachRedactedSlice(ofQuery: $0) { redacted += $0 } }
         #expect(String(decoding: redacted, as: UTF8.self) == "token=REDACTED&b=c")
     }
 

@@ -1,6 +1,7 @@
 import ApusConfiguration
 import Glibc
 import NIOCore
+import TestSupport
 
 /// A scripted backend that records what it receives.
 ///
@@ -31,20 +32,26 @@ final class Backend: Sendable {
     private let streams = Monitor<[ByteStream]>([])
     private let isStopped = Monitor(false)
     private let isListening: Bool
+    /// Keeps other tests off the port after ``stop()``, so that connections are refused.
+    private let reservation: RefusingPort?
 
     /// Listens at `endpoint`, by default on an ephemeral loopback port.
     init(at endpoint: Endpoint = .ip("127.0.0.1", port: 0), _ script: @escaping Script) throws {
-        let fd = try TestSocket.bind(endpoint)
+        var endpoint = endpoint
+        if case .ip(let host, let port) = endpoint {
+            let reservation = try RefusingPort(host: host, port: port)
+            endpoint = .ip(host, port: reservation.number)
+            self.reservation = reservation
+        } else {
+            self.reservation = nil
+        }
+        self.endpoint = endpoint
+        let fd = try TestSocket.bind(endpoint, reusesAddress: true)
         guard listen(fd, 1_024) == 0 else { throw WireError.system("listen", errno) }
         // `accept` has no deadline: it returns when the socket is shut down.
         TestSocket.setDeadline(on: fd)
         self.descriptor = fd
         self.isListening = true
-        if case .ip(let host, _) = endpoint {
-            self.endpoint = .ip(host, port: TestSocket.port(of: fd))
-        } else {
-            self.endpoint = endpoint
-        }
         let record = self.record
         let streams = self.streams
         startThread { Self.accept(fd, record, streams, script) }
@@ -53,6 +60,7 @@ final class Backend: Sendable {
     private init(refusingAt descriptor: CInt) {
         self.descriptor = descriptor
         self.isListening = false
+        self.reservation = nil
         self.endpoint = .ip("127.0.0.1", port: TestSocket.port(of: descriptor))
     }
 

@@ -1,4 +1,5 @@
 import Glibc
+import TestSupport
 
 /// An external program, such as curl or openssl, run as a client or server.
 ///
@@ -8,8 +9,6 @@ final class ExternalProgram: Sendable {
     let stream: ByteStream
     private let process: pid_t
     private let status = Monitor<CInt?>(nil)
-    /// An upper bound on the descriptors that tests have open.
-    private static let maxDescriptors: CInt = 4_096
 
     /// Starts a program found in PATH.
     ///
@@ -43,14 +42,12 @@ final class ExternalProgram: Sendable {
             posix_spawn_file_actions_addopen(&actions, 2, "/dev/null", O_WRONLY, 0)
         }
         if let inherited { posix_spawn_file_actions_adddup2(&actions, inherited, 3) }
-        // Close inherited descriptors, or the child would keep the nodes' connections open.
-        for descriptor in (inherited == nil ? 3 : 4)..<min(getdtablesize(), Self.maxDescriptors) {
-            posix_spawn_file_actions_addclose(&actions, descriptor)
-        }
         var process: pid_t = 0
         let variables = ["PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"] + environment
-        let code = Self.withStrings(command) { arguments in
-            Self.withStrings(variables) { posix_spawnp(&process, command[0], &actions, nil, arguments, $0) }
+        let code = ProcessSpawner.spawn(&actions, closingFrom: inherited == nil ? 3 : 4) { fileActions in
+            Self.withStrings(command) { arguments in
+                Self.withStrings(variables) { posix_spawnp(&process, command[0], fileActions, nil, arguments, $0) }
+            }
         }
         guard code == 0 else { throw WireError.system("posix_spawnp \(command[0])", code) }
         self.process = process

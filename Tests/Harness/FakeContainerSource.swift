@@ -4,8 +4,8 @@
 /// A fake Docker source whose containers contribute configuration fragments.
 final class FakeContainerSource: Sendable {
     private struct State {
-        var containers = SourceState()
-        var listeners: [AsyncStream<SourceState>.Continuation] = []
+        var containers = DynamicConfigSourceState()
+        var listeners: [AsyncStream<DynamicConfigSourceState>.Continuation] = []
     }
 
     private let state = Monitor(State())
@@ -16,18 +16,18 @@ final class FakeContainerSource: Sendable {
     }
 
     /// The current state of the source.
-    var now: SourceState { state.now.containers }
+    var now: DynamicConfigSourceState { state.now.containers }
 
     /// Replaces all containers and notifies the node.
     func set(_ containers: KeyValuePairs<String, String>) throws {
         let parts = try containers.enumerated().map { index, container in
-            guard let tree = YAMLReader.tree(of: container.value, report: ValidationReport(file: "")) else {
+            guard let tree = YAMLReader.makeTree(of: container.value, report: ValidationReport(file: "")) else {
                 throw WireError.malformed(container.value)
             }
-            return ConfigurationFragment(origin: "container \(container.key)", creationTime: index, tree: tree)
+            return ConfigurationFragment(origin: "container \(container.key)", createdAtUnixSeconds: index, tree: tree)
         }
         state.update { state in
-            state.containers.fragments = FragmentTable(parts)
+            state.containers.fragments = ConfigurationFragmentTable(parts)
             for listener in state.listeners { listener.yield(state.containers) }
         }
     }
@@ -36,7 +36,7 @@ final class FakeContainerSource: Sendable {
     func fail(_ reason: String) { state.update { $0.containers.watchError = reason } }
 
     /// The stream of states that a node subscribes to.
-    @Sendable func watch(_: DockerSource) -> AsyncStream<SourceState> {
+    @Sendable func watch(_: DockerSourceSettings) -> AsyncStream<DynamicConfigSourceState> {
         AsyncStream { continuation in
             state.update { state in
                 state.listeners.append(continuation)

@@ -8,7 +8,7 @@ import NIOCore
 ///
 /// Lines such as `SRV _http._tcp.app 10 1 8000 one.app` are SRV records. A `SILENT` line simulates unresponsive name
 /// servers.
-final class HostsFile: NameLookup {
+final class HostsFile: NameResolver {
     private let lines: Monitor<[[String]]>
 
     init(text: String) { lines = Monitor(Self.lines(text)) }
@@ -23,16 +23,16 @@ final class HostsFile: NameLookup {
     private var isSilent: Bool { lines.now.contains(["SILENT"]) }
 
     /// The addresses of a host in the order of the lines.
-    func addresses(of name: String) async -> DiscoveryResult<ScopedAddress> {
+    func addresses(of name: String) async -> DiscoveryResult<ScopedIPAddress> {
         if isSilent { return .failed(reason: "no answer") }
-        let found = lines.now.filter { $0.dropFirst().contains(name) }.compactMap { ScopedAddress($0[0]) }
+        let found = lines.now.filter { $0.dropFirst().contains(name) }.compactMap { ScopedIPAddress($0[0]) }
         return found.isEmpty ? .none(reason: "no line", lifetime: .zero) : .found(found, lifetime: .zero)
     }
 
-    func services(of name: String) async -> DiscoveryResult<ServiceRecord> {
+    func srvRecords(of name: String) async -> DiscoveryResult<SRVRecord> {
         if isSilent { return .failed(reason: "no answer") }
         let found = lines.now.filter { $0.count == 6 && $0[0] == "SRV" && $0[1] == name }.map { line in
-            ServiceRecord(
+            SRVRecord(
                 target: line[5],
                 port: Int(line[4]) ?? 0,
                 priority: Int(line[2]) ?? 0,

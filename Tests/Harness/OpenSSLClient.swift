@@ -28,9 +28,9 @@ struct OpenSSLClient {
 
     /// The openssl handshake report, with the certificate, version and session.
     static func report(_ port: Int, name: String? = "a.example", _ more: String...) throws -> String {
-        let asked = name.map { ["-servername", $0] } ?? ["-noservername"]
+        let sniArguments = name.map { ["-servername", $0] } ?? ["-noservername"]
         let peer = try ExternalProgram(
-            command: ["openssl", "s_client", "-connect", "127.0.0.1:\(port)"] + asked + more
+            command: ["openssl", "s_client", "-connect", "127.0.0.1:\(port)"] + sniArguments + more
         )
         peer.stream.finish()
         return try peer.waitForExit().text

@@ -31,8 +31,8 @@ struct OpenSSLTestCA {
             self.certificate,
         ]
         let parentArguments = parent.map { ["-CA", $0.certificate, "-CAkey", $0.key] } ?? []
-        let made = try ExternalProgram(command: words + parentArguments).waitForExit()
-        guard made.status == 0 else { throw WireError.malformed(made.text) }
+        let result = try ExternalProgram(command: words + parentArguments).waitForExit()
+        guard result.status == 0 else { throw WireError.malformed(result.text) }
     }
 
     /// A certificate with its key.
@@ -81,8 +81,8 @@ struct OpenSSLTestCA {
             "-out",
             "\(issued.certificate).new",
         ]
-        let made = try ExternalProgram(command: words + ["-newkey"] + key + alternatives).waitForExit()
-        guard made.status == 0 else { throw WireError.malformed(made.text) }
+        let result = try ExternalProgram(command: words + ["-newkey"] + key + alternatives).waitForExit()
+        guard result.status == 0 else { throw WireError.malformed(result.text) }
         // Replaced in one step, so that no reader sees an incomplete file.
         rename("\(issued.key).new", issued.key)
         rename("\(issued.certificate).new", issued.certificate)
@@ -115,8 +115,8 @@ struct OpenSSLTestCA {
             openssl ca -batch -notext -config \(configuration) -cert \(self.certificate) -keyfile \(self.key) \
                 -in \(base).csr -out \(base).pem -enddate $(date -u -d '+\(seconds) seconds' +%Y%m%d%H%M%SZ)
             """
-        let made = try ExternalProgram("sh", "-c", script).waitForExit()
-        guard made.status == 0 else { throw WireError.malformed(made.text) }
+        let result = try ExternalProgram("sh", "-c", script).waitForExit()
+        guard result.status == 0 else { throw WireError.malformed(result.text) }
         return Issued(certificate: "\(base).pem", key: "\(base).key")
     }
 
@@ -131,9 +131,9 @@ struct OpenSSLTestCA {
         let command = "openssl ca -config \(configuration) -cert \(self.certificate) -keyfile \(self.key)"
         let commands = revoked.map { "\(command) -revoke \($0.certificate)" }
         let last = "\(command) -gencrl -crlsec \(seconds) -out \(base).new"
-        let made = try ExternalProgram("sh", "-c", (["set -e"] + commands + [last]).joined(separator: "\n"))
+        let result = try ExternalProgram("sh", "-c", (["set -e"] + commands + [last]).joined(separator: "\n"))
             .waitForExit()
-        guard made.status == 0 else { throw WireError.malformed(made.text) }
+        guard result.status == 0 else { throw WireError.malformed(result.text) }
         rename("\(base).new", "\(base).pem")
         return "\(base).pem"
     }

@@ -3,6 +3,7 @@ import Logging
 import NIOPosix
 import Node
 import ServiceLifecycle
+import TestSupport
 
 /// A node that runs in the test's process.
 struct RunningNode: Sendable {
@@ -27,8 +28,10 @@ struct RunningNode: Sendable {
     fileprivate init(
         _ configuration: Configuration,
         hosts: HostsFile? = nil,
-        containers: @escaping ContainerSource = Node.noContainers
+        containers: @escaping ContainerConfigurationSource = Node.emptyContainerUpdates
     ) throws {
+        // A restarted node needs the ports and the directory lock that its predecessor released.
+        ProcessSpawner.waitForPendingSpawn()
         let warnings = Monitor<[String]>([])
         self.warnings = warnings
         let logger = Logger(label: "test") { _ in RecordingWarningHandler(warnings) }
@@ -194,6 +197,7 @@ struct StartFailure: Error { var text: String }
 /// `listener` and `pool` take extra YAML lines, and `rest` takes extra sections.
 func serve<Result>(
     _ backends: Backend...,
+    host: String = "127.0.0.1",
     listener: String = "",
     pool: String = "",
     rest: String = "",
@@ -206,7 +210,7 @@ func serve<Result>(
     let yaml = """
         listeners:
           web:
-            address: "127.0.0.1:0"
+            address: "\(host):0"
             pool: main
         \(indented(listener))
         pools:
@@ -226,7 +230,7 @@ func serve<Result>(
     yaml: String,
     stopping backends: [Backend] = [],
     hosts: HostsFile? = nil,
-    containers: @escaping ContainerSource = Node.noContainers,
+    containers: @escaping ContainerConfigurationSource = Node.emptyContainerUpdates,
     _ body: (RunningNode) async throws -> Result
 ) async throws -> Result {
     defer { for backend in backends { backend.stop() } }
@@ -253,12 +257,12 @@ func configuration(_ yaml: String) throws -> Configuration {
     var configuration = try Configuration.load(
         yaml: text,
         file: "test.yaml",
-        checkRegex: Node.validateRegularExpression
+        checkRegex: Node.regularExpressionError
     )
     // When suites share a CPU, a client can be starved for over a minute. Timeout tests set their own values.
     if !text.contains("timeouts") {
         for index in configuration.listeners.indices {
-            configuration.listeners[index].timeouts.head = .seconds(600)
+            configuration.listeners[index].timeouts.requestHead = .seconds(600)
             configuration.listeners[index].timeouts.idle = .seconds(600)
         }
     }
@@ -273,7 +277,7 @@ func configuration(_ yaml: String) throws -> Configuration {
 private func run<Result>(
     _ configuration: Configuration,
     hosts: HostsFile?,
-    containers: @escaping ContainerSource,
+    containers: @escaping ContainerConfigurationSource,
     _ body: (RunningNode) async throws -> Result
 ) async throws -> Result {
     let running = try RunningNode(configuration, hosts: hosts, containers: containers)

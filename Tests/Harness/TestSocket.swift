@@ -55,9 +55,10 @@ enum TestSocket {
     }
 
     /// Binds a socket without listening, so that connections to it are refused.
-    static func bind(_ endpoint: Endpoint) throws -> CInt {
+    static func bind(_ endpoint: Endpoint, reusesAddress: Bool = false) throws -> CInt {
         let address = try address(endpoint)
         let fd = try make(for: address)
+        if reusesAddress { set(SO_REUSEADDR, to: 1, on: fd) }
         let result = address.withSockAddr { Glibc.bind(fd, $0, socklen_t($1)) }
         guard result == 0 else { throw failure("bind", closing: fd) }
         return fd
@@ -65,7 +66,7 @@ enum TestSocket {
 
     static func connect(_ endpoint: Endpoint, from source: Endpoint? = nil, receiveBuffer: Int? = nil) throws -> CInt {
         let address = try address(endpoint)
-        let fd = try source.map(bind) ?? make(for: address)
+        let fd = try source.map { try Self.bind($0) } ?? make(for: address)
         if let receiveBuffer { set(SO_RCVBUF, to: CInt(receiveBuffer), on: fd) }
         let result = address.withSockAddr { Glibc.connect(fd, $0, socklen_t($1)) }
         guard result == 0 else { throw failure("connect", closing: fd) }

@@ -3,18 +3,18 @@ import Testing
 
 /// How node `a` adopts an earlier slow start when its local check completes before any peer report.
 @Suite struct AdoptedStartTests {
-    private func verdict(checkers: [String]) -> ClusterHealthState {
-        let timing = ClusterHealthState.Timing(interval: .seconds(5), timeout: .seconds(1))
-        var verdict = ClusterHealthState(nodeName: "a", timing: timing, now: .zero)
-        _ = verdict.setCandidates(to: checkers, now: .zero)
+    private func verdict(checkers: [String]) -> BackendHealthConsensus {
+        let timing = BackendHealthConsensus.Timing(interval: .seconds(5), timeout: .seconds(1))
+        var verdict = BackendHealthConsensus(nodeName: "a", timing: timing, now: .zero)
+        _ = verdict.setCheckerCandidates(to: checkers, now: .zero)
         return verdict
     }
 
-    private func up(for seconds: Int?) -> ClusterHealthState.Observation {
-        .init(isUp: true, streak: 1, age: .zero, upFor: seconds.map { .seconds($0) })
+    private func up(for seconds: Int?) -> BackendHealthConsensus.Observation {
+        .init(isUp: true, consecutiveResults: 1, age: .zero, upFor: seconds.map { .seconds($0) })
     }
 
-    private let found = CheckHistory(state: .up, healthyThreshold: 1, unhealthyThreshold: 3)
+    private let found = HealthCheckHistory(state: .up, healthyThreshold: 1, unhealthyThreshold: 3)
 
     @Test func start_is_adopted_after_the_first_local_check() {
         var verdict = verdict(checkers: ["a", "b"])

@@ -3,10 +3,10 @@ import Testing
 
 @Suite struct BackendStateTests {
     @Test func usable_means_up_or_unwatched_and_neither_ejected_nor_draining() {
-        for check in [nil, .unchecked, .up, .down] as [CheckHistory.State?] {
+        for check in [nil, .unchecked, .up, .down] as [HealthCheckHistory.State?] {
             for isEjected in [false, true] {
                 for isDraining in [false, true] {
-                    let condition = BackendCondition(
+                    let condition = BackendHealthInputs(
                         healthCheckState: check,
                         isEjected: isEjected,
                         isDraining: isDraining
@@ -19,13 +19,13 @@ import Testing
     }
 
     @Test func draining_takes_precedence() {
-        #expect(BackendCondition(healthCheckState: .down, isEjected: true, isDraining: true).state == .draining)
-        #expect(BackendCondition(healthCheckState: .down, isEjected: true).state == .down)
-        #expect(BackendCondition(healthCheckState: .unchecked).state == .unchecked)
-        #expect(BackendCondition(healthCheckState: .up, isUnresolved: true).state == .down)
-        #expect(BackendCondition(isDraining: true, isUnresolved: true).state == .draining)
-        #expect(BackendCondition(healthCheckState: .up, isEjected: true).state == .ejected)
-        #expect(BackendCondition().state == .up)
+        #expect(BackendHealthInputs(healthCheckState: .down, isEjected: true, isDraining: true).state == .draining)
+        #expect(BackendHealthInputs(healthCheckState: .down, isEjected: true).state == .down)
+        #expect(BackendHealthInputs(healthCheckState: .unchecked).state == .unchecked)
+        #expect(BackendHealthInputs(healthCheckState: .up, isUnresolved: true).state == .down)
+        #expect(BackendHealthInputs(isDraining: true, isUnresolved: true).state == .draining)
+        #expect(BackendHealthInputs(healthCheckState: .up, isEjected: true).state == .ejected)
+        #expect(BackendHealthInputs().state == .up)
     }
 
     @Test func the_admin_api_knows_four_states() {

@@ -98,7 +98,7 @@ import Testing
             if count > 3 { cluster.kill(cluster.checkers[0]) }
             cluster.run(for: .seconds(5))
             let now = cluster.now
-            let factors = cluster.live.map { ramp.factor(upSince: $0.verdict.upSince, now: now) }.sorted()
+            let factors = cluster.live.map { ramp.weightFactor(upSince: $0.verdict.upSince, now: now) }.sorted()
             #expect(factors[0] < 1, "seed \(seed)")
             widest = max(widest, factors[factors.count - 1] - factors[0])
         }

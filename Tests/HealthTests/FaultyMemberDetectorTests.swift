@@ -4,21 +4,21 @@ import Testing
 
 @Suite struct FaultyMemberDetectorTests {
     /// A backend's state at node `a`, with the given peer reports.
-    private func verdict(isUp: Bool, _ reports: [String: Bool]) -> ClusterHealthState {
-        let timing = ClusterHealthState.Timing(interval: .seconds(5), timeout: .seconds(1))
-        var verdict = ClusterHealthState(nodeName: "a", timing: timing, now: .zero)
-        _ = verdict.setCandidates(to: ["a"], now: .zero)
+    private func verdict(isUp: Bool, _ reports: [String: Bool]) -> BackendHealthConsensus {
+        let timing = BackendHealthConsensus.Timing(interval: .seconds(5), timeout: .seconds(1))
+        var verdict = BackendHealthConsensus(nodeName: "a", timing: timing, now: .zero)
+        _ = verdict.setCheckerCandidates(to: ["a"], now: .zero)
         _ = verdict.recordCheck(
-            CheckHistory(state: isUp ? .up : .down, healthyThreshold: 1, unhealthyThreshold: 1),
+            HealthCheckHistory(state: isUp ? .up : .down, healthyThreshold: 1, unhealthyThreshold: 1),
             now: .zero
         )
         for (member, isUp) in reports {
-            _ = verdict.receiveReport(from: member, .init(isUp: isUp, streak: 1, age: .zero), now: .zero)
+            _ = verdict.receiveReport(from: member, .init(isUp: isUp, consecutiveResults: 1, age: .zero), now: .zero)
         }
         return verdict
     }
 
-    private func faulty(_ verdicts: ClusterHealthState...) -> Set<String> {
+    private func faulty(_ verdicts: BackendHealthConsensus...) -> Set<String> {
         var members = FaultyMemberDetector()
         for verdict in verdicts { members.countReports(verdict) }
         return members.faultyMembers

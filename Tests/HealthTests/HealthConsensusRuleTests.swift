@@ -10,19 +10,19 @@ import Testing
     private static let unreachable = CheckResult(isUp: false, lastCheckPassed: false)
     private static let hasJustSucceeded = CheckResult(isUp: false, lastCheckPassed: true)
     private static let all = [reaches, hasJustFailed, unreachable, hasJustSucceeded]
-    private static let states: [CheckHistory.State] = [.unchecked, .up, .down]
+    private static let states: [HealthCheckHistory.State] = [.unchecked, .up, .down]
 
     private func state(
-        _ before: CheckHistory.State,
+        _ before: HealthCheckHistory.State,
         own: CheckResult?,
         hasServed: Bool = false,
         _ others: CheckResult...
-    ) -> CheckHistory.State {
-        HealthConsensusRule.state(
-            before: before,
-            local: own,
-            hasServed: hasServed,
-            peers: others,
+    ) -> HealthCheckHistory.State {
+        HealthConsensusRule.nextState(
+            from: before,
+            localResult: own,
+            hasServedRequests: hasServed,
+            peerResults: others,
             checkerCount: others.count + (own == nil ? 0 : 1)
         )
     }
@@ -36,10 +36,10 @@ import Testing
     @Test func passing_local_check_overrules_peers() {
         for others in Self.peerResults {
             for count in others.count...others.count + 1 {
-                let next = HealthConsensusRule.state(
-                    before: .up,
-                    local: Self.reaches,
-                    peers: others,
+                let next = HealthConsensusRule.nextState(
+                    from: .up,
+                    localResult: Self.reaches,
+                    peerResults: others,
                     checkerCount: count
                 )
                 #expect(next == .up, "\(others)")
@@ -50,10 +50,10 @@ import Testing
     @Test func nothing_is_down_without_a_failed_check_of_this_nodes_own() {
         for others in Self.peerResults {
             for before in Self.states where before != .down {
-                let next = HealthConsensusRule.state(
-                    before: before,
-                    local: nil,
-                    peers: others,
+                let next = HealthConsensusRule.nextState(
+                    from: before,
+                    localResult: nil,
+                    peerResults: others,
                     checkerCount: others.count
                 )
                 #expect(next != .down, "\(before), \(others)")

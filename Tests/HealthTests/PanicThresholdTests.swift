@@ -7,8 +7,8 @@ import Testing
     }
 
     @Test func is_off_by_default() {
-        #expect(!PanicThreshold().isPanicMode(to: states(up: 0, down: 4)))
-        #expect(PanicThreshold().usableFlags(states(up: 1, down: 2)) == [true, false, false])
+        #expect(!PanicThreshold().isPanicMode(for: states(up: 0, down: 4)))
+        #expect(PanicThreshold().usabilityOfBackends(in: states(up: 1, down: 2)) == [true, false, false])
     }
 
     /// The arguments are the up count, the down count, the threshold and whether panic is expected.
@@ -18,23 +18,27 @@ import Testing
     ])
     func begins_when_more_than_the_threshold_is_down(up: Int, down: Int, threshold: Int, expected: Bool) {
         let states = states(up: up, down: down)
-        let rule = PanicThreshold(threshold: threshold)
-        #expect(rule.isPanicMode(to: states) == expected)
-        #expect(rule.usableFlags(states) == states.map { expected || $0 == .up })
+        let rule = PanicThreshold(maxDownPercent: threshold)
+        #expect(rule.isPanicMode(for: states) == expected)
+        #expect(rule.usabilityOfBackends(in: states) == states.map { expected || $0 == .up })
     }
 
     @Test func ejected_counts_as_down() {
-        #expect(PanicThreshold(threshold: 50).usableFlags([.up, .down, .ejected]) == [true, true, true])
+        #expect(
+            PanicThreshold(maxDownPercent: 50).usabilityOfBackends(in: [.up, .down, .ejected]) == [true, true, true]
+        )
     }
 
     @Test func unchecked_backends_do_not_trigger_panic() {
-        #expect(PanicThreshold(threshold: 0).usableFlags([.unchecked, .unchecked]) == [false, false])
+        #expect(PanicThreshold(maxDownPercent: 0).usabilityOfBackends(in: [.unchecked, .unchecked]) == [false, false])
     }
 
     @Test func draining_backends_are_neither_counted_nor_used() {
-        #expect(!PanicThreshold(threshold: 50).isPanicMode(to: [.draining, .draining, .up, .down]))
+        #expect(!PanicThreshold(maxDownPercent: 50).isPanicMode(for: [.draining, .draining, .up, .down]))
         #expect(
-            PanicThreshold(threshold: 50).usableFlags([.draining, .down, .down, .up]) == [false, true, true, true]
+            PanicThreshold(maxDownPercent: 50).usabilityOfBackends(in: [.draining, .down, .down, .up]) == [
+                false, true, true, true,
+            ]
         )
     }
 }

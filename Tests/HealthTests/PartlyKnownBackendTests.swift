@@ -4,9 +4,9 @@ import Testing
 
 /// A backend that only some members of a cluster know, since lists of backends may differ for a while.
 @Suite struct PartlyKnownBackendTests {
-    private static let timing = ClusterHealthState.Timing(interval: .seconds(5), timeout: .seconds(1))
-    private var reached: CheckHistory {
-        var history = CheckHistory(healthyThreshold: 1, unhealthyThreshold: 3)
+    private static let timing = BackendHealthConsensus.Timing(interval: .seconds(5), timeout: .seconds(1))
+    private var reached: HealthCheckHistory {
+        var history = HealthCheckHistory(healthyThreshold: 1, unhealthyThreshold: 3)
         _ = history.record(isSuccess: true)
         return history
     }
@@ -14,15 +14,15 @@ import Testing
     /// How often each member that knows the backend checked it between 100 s and 200 s.
     private func checks(by knowing: [String], candidates: [String]) -> [Int] {
         var verdicts = knowing.map {
-            ClusterHealthState(nodeName: $0, timing: Self.timing, isAddedAtRuntime: true, now: .zero)
+            BackendHealthConsensus(nodeName: $0, timing: Self.timing, isAddedAtRuntime: true, now: .zero)
         }
         var nextChecks = knowing.map { _ in 0 }
         var counts = knowing.map { _ in 0 }
-        for index in verdicts.indices { _ = verdicts[index].setCandidates(to: candidates, now: .zero) }
+        for index in verdicts.indices { _ = verdicts[index].setCheckerCandidates(to: candidates, now: .zero) }
         for second in 0..<200 {
             let now = Duration.seconds(second)
             for index in verdicts.indices {
-                _ = verdicts[index].tick(now: now)
+                _ = verdicts[index].expireReportsAndReevaluate(now: now)
                 guard verdicts[index].isCheckingLocally, nextChecks[index] <= second else { continue }
                 _ = verdicts[index].recordCheck(reached, now: now)
                 nextChecks[index] = second + 5

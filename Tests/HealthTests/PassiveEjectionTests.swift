@@ -6,12 +6,12 @@ private struct EjectingPool {
     let limits: PassiveEjection.Limits
     var backends: [PassiveEjection]
 
-    var ejectedCount: Int { backends.count(where: \.isActive) }
+    var ejectedCount: Int { backends.count(where: \.isEjected) }
     var nextEvent: Duration? { backends.compactMap(\.ejectedUntil).min() }
 
     mutating func failuresReached(_ index: Int, now: Duration) -> PassiveEjection.Outcome {
         let isAllowed = ejectedCount < limits.maxEjected(of: backends.count)
-        return backends[index].handleFailureThreshold(limits, isAllowed: isAllowed, now: now)
+        return backends[index].handleFailureThreshold(limits, mayEject: isAllowed, now: now)
     }
 
     mutating func tick(now: Duration) -> [Int] {
@@ -22,7 +22,7 @@ private struct EjectingPool {
 @Suite struct PassiveEjectionTests {
     private func pool(_ count: Int, percent: Int = 50, longest: Duration = .seconds(100)) -> EjectingPool {
         EjectingPool(
-            limits: .init(baseDuration: .seconds(10), maxDuration: longest, maxPercent: percent),
+            limits: .init(baseDuration: .seconds(10), maxDuration: longest, maxEjectedPercent: percent),
             backends: Array(repeating: PassiveEjection(), count: count)
         )
     }
@@ -30,11 +30,11 @@ private struct EjectingPool {
     @Test func an_ejected_backend_returns_after_the_base_time() {
         var pool = pool(4)
         #expect(pool.failuresReached(2, now: .seconds(5)) == .ejected(until: .seconds(15)))
-        #expect(pool.backends[2].isActive)
+        #expect(pool.backends[2].isEjected)
         #expect(pool.nextEvent == .seconds(15))
         #expect(pool.tick(now: .seconds(14.999)) == [])
         #expect(pool.tick(now: .seconds(15)) == [2])
-        #expect(!pool.backends[2].isActive)
+        #expect(!pool.backends[2].isEjected)
         #expect(pool.nextEvent == nil)
         #expect(pool.tick(now: .seconds(16)) == [])
     }
@@ -78,29 +78,37 @@ private struct EjectingPool {
     }
 
     @Test func a_check_ends_an_ejection_for_broken_connections_alone() {
-        let limits = PassiveEjection.Limits(baseDuration: .seconds(10), maxDuration: .seconds(100), maxPercent: 50)
+        let limits = PassiveEjection.Limits(
+            baseDuration: .seconds(10),
+            maxDuration: .seconds(100),
+            maxEjectedPercent: 50
+        )
         for cause in [PassiveEjection.Cause.connections, .responses] {
             var ejection = PassiveEjection()
-            _ = ejection.handleFailureThreshold(limits, isAllowed: true, cause: cause, now: .zero)
-            #expect(ejection.checkSucceeded(now: .seconds(1)) == (cause == .connections))
-            #expect(ejection.isActive == (cause == .responses))
+            _ = ejection.handleFailureThreshold(limits, mayEject: true, cause: cause, now: .zero)
+            #expect(ejection.endEjectionOnPassingCheck(now: .seconds(1)) == (cause == .connections))
+            #expect(ejection.isEjected == (cause == .responses))
         }
     }
 
     @Test(arguments: [(nil, false), (1, false), (3, true)])
     func a_check_ends_no_second_one_unless_a_request_has_succeeded_since(servedAt: Int?, isEnded: Bool) {
-        let limits = PassiveEjection.Limits(baseDuration: .seconds(10), maxDuration: .seconds(100), maxPercent: 50)
+        let limits = PassiveEjection.Limits(
+            baseDuration: .seconds(10),
+            maxDuration: .seconds(100),
+            maxEjectedPercent: 50
+        )
         var ejection = PassiveEjection()
-        _ = ejection.handleFailureThreshold(limits, isAllowed: true, cause: .connections, now: .zero)
-        #expect(ejection.checkSucceeded(now: .seconds(2)) == true)
+        _ = ejection.handleFailureThreshold(limits, mayEject: true, cause: .connections, now: .zero)
+        #expect(ejection.endEjectionOnPassingCheck(now: .seconds(2)) == true)
         _ = ejection.handleFailureThreshold(
             limits,
-            isAllowed: true,
+            mayEject: true,
             cause: .connections,
-            servedAt: servedAt.map { .seconds($0) },
+            lastSuccessAt: servedAt.map { .seconds($0) },
             now: .seconds(4)
         )
-        #expect(ejection.checkSucceeded(now: .seconds(5)) == isEnded)
+        #expect(ejection.endEjectionOnPassingCheck(now: .seconds(5)) == isEnded)
     }
 
     @Test func an_ejected_backend_is_not_ejected_again() {
@@ -132,9 +140,9 @@ private struct EjectingPool {
     @Test func an_ejection_can_end_early_and_the_next_one_is_longer_all_the_same() {
         var pool = pool(3)
         _ = pool.failuresReached(0, now: .zero)
-        let wasEjected = (0..<2).map { _ in pool.backends[0].end(now: .seconds(4)) }
+        let wasEjected = (0..<2).map { _ in pool.backends[0].endEjection(now: .seconds(4)) }
         #expect(wasEjected == [true, false])
-        #expect(!pool.backends[0].isActive && pool.nextEvent == nil)
+        #expect(!pool.backends[0].isEjected && pool.nextEvent == nil)
         #expect(pool.failuresReached(0, now: .seconds(6)) == .ejected(until: .seconds(26)))
     }
 

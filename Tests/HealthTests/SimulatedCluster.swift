@@ -16,8 +16,8 @@ struct SimulatedCluster {
 
     struct Node {
         var name: String
-        var verdict: ClusterHealthState
-        var history: CheckHistory
+        var verdict: BackendHealthConsensus
+        var history: HealthCheckHistory
         var nextCheck: Duration?
         var nextReportTime = Duration.zero
         var isAlive = true
@@ -30,7 +30,7 @@ struct SimulatedCluster {
     private struct Message {
         var from: String
         var to: Int
-        var observation: ClusterHealthState.Observation
+        var observation: BackendHealthConsensus.Observation
         var sentAt: Duration
         var arrivesAt: Duration
     }
@@ -40,7 +40,7 @@ struct SimulatedCluster {
     var loss = 0.1
     private(set) var now = Duration.zero
     /// All transitions so far, with their time and node.
-    private(set) var log: [(time: Duration, node: String, transition: CheckHistory.Transition)] = []
+    private(set) var log: [(time: Duration, node: String, transition: HealthCheckHistory.Transition)] = []
     private var news: [Message] = []
     private var random: SeededGenerator
     private let backend: UInt64
@@ -48,11 +48,11 @@ struct SimulatedCluster {
     init(count: Int, seed: UInt64) {
         random = SeededGenerator(state: seed)
         backend = random.next()
-        let timing = ClusterHealthState.Timing(interval: Self.interval, timeout: Self.timeout)
+        let timing = BackendHealthConsensus.Timing(interval: Self.interval, timeout: Self.timeout)
         nodes = (1...count).map {
             Node(
                 name: "lb-\($0)",
-                verdict: ClusterHealthState(nodeName: "lb-\($0)", timing: timing, now: .zero),
+                verdict: BackendHealthConsensus(nodeName: "lb-\($0)", timing: timing, now: .zero),
                 history: Self.history(.unchecked)
             )
         }
@@ -62,17 +62,20 @@ struct SimulatedCluster {
     var live: [Node] { nodes.filter(\.isAlive) }
     var checkers: [Int] { nodes.indices.filter { nodes[$0].isAlive && nodes[$0].verdict.isCheckingLocally } }
 
-    private static func history(_ state: CheckHistory.State) -> CheckHistory {
-        CheckHistory(state: state, healthyThreshold: healthyThreshold, unhealthyThreshold: unhealthyThreshold)
+    private static func history(_ state: HealthCheckHistory.State) -> HealthCheckHistory {
+        HealthCheckHistory(state: state, healthyThreshold: healthyThreshold, unhealthyThreshold: unhealthyThreshold)
     }
 
     /// Tells every node which nodes are alive and not drained.
     mutating func membersChanged() {
         let able = live.filter { !$0.isDraining }.map(\.name)
-        let assignment = CheckerAssignment(members: able)
-        let candidates = assignment.checkers(of: backend, count: CheckerAssignment.candidateCount)
+        let assignment = HealthCheckerAssignment(members: able)
+        let candidates = assignment.checkerNames(
+            forBackend: backend,
+            count: HealthCheckerAssignment.candidatesPerBackend
+        )
         for index in nodes.indices where nodes[index].isAlive {
-            take(nodes[index].verdict.setCandidates(to: candidates, now: now), at: index)
+            take(nodes[index].verdict.setCheckerCandidates(to: candidates, now: now), at: index)
         }
     }
 
@@ -99,29 +102,29 @@ struct SimulatedCluster {
         if let due = nodes[index].nextCheck, due <= now {
             nodes[index].checks += 1
             let transition = nodes[index].history.record(isSuccess: nodes[index].reaches)
-            nodes[index].nextCheck = now + CheckSchedule(interval: Self.interval).nextDelay(using: &random)
+            nodes[index].nextCheck = now + HealthCheckSchedule(interval: Self.interval).nextDelay(using: &random)
             take(nodes[index].verdict.recordCheck(nodes[index].history, now: now), at: index)
             if transition != .unchanged { broadcast(index) }
         }
         if let event = nodes[index].verdict.nextEvaluationAt, event <= now {
-            take(nodes[index].verdict.tick(now: now), at: index)
+            take(nodes[index].verdict.expireReportsAndReevaluate(now: now), at: index)
         }
         if nodes[index].nextReportTime <= now { broadcast(index) }
     }
 
-    private mutating func take(_ change: ClusterHealthState.Change, at index: Int) {
+    private mutating func take(_ change: BackendHealthConsensus.Change, at index: Int) {
         if change.transition != .unchanged { log.append((now, nodes[index].name, change.transition)) }
         switch change.checkAction {
         case .unchanged: break
         case .startChecking, .checkNow:
             if nodes[index].nextCheck == nil {
                 nodes[index].history = Self.history(nodes[index].verdict.state)
-                nodes[index].nextCheck = now + CheckSchedule(interval: Self.interval).firstDelay(using: &random)
+                nodes[index].nextCheck = now + HealthCheckSchedule(interval: Self.interval).firstDelay(using: &random)
             }
             if change.checkAction == .checkNow { nodes[index].nextCheck = now }
         case .checkSoon:
-            let delay = CheckSchedule(interval: Self.interval).fastRecheckDelay(
-                threshold: nodes[index].history.unhealthyThreshold,
+            let delay = HealthCheckSchedule(interval: Self.interval).fastRecheckDelay(
+                unhealthyThreshold: nodes[index].history.unhealthyThreshold,
                 using: &random
             )
             nodes[index].nextCheck = nodes[index].nextCheck.map { min($0, now + delay) }
@@ -150,8 +153,8 @@ struct SimulatedCluster {
         news.removeAll { $0.arrivesAt <= now }
         // The messages of a member arrive in their order, as gossip guarantees.
         for message in arrived.sorted(by: { $0.sentAt < $1.sentAt }) where nodes[message.to].isAlive {
-            let isHeard = live.contains { $0.name == message.from }
-            guard isHeard else { continue }
+            let isSenderLive = live.contains { $0.name == message.from }
+            guard isSenderLive else { continue }
             take(
                 nodes[message.to].verdict.receiveReport(from: message.from, message.observation, now: now),
                 at: message.to

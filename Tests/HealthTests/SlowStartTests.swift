@@ -10,27 +10,27 @@ import Testing
     )
     func the_share_grows_in_proportion_to_time(seconds: Int, factor: Double) {
         let now = Duration.seconds(100 + seconds)
-        #expect(abs(ramp.factor(upSince: .seconds(100), now: now) - factor) < 1e-9)
+        #expect(abs(ramp.weightFactor(upSince: .seconds(100), now: now) - factor) < 1e-9)
     }
 
     @Test func a_backend_that_nobody_saw_come_up_is_warm() {
-        #expect(ramp.factor(upSince: nil, now: .seconds(5)) == 1)
-        #expect(ramp.nextStep(upSince: nil, now: .seconds(5)) == nil)
+        #expect(ramp.weightFactor(upSince: nil, now: .seconds(5)) == 1)
+        #expect(ramp.nextWeightUpdateAt(upSince: nil, now: .seconds(5)) == nil)
     }
 
     @Test func a_start_ahead_of_the_clock_is_now() {
-        #expect(ramp.factor(upSince: .seconds(10), now: .seconds(9)) == 0.1)
-        #expect(ramp.nextStep(upSince: .seconds(10), now: .seconds(9)) == .seconds(12))
+        #expect(ramp.weightFactor(upSince: .seconds(10), now: .seconds(9)) == 0.1)
+        #expect(ramp.nextWeightUpdateAt(upSince: .seconds(10), now: .seconds(9)) == .seconds(12))
     }
 
     @Test(arguments: [1, 30, 3_600]) func steps_end_with_the_ramp_and_each_is_small(window: Int) {
         let ramp = SlowStartRamp(window: .seconds(window))
-        var factors = [ramp.factor(upSince: .zero, now: .zero)]
+        var factors = [ramp.weightFactor(upSince: .zero, now: .zero)]
         var now = Duration.zero
-        while let next = ramp.nextStep(upSince: .zero, now: now) {
+        while let next = ramp.nextWeightUpdateAt(upSince: .zero, now: now) {
             #expect(next > now)
             now = next
-            factors.append(ramp.factor(upSince: .zero, now: now))
+            factors.append(ramp.weightFactor(upSince: .zero, now: now))
         }
         let jumps = zip(factors, factors.dropFirst()).map { $1 - $0 }
         #expect(now == .seconds(window))
@@ -40,7 +40,7 @@ import Testing
     }
 
     @Test func no_window_is_no_ramp() {
-        #expect(SlowStartRamp(window: .zero).factor(upSince: .zero, now: .zero) == 1)
-        #expect(SlowStartRamp(window: .zero).nextStep(upSince: .zero, now: .zero) == nil)
+        #expect(SlowStartRamp(window: .zero).weightFactor(upSince: .zero, now: .zero) == 1)
+        #expect(SlowStartRamp(window: .zero).nextWeightUpdateAt(upSince: .zero, now: .zero) == nil)
     }
 }

@@ -3,21 +3,21 @@ import Testing
 
 /// When node `a` considers a backend to have come up.
 @Suite struct UpSinceTests {
-    private func verdict(checkers: [String], isAdded: Bool = false) -> ClusterHealthState {
-        let timing = ClusterHealthState.Timing(interval: .seconds(5), timeout: .seconds(1))
-        var verdict = ClusterHealthState(nodeName: "a", timing: timing, isAddedAtRuntime: isAdded, now: .zero)
-        _ = verdict.setCandidates(to: checkers, now: .zero)
+    private func verdict(checkers: [String], isAdded: Bool = false) -> BackendHealthConsensus {
+        let timing = BackendHealthConsensus.Timing(interval: .seconds(5), timeout: .seconds(1))
+        var verdict = BackendHealthConsensus(nodeName: "a", timing: timing, isAddedAtRuntime: isAdded, now: .zero)
+        _ = verdict.setCheckerCandidates(to: checkers, now: .zero)
         return verdict
     }
 
-    private func up(for seconds: Int?) -> ClusterHealthState.Observation {
-        .init(isUp: true, streak: 1, age: .zero, upFor: seconds.map { .seconds($0) })
+    private func up(for seconds: Int?) -> BackendHealthConsensus.Observation {
+        .init(isUp: true, consecutiveResults: 1, age: .zero, upFor: seconds.map { .seconds($0) })
     }
 
-    private let down = ClusterHealthState.Observation(isUp: false, streak: 1, age: .zero)
+    private let down = BackendHealthConsensus.Observation(isUp: false, consecutiveResults: 1, age: .zero)
 
-    private func history(_ state: CheckHistory.State) -> CheckHistory {
-        CheckHistory(state: state, healthyThreshold: 1, unhealthyThreshold: 3)
+    private func history(_ state: HealthCheckHistory.State) -> HealthCheckHistory {
+        HealthCheckHistory(state: state, healthyThreshold: 1, unhealthyThreshold: 3)
     }
 
     @Test func first_result_does_not_begin_slow_start() {
@@ -100,7 +100,7 @@ import Testing
         }
         #expect(verdict.upSince == .seconds(5))
         #expect(verdict.removeMember("c", now: .seconds(11)) == .none)
-        _ = verdict.setCandidates(to: ["a", "b", "d"], now: .seconds(11))
+        _ = verdict.setCheckerCandidates(to: ["a", "b", "d"], now: .seconds(11))
         // With two votes, the later one completes the majority.
         #expect(verdict.upSince == .seconds(6))
         _ = verdict.recordCheck(history(.up), now: .seconds(12))
@@ -112,7 +112,7 @@ import Testing
     @Test func silence_does_not_end_the_ramp() {
         var verdict = verdict(checkers: ["b", "c", "d"])
         _ = verdict.receiveReport(from: "b", up(for: 2), now: .seconds(10))
-        _ = verdict.tick(now: .seconds(30))
+        _ = verdict.expireReportsAndReevaluate(now: .seconds(30))
         #expect(verdict.state == .up)
         #expect(verdict.upSince == .seconds(8))
     }
@@ -130,11 +130,15 @@ import Testing
         var verdict = verdict(checkers: ["b"])
         _ = verdict.receiveReport(
             from: "b",
-            .init(isUp: true, streak: -1, age: .seconds(-5), upFor: .seconds(-5)),
+            .init(isUp: true, consecutiveResults: -1, age: .seconds(-5), upFor: .seconds(-5)),
             now: .seconds(10)
         )
         #expect(verdict.upSince == .seconds(10))
-        _ = verdict.receiveReport(from: "b", .init(isUp: false, streak: 0, age: .seconds(1 << 40)), now: .seconds(11))
+        _ = verdict.receiveReport(
+            from: "b",
+            .init(isUp: false, consecutiveResults: 0, age: .seconds(1 << 40)),
+            now: .seconds(11)
+        )
         #expect(verdict.state == .up)
     }
 }

@@ -18,7 +18,7 @@ import Testing
         let imported = try nginx(
             "server { listen 80; location /in/ { \(directive) proxy_pass http://10.0.0.1; } location / { return 200; } }"
         )
-        #expect(imported.outcome.remarks.contains { $0.kind == .denied })
+        #expect(imported.outcome.diagnostics.contains { $0.severity == .denied })
         let route = try #require(imported.configuration.listeners[0].routes.first { $0.match.path == .prefix("/in") })
         guard case .respond(let response) = route.target else { return #expect(Bool(false), "\(imported.yaml)") }
         #expect(response.status == 403)
@@ -49,12 +49,12 @@ import Testing
             """
         )
         let routes = own.configuration.listeners[0].routes
-        func asks(_ path: String) -> Bool? {
+        func requiresAuthentication(_ path: String) -> Bool? {
             let route = routes.first { [.prefix(path), .regex(path + ".*")].contains($0.match.path) }
             guard case .basicAuth(let passwords)? = route?.authentication else { return route.map { _ in false } }
-            return passwords.file == "/etc/nginx/users" && passwords.realm == "The team"
+            return passwords.usersFile == "/etc/nginx/users" && passwords.realm == "The team"
         }
-        #expect(["/files", "/open", "/old"].map(asks) == [true, false, false], "\(own.yaml)")
+        #expect(["/files", "/open", "/old"].map(requiresAuthentication) == [true, false, false], "\(own.yaml)")
         #expect(routes.last?.authentication == routes.first { $0.match.path == .regex("/files.*") }?.authentication)
         let listed = try haproxy(
             """
@@ -77,7 +77,7 @@ import Testing
         guard case .basicAuth(let passwords)? = listed.configuration.listeners[0].routes.last?.authentication else {
             return #expect(Bool(false), "\(listed.yaml)")
         }
-        #expect(passwords.users == ["bob": "{PLAIN}secret", "carol": "{PLAIN}other"])
+        #expect(passwords.passwordHashesByUser == ["bob": "{PLAIN}secret", "carol": "{PLAIN}other"])
         #expect(!listed.yaml.contains("403"))
     }
 
@@ -102,8 +102,8 @@ import Testing
             return #expect(Bool(false), "\(imported.yaml)")
         }
         #expect(service.path == "/oauth2/auth" && service.loginURL == "/oauth2/sign_in")
-        #expect(service.copiedHeaders == ["x-auth-request-user"])
-        #expect(imported.configuration.pools[service.pool].backends[0].name == "127.0.0.1:4180")
+        #expect(service.copiedResponseHeaders == ["x-auth-request-user"])
+        #expect(imported.configuration.pools[service.poolIndex].backends[0].name == "127.0.0.1:4180")
     }
 
     @Test("a denied prefix also matches mid-segment")
@@ -131,7 +131,7 @@ import Testing
             "\(imported.yaml)"
         )
         #expect(imported.yaml.contains("- match: {path: /out}\n        respond: {status: 403}"))
-        #expect(imported.outcome.remarks.filter { $0.kind == .denied }.count == 2)
+        #expect(imported.outcome.diagnostics.filter { $0.severity == .denied }.count == 2)
     }
 
     @Test("unsupported Envoy access filters deny all requests")
@@ -178,7 +178,7 @@ import Testing
                 imported.yaml.contains("client_certificates: {ca: /ca.pem, crl: /gone.pem"),
                 "\(imported.yaml)"
             )
-            #expect(imported.outcome.remarks.isEmpty)
+            #expect(imported.outcome.diagnostics.isEmpty)
         }
     }
 

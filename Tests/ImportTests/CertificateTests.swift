@@ -29,7 +29,7 @@ import Testing
     }
 
     @Test("a certificate from one server's CA is not accepted by another server")
-    func twoAuthorities() throws {
+    func twoCAs() throws {
         let imported = try sites(Self.required, Self.required.replacing("/ca.pem", with: "/other.pem"))
         #expect(
             imported.yaml.contains("- match: {host: b.example}\n        respond: {status: 403}"),
@@ -55,7 +55,7 @@ import Testing
         let imported = try nginx("server { listen 443 ssl; \(certificate) location / { proxy_pass http://10.0.0.1; } }")
         #expect(imported.yaml.contains("routes:\n      \(Self.rejection)"), "\(imported.yaml)")
         #expect(imported.configuration.listeners[0].routes.count == 2)
-        #expect(imported.outcome.remarks.reportLines.contains { $0.contains("https returns 503 for all requests") })
+        #expect(imported.outcome.diagnostics.reportLines.contains { $0.contains("https returns 503 for all requests") })
     }
 
     @Test("a TCP listener with a missing certificate does not proxy plaintext")
@@ -66,7 +66,7 @@ import Testing
         ]
         for imported in imported {
             #expect(!imported.yaml.contains(":5433"), "\(imported.yaml)")
-            #expect(imported.outcome.remarks.reportLines.contains { $0.contains("nothing listens for") })
+            #expect(imported.outcome.diagnostics.reportLines.contains { $0.contains(" is disabled") })
         }
     }
 

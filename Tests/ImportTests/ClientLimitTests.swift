@@ -32,9 +32,9 @@ import Testing
         #expect(imported.remarks == ["10 notImported limit_conn all 100"])
         let listeners = imported.configuration.listeners
         let limits = listeners[0].routes.compactMap(\.clientLimit)
-        #expect(limits.map(\.connections) == [1, 5, 20], "\(imported.yaml)")
-        #expect(limits[1].key == .header("x-api-key"))
-        #expect(listeners.dropFirst().map { $0.clientLimit?.connections } == [3, 3])
+        #expect(limits.map(\.maxConnections) == [1, 5, 20], "\(imported.yaml)")
+        #expect(limits[1].clientKey == .header("x-api-key"))
+        #expect(listeners.dropFirst().map { $0.clientLimit?.maxConnections } == [3, 3])
     }
 
     @Test("imports HAProxy connection limits and their exemptions")
@@ -63,10 +63,19 @@ import Testing
         )
         #expect(imported.remarks == ["6 changed http-request deny deny_status 429 if { sc_conn_cur(0) gt 20 }"])
         let listeners = imported.configuration.listeners
-        #expect(listeners[0].clientLimit == ClientLimit(connections: 20))
+        #expect(listeners[0].clientLimit == ClientConcurrencyLimit(maxConnections: 20))
         let office = [AddressRange.network(bytes: [10, 0, 0, 0], prefix: 8)]
-        #expect(listeners[1].clientLimit == ClientLimit(connections: 10, except: office), "\(imported.yaml)")
-        let rate = RateLimit(requests: 30, period: .seconds(3), burst: 30, key: .clientIP, except: office)
+        #expect(
+            listeners[1].clientLimit == ClientConcurrencyLimit(maxConnections: 10, exemptAddresses: office),
+            "\(imported.yaml)"
+        )
+        let rate = RateLimit(
+            requestsPerPeriod: 30,
+            period: .seconds(3),
+            burst: 30,
+            bucketKey: .clientIP,
+            exemptAddresses: office
+        )
         #expect(listeners[1].rateLimit == rate)
     }
 }

@@ -8,7 +8,7 @@ import Testing
             "http { keepalive_time 3m; server { listen 8080; keepalive_requests \(requests); return 204; } }"
         )
         let limits = imported.configuration.listeners[0].limits
-        #expect(limits.connectionAge == .seconds(180) && limits.requestsPerConnection == expected)
+        #expect(limits.maxConnectionAge == .seconds(180) && limits.requestsPerConnection == expected)
     }
 
     @Test(arguments: [0, 50])
@@ -27,7 +27,7 @@ import Testing
             """
         let imported = try Imported(yaml, "envoy.yaml")
         let limits = imported.configuration.listeners[0].limits
-        #expect(limits.connectionAge == .seconds(90))
+        #expect(limits.maxConnectionAge == .seconds(90))
         #expect(limits.requestsPerConnection == (requests == 0 ? nil : requests))
         #expect(!imported.remarks.contains { $0.contains("max_") })
     }

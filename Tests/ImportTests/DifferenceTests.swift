@@ -12,22 +12,43 @@ import Testing
         "notes a difference only if it affects a route",
         arguments: [
             ("proxy_pass http://10.0.0.1;", "Backends always receive X-Forwarded-For"),
-            ("proxy_pass http://10.0.0.1;", "become paths unless rewrite_back is false"),
+            ("proxy_pass http://10.0.0.1;", "become relative unless rewrite_back is false"),
             ("proxy_pass http://10.0.0.1; gzip on;", "sets Vary automatically"),
             ("proxy_pass http://10.0.0.1; proxy_set_header A $http_b;", "is sent empty"),
             ("root /www;", "directories without an index page are treated as not found"),
-            ("root /www; expires -1;", "a negative expires gives a date in 1970"),
+            ("root /www; expires -1;", "sets the Expires header to a date in 1970"),
             ("proxy_pass http://10.0.0.1;", "A request whose backend fails gets 502"),
             ("return 302 /a?b=c;", "a redirect to a path with a query is relative"),
             ("location /a/ { deny all; }", "a route for /a/ may also match /a"),
             ("expires 1h; return 200 a;", "Cache-Control but not Expires"),
-            ("error_page 500 /a.html; location = /a.html { }", "the error page /a.html has no route of its own"),
-            ("return 200 a;", "return sends the same Content-Type"),
+            (
+                "error_page 500 /a.html; location = /a.html { }",
+                "the error page /a.html is routed like any other path when requested directly"
+            ),
+            ("rewrite /a/(.*) /$1 redirect;", "only at the start of the path"),
+            ("return 200 $arg_a;", "names are case-sensitive"),
+            ("if ($http_a = '') { return 403; }", "not an empty one"),
+            ("auth_request /a;", "the auth service gets"),
+            ("proxy_pass http://10.0.0.1;", "X-Accel-Redirect is not followed"),
+            ("return 200 a;", "'return' directive sends the same Content-Type"),
         ]
     )
-    func ofNginx(directives: String, said: String) throws {
-        #expect(comments(try nginx("server { listen 80; location / { \(directives) } }")).contains(said))
-        #expect(!comments(try nginx("server { listen 80; location / { return 204; } }")).contains(said))
+    func ofNginx(directives: String, expectedComment: String) throws {
+        #expect(comments(try nginx("server { listen 80; location / { \(directives) } }")).contains(expectedComment))
+        #expect(!comments(try nginx("server { listen 80; location / { return 204; } }")).contains(expectedComment))
+    }
+
+    @Test(
+        "notes a difference only if an HAProxy line causes it",
+        arguments: [
+            ("monitor-uri /a", "also matches URLs with a query"), ("http-request deny if { urlp(a) b }", "are decoded"),
+            ("http-request deny if { cook(a) b }", "the first cookie"),
+            ("http-request replace-path /a/(.*) /\\1", "only at the start of the path"),
+        ]
+    )
+    func ofHAProxyLine(line: String, expectedComment: String) throws {
+        #expect(try comments(site(line)).contains(expectedComment))
+        #expect(try !comments(site("")).contains(expectedComment))
     }
 
     @Test("notes differences in local response headers and the sticky cookie")

@@ -69,7 +69,7 @@ import Testing
             "\(imported.yaml)"
         )
         #expect(imported.yaml.contains("pool: a"), "\(imported.yaml)")
-        #expect(imported.outcome.remarks.first?.kind == .denied)
+        #expect(imported.outcome.diagnostics.first?.severity == .denied)
     }
 
     @Test("clients cannot spoof the JWT payload header")
@@ -142,9 +142,11 @@ import Testing
         guard case .forwardAuth(let service)? = guarded.configuration.listeners[0].routes[0].authentication else {
             return #expect(Bool(false), "\(guarded.yaml)")
         }
-        #expect(service.path == "/api/authz/forward-auth" && guarded.configuration.pools[service.pool].name == "auth")
+        #expect(
+            service.path == "/api/authz/forward-auth" && guarded.configuration.pools[service.poolIndex].name == "auth"
+        )
         let names = ["x-team", "remote-user", "remote-groups", "remote-name", "remote-email"]
-        #expect(service.copiedHeaders.map { $0.lowercased() } == names)
+        #expect(service.copiedResponseHeaders.map { $0.lowercased() } == names)
         #expect(guarded.remarks == [])
         let off = "typed_per_filter_config: {envoy.filters.http.ext_authz: {disabled: true}}"
         let open = try imported(host: "domains: [\"*\"], \(off)", filters: filters)
@@ -161,7 +163,7 @@ import Testing
     func closed(filters: String) throws {
         let imported = try imported(filters: filters)
         #expect(imported.yaml.contains("routes:\n      - respond: {status: 403}"), "\(imported.yaml)")
-        #expect(imported.outcome.remarks.contains { $0.kind == .denied })
+        #expect(imported.outcome.diagnostics.contains { $0.severity == .denied })
     }
 
     @Test("two authentication filters deny all requests")
@@ -227,13 +229,13 @@ import Testing
     func defaults() throws {
         let plain = try imported()
         let listener = try #require(plain.configuration.listeners.first)
-        #expect(listener.upgrades.isEmpty && listener.limits.headerSize == 60 << 10, "\(plain.yaml)")
+        #expect(listener.allowedUpgradeProtocols.isEmpty && listener.limits.maxHeadBytes == 60 << 10, "\(plain.yaml)")
         let other = try imported(
             manager: "upgrade_configs: [{upgrade_type: websocket}]",
             cluster: "common_lb_config: {healthy_panic_threshold: {value: 30}}\n    name: a"
         )
         #expect(other.yaml.contains("upgrades: websocket") || other.yaml.contains("upgrades: [websocket]"))
-        #expect(other.configuration.pools.first { $0.name == "a" }?.panicThreshold == 70, "\(other.yaml)")
+        #expect(other.configuration.pools.first { $0.name == "a" }?.panicThresholdPercent == 70, "\(other.yaml)")
     }
 
     @Test("hash_balance_factor is imported for hash policies", arguments: ["RING_HASH", "MAGLEV", "RANDOM"])

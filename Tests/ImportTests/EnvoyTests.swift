@@ -115,6 +115,13 @@ import Testing
             ("health_checks: [{http_health_check: {path: /, receive: []}}]", "receive"),
             ("outlier_detection: {success_rate_minimum_hosts: 3}", "success_rate_minimum_hosts"),
             ("circuit_breakers: {thresholds: [{max_retries: 3}]}", "max_retries"),
+            ("circuit_breakers: {thresholds: [{priority: HIGH}]}", "priority"),
+            ("max_requests_per_connection: 1", "max_requests_per_connection"),
+            ("least_request_lb_config: {slow_start_config: {}}", "least_request_lb_config"),
+            (
+                "typed_extension_protocol_options: "
+                    + "{envoy.extensions.upstreams.http.v3.HttpProtocolOptions: {auto_config: {}}}", "auto_config"
+            ),
             ("load_assignment: {endpoints: [{lb_endpoints: [{health_status: DRAINING}]}]}", "health_status"),
             ("transport_socket: {typed_config: {common_tls_context: {tls_params: {ecdh_curves: []}}}}", "ecdh_curves"),
             (verified.replacing("CHECKS", with: "{verify_certificate_spki: [a]}"), "verify_certificate_spki"),
@@ -122,18 +129,18 @@ import Testing
     )
     func partsOfClusters(part: String, field: String) throws {
         let imported = try imported("[{match: {prefix: /}, route: {cluster: a}}]", clusters: Self.cluster(with: part))
-        #expect(imported.outcome.remarks.map(\.directive) == [field])
+        #expect(imported.outcome.diagnostics.map(\.directive) == [field])
     }
 
     @Test func reportsUnsupportedRetrySettings() throws {
         let policy = "{retry_on: \"5xx,unavailable\", retry_back_off: {base_interval: 1s}}"
         let imported = try imported("[{match: {prefix: /}, route: {cluster: a, retry_policy: \(policy)}}]")
-        #expect(Set(imported.outcome.remarks.map(\.directive)) == ["retry_back_off", "retry_on: unavailable"])
+        #expect(Set(imported.outcome.diagnostics.map(\.directive)) == ["retry_back_off", "retry_on: unavailable"])
     }
 
     @Test(arguments: ["{filename: /gone/ca.pem}", "{inline_string: a}"])
-    func poolWithMissingCATrustsNoBackend(authorities: String) throws {
-        let part = Self.verified.replacing("CHECKS", with: "{trusted_ca: \(authorities)}")
+    func poolWithMissingCATrustsNoBackend(trustedCA: String) throws {
+        let part = Self.verified.replacing("CHECKS", with: "{trusted_ca: \(trustedCA)}")
         let imported = try imported("[{match: {prefix: /}, route: {cluster: a}}]", clusters: Self.cluster(with: part))
         #expect(imported.yaml.contains("tls: {server_name: ca-missing.invalid}"), "\(imported.yaml)")
     }

@@ -11,7 +11,7 @@ import Testing
             ("hdr(host) -i a.example:8080", #"headers: {host: {regex: '(?i)a\.example:8080'}}"#),
             ("hdr(host) -i a.example a.example:8080", "host: a.example"),
             ("hdr_beg(host) -i www.", #"headers: {host: {regex: '(?i)www\..*'}}"#),
-            ("hdr_dom(host) -i a.example", #"headers: {host: {regex: '(?i).*(^|[./:?])a\.example([./:?]|$).*'}}"#),
+            ("hdr_dom(host) -i a.example", #"headers: {host: {regex: '(?i).*?(^|[./:?])a\.example([./:?]|$).*'}}"#),
             ("hdr(host) -m reg -i ^(.+\\.)?a\\.example$", "host: [a.example, \"*.a.example\"]"),
             ("req.hdr(host),field(1,:) -i a.example", "host: a.example"),
         ]
@@ -37,6 +37,12 @@ import Testing
         )
     }
 
+    @Test("reports a payload fetch in HTTP mode", arguments: ["payload", "req.payload"])
+    func payloadInHTTPMode(fetch: String) throws {
+        let imported = try site("use_backend other if { \(fetch)(0,7) -m str SSH-2.0 }")
+        #expect(imported.remarks.contains { $0.contains("\(fetch)(0,7)") }, "\(imported.remarks)")
+    }
+
     @Test("converts simple SNI regexes to hostnames")
     func streams() throws {
         let imported = try haproxy(
@@ -54,7 +60,7 @@ import Testing
                 server b 10.0.0.2:443
             """
         )
-        #expect(imported.configuration.listeners[0].streams?.map(\.pool) == [0, 1], "\(imported.yaml)")
+        #expect(imported.configuration.listeners[0].tcpRoutes?.map(\.poolIndex) == [0, 1], "\(imported.yaml)")
         #expect(imported.yaml.contains(#"sni: [a.example, "*.a.example"]"#))
     }
 
@@ -76,7 +82,7 @@ import Testing
     func queries() throws {
         let query = try site("http-request deny if { url_sub key= }")
         let maps = Dictionary(uniqueKeysWithValues: query.configuration.maps.map { ($0.name, $0) })
-        #expect(maps["is-url"]?.key == "${path}${map:query}", "\(query.yaml)")
+        #expect(maps["is-url"]?.keyTemplate == "${path}${map:query}", "\(query.yaml)")
         #expect(query.yaml.contains("- match: {maps: {is-url: {present: true}}}\n        respond: {status: 403}"))
         let begin = try site("use_backend other if { url_beg /in/ }")
         #expect(begin.yaml.contains("match: {path_prefix: /in}"))

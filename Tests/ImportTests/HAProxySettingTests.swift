@@ -24,7 +24,7 @@ import Testing
     @Test("reports retries above the maximum", arguments: [(2, 3, false), (4, 5, false), (5, 5, true)])
     func attempts(retries: Int, written: Int, isReported: Bool) throws {
         let imported = try site("", backend: "retries \(retries)\n    server a 10.0.0.1:80")
-        #expect(imported.configuration.pools.first?.retries?.attempts == written, "\(imported.yaml)")
+        #expect(imported.configuration.pools.first?.retries?.maxAttempts == written, "\(imported.yaml)")
         #expect(imported.remarks == (isReported ? ["8 changed retries \(retries)"] : []))
         let location = "proxy_next_upstream_tries \(retries + 1); proxy_pass http://10.0.0.1;"
         let other = try nginx("server { listen 80; location / { \(location) } }")
@@ -54,6 +54,18 @@ import Testing
         #expect(response.status == 200 && imported.yaml.contains(#"body: "User-agent: *\n""#), "\(imported.yaml)")
     }
 
+    @Test("byte order marks, trailing spaces and doubled CRs do not change the result")
+    func untidyFiles() throws {
+        let text = "frontend a\n mode http\n bind :80\n default_backend b\nbackend b\n errorfile 503 /a.http\n"
+        let page = "HTTP/1.0 200 OK\nContent-Type: text/plain\n\nbody"
+        let clean = try haproxy(text, others: ["/a.http": page])
+        let untidy = try haproxy(
+            text.replacing("\n", with: "\r\r\n"),
+            others: ["/a.http": "\u{FEFF}" + page.replacing("\n", with: " \n")]
+        )
+        #expect(untidy.yaml == clean.yaml)
+    }
+
     @Test("reports an unsupported bind address")
     func addresses() throws {
         let imported = try site("bind abns@front")
@@ -65,7 +77,7 @@ import Testing
     func connections() throws {
         let imported = try site("", backend: "http-reuse never\n    balance uri whole\n    server a 10.0.0.1:80")
         let pool = try #require(imported.configuration.pools.first)
-        #expect(pool.keepalive == 0 && pool.hashKey == .template("${path}?${query}"), "\(imported.yaml)")
+        #expect(pool.maxIdleConnections == 0 && pool.hashKey == .template("${path}?${query}"), "\(imported.yaml)")
     }
 
     @Test(
@@ -94,10 +106,13 @@ import Testing
 
     @Test("other deny actions still deny")
     func rejections() throws {
-        let said = try site(
+        let withBody = try site(
             #"http-request deny deny_status 429 content-type text/plain string "too much" if { path /in }"#
         )
-        #expect(said.yaml.contains(#"body: too much"#) || said.yaml.contains(#"body: "too much""#), "\(said.yaml)")
+        #expect(
+            withBody.yaml.contains(#"body: too much"#) || withBody.yaml.contains(#"body: "too much""#),
+            "\(withBody.yaml)"
+        )
         for rule in ["session reject", "connection silent-drop"] {
             let imported = try site("tcp-request \(rule) if { src 10.9.0.0/16 }")
             #expect(imported.yaml.contains("match: {client: 10.9.0.0/16}\n        respond: {status: 403}"), "\(rule)")

@@ -60,7 +60,7 @@ import Testing
         #expect(imported.yaml.contains("client: {not: 10.0.0.0/8}"))
         #expect(imported.yaml.contains(#"- pool: "${map:hosts}""#), "\(imported.yaml)")
         let map = imported.configuration.maps.first
-        #expect(map?.key == "${host}" && map?.fallback == "one")
+        #expect(map?.keyTemplate == "${host}" && map?.defaultValue == "one")
         #expect(map?.tables.map(\.kind) == [.hosts])
         #expect(map?.tables.map(\.source) == [.file("/etc/haproxy/hosts.map")])
     }
@@ -123,7 +123,7 @@ import Testing
             imported.yaml.contains("- match: {sni: a.example, client: {not: 10.9.0.0/16}}\n        pool: a"),
             "\(imported.yaml)"
         )
-        #expect(imported.configuration.pools.first { $0.name == "db" }?.sendProxy == .v1)
+        #expect(imported.configuration.pools.first { $0.name == "db" }?.proxyProtocolVersion == .v1)
     }
 
     @Test("imports the syslog target")

@@ -12,13 +12,13 @@ import Testing
     )
     func nginxSockets(listen: String, isClosed: Bool) throws {
         let listeners = try nginx("server { \(listen) return 204; }").configuration.listeners
-        #expect(listeners.map { !$0.acceptFrom.isEmpty } == [isClosed])
+        #expect(listeners.map { !$0.allowedPeers.isEmpty } == [isClosed])
     }
 
     @Test("an HAProxy v6only bind rejects IPv4 clients", arguments: [("v6only", true), ("v4v6", false)])
     func haproxySockets(option: String, isClosed: Bool) throws {
         let imported = try haproxy("listen a\n bind :::81 \(option)\n server a 10.0.0.1:80\n")
-        #expect(imported.configuration.listeners.map { !$0.acceptFrom.isEmpty } == [isClosed])
+        #expect(imported.configuration.listeners.map { !$0.allowedPeers.isEmpty } == [isClosed])
     }
 
     @Test("keeps nginx's certificate verification depth", arguments: [("", 1), ("_verify_depth 3;", 3)])

@@ -31,11 +31,11 @@ import Testing
         " http-request deny if {\n", "\\\n", "\"",
     ]
 
-    private func attempt(_ text: String, _ product: SourceProduct) throws {
+    private func attempt(_ text: String, _ product: ImportSourceFormat) throws {
         let importer = Importer(environment: TestFiles(files: ["file": text]), checkRegex: { _ in nil })
         let outcome: Importer.Outcome
         do throws(Importer.Failure) {
-            outcome = try importer.importFiles(of: ["file"], for: product)
+            outcome = try importer.importFiles(at: ["file"], format: product)
         } catch {
             return try #require(!error.lines.isEmpty)
         }
@@ -43,12 +43,12 @@ import Testing
         // Inside quotes or after a line continuation, the word is an argument, not a directive.
         let isDirective =
             product == .haproxy && text.contains("\n unheard_of") && !text.contains("\"") && !text.contains("\\\n")
-        try #require(!isDirective || outcome.remarks.contains { $0.directive.hasPrefix("unheard_of") }, "\(text)")
+        try #require(!isDirective || outcome.diagnostics.contains { $0.directive.hasPrefix("unheard_of") }, "\(text)")
     }
 
     @Test func nginxInputYieldsValidConfiguration() async throws {
-        try await checkProperty(400) { maker in
-            var text = maker.text(of: Self.nginxTokens, below: 24)
+        try await checkProperty(400) { generator in
+            var text = generator.text(of: Self.nginxTokens, below: 24)
             // Balance the braces of most inputs.
             let open = text.count { $0 == "{" } - text.count { $0 == "}" }
             if open > 0 { text += String(repeating: "}", count: open) }
@@ -57,6 +57,8 @@ import Testing
     }
 
     @Test func haproxyInputYieldsValidConfiguration() async throws {
-        try await checkProperty(400) { maker in try attempt(maker.text(of: Self.haproxyTokens, below: 24), .haproxy) }
+        try await checkProperty(400) { generator in
+            try attempt(generator.text(of: Self.haproxyTokens, below: 24), .haproxy)
+        }
     }
 }

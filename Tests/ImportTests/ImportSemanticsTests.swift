@@ -44,7 +44,8 @@ import Testing
         #expect(open.requestHeaders.remove.prefix(2) == ["x-remote-user", "x-country"])
         guard case .basicAuth(let passwords)? = routes.last?.authentication else { return #expect(Bool(false)) }
         #expect(passwords.userHeader?.lowercased() == "x-remote-user")
-        #expect(routes.last?.requestHeaders.remove == ["x-country", "x_country"])
+        #expect(routes.last?.requestHeaders.remove == ["x-country"])
+        #expect(routes.last?.requestHeaders.removedVariants == .all)
         #expect(imported.remarks.contains { $0.contains("X-Country") })
     }
 
@@ -130,7 +131,7 @@ import Testing
                 server a 10.0.0.2:1194
             """
         )
-        #expect(imported.configuration.listeners[0].streams?.map(\.isSecure) == [true, nil], "\(imported.yaml)")
+        #expect(imported.configuration.listeners[0].tcpRoutes?.map(\.clientUsesTLS) == [true, nil], "\(imported.yaml)")
         #expect(imported.yaml.contains("timeouts: {head: 2s, idle: 24h}"))
         // A server without a port uses the port that the client connected to.
         #expect(imported.yaml.contains(#"address: "10.0.0.1:443""#), "\(imported.yaml)")
@@ -159,7 +160,7 @@ import Testing
             "server { listen 81; location / { proxy_pass http://10.0.0.1; } location /old/ { fastcgi_pass a:9000; } }"
         )
         #expect(code.yaml.contains("- match: {path_prefix: /old}\n        respond: {status: 501}"), "\(code.yaml)")
-        #expect(code.outcome.remarks.map(\.kind) == [.returns501])
+        #expect(code.outcome.diagnostics.map(\.severity) == [.returns501])
     }
 
     @Test("a map may name another map")
@@ -246,7 +247,7 @@ import Testing
             """
         )
         #expect(!imported.yaml.contains("pool: "), "\(imported.yaml)")
-        #expect(imported.outcome.remarks.contains { $0.kind == .returns501 })
+        #expect(imported.outcome.diagnostics.contains { $0.severity == .returns501 })
     }
 
     @Test("an invalid TCP condition blocks later routes, but an invalid name is only dropped")
@@ -267,9 +268,9 @@ import Testing
                 server b 10.0.0.2:443
             """
         )
-        #expect(imported.configuration.listeners[0].streams?.map(\.pool) == [0], "\(imported.yaml)")
+        #expect(imported.configuration.listeners[0].tcpRoutes?.map(\.poolIndex) == [0], "\(imported.yaml)")
         #expect(imported.yaml.contains("match: {sni: a.example}"), "\(imported.yaml)")
-        #expect(imported.outcome.remarks.count { $0.kind == .returns501 } == 1)
+        #expect(imported.outcome.diagnostics.count { $0.severity == .returns501 } == 1)
     }
 
     @Test("capture groups in a response rule do not affect the path")

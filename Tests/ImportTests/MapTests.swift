@@ -28,13 +28,13 @@ import Testing
         #expect(imported.remarks == [])
         let maps = Dictionary(uniqueKeysWithValues: imported.configuration.maps.map { ($0.name, $0) })
         #expect(Set(maps.keys) == ["moved", "inside", "counted"])
-        #expect(maps["moved"]?.key == "${path}")
+        #expect(maps["moved"]?.keyTemplate == "${path}")
         let expressions = [
-            ValueMap.Entry(key: "^/item-(\\d+)$", value: "/items/${1}"),
-            ValueMap.Entry(key: "(?i)\\.PHP$", value: "https://old.example/"),
+            VariableMapDefinition.Entry(key: "^/item-(\\d+)$", value: "/items/${1}"),
+            VariableMapDefinition.Entry(key: "(?i)\\.PHP$", value: "https://old.example/"),
         ]
         #expect(maps["moved"]?.tables.last?.source == .entries(expressions))
-        #expect(maps["counted"]?.key == "${map:inside}" && maps["inside"]?.key == "${client_ip}")
+        #expect(maps["counted"]?.keyTemplate == "${map:inside}" && maps["inside"]?.keyTemplate == "${client_ip}")
         let limit = #"rate_limit: {requests: 5, burst: 10, key: "${map:counted}"}"#
         #expect(imported.yaml.contains(limit), "\(imported.yaml)")
         #expect(imported.yaml.contains(#"location: "${map:moved}""#))
@@ -52,7 +52,7 @@ import Testing
         )
         #expect(imported.remarks == [])
         let route = imported.configuration.listeners.first?.routes.first
-        #expect(route?.match.maps.map(\.name) == ["bad"], "\(imported.yaml)")
+        #expect(route?.match.mapConditions.map(\.name) == ["bad"], "\(imported.yaml)")
         #expect(imported.configuration.maps.first?.ignoresCase == true)
     }
 

@@ -9,7 +9,7 @@ import Testing
     /// A guide, with the configuration that wraps its table rows, by the heading of the first column.
     struct Page: Sendable, CustomTestStringConvertible {
         var name: String
-        var product: SourceProduct
+        var product: ImportSourceFormat
         var rows: Int
         /// Templates in which `ROW` is replaced with the row's directive.
         var environment: [String: String]
@@ -52,9 +52,9 @@ import Testing
     @Test("the first example matches the importer's output", arguments: pages)
     func example(page: Page) throws {
         let blocks = try Self.text(of: page).matches(of: /```(nginx|haproxy|yaml)\n((?:(?!```).*\n)*)```/)
-        let (original, made) = (try #require(blocks.first).output.2, try #require(blocks.last).output.2)
+        let (original, generated) = (try #require(blocks.first).output.2, try #require(blocks.last).output.2)
         let imported = try Imported(String(original), "/etc/example", from: page.product)
-        #expect(imported.yaml == made.split(separator: "\n").joined(separator: "\n"), "\(imported.yaml)")
+        #expect(imported.yaml == generated.split(separator: "\n").joined(separator: "\n"), "\(imported.yaml)")
         #expect(imported.remarks == [])
     }
 
@@ -82,10 +82,12 @@ import Testing
                 others: files,
                 from: page.product
             )
-            let made = try #require(try YAMLDocument.read(Array(imported.outcome.generatedYAML.utf8), file: "made"))
+            let generated = try #require(
+                try YAMLDocument.read(Array(imported.outcome.generatedYAML.utf8), file: "made")
+            )
             for wanted in cells[1] {
                 let document = try #require(try YAMLDocument.read(Array(wanted.utf8), file: "wanted"))
-                #expect(made.has(document), "\(row) gives no \(wanted) but \(imported.yaml)")
+                #expect(generated.has(document), "\(row) gives no \(wanted) but \(imported.yaml)")
             }
         }
         #expect(count == page.rows)

@@ -16,13 +16,13 @@ import Testing
             "root /www; location / { try_files $uri /index.html; location /a { } }",
         ]
     )
-    func inheritedPlaces(text: String) throws {
+    func inheritedTryFiles(text: String) throws {
         let yaml = try server(text).yaml
         #expect(yaml.contains("- match: {path_prefix: /a}\n        files: {directory: /www}\n      - "), "\(yaml)")
     }
 
     @Test("try_files next to proxy_pass does not expose the backend")
-    func placesBesideBackend() throws {
+    func tryFilesBesideBackend() throws {
         let closed = try server("location / { try_files $uri =404; proxy_pass http://10.0.0.1; }")
         #expect(closed.yaml.contains("routes:\n      - respond: {status: 501}"), "\(closed.yaml)")
         #expect(closed.remarks == ["1 returns501 try_files $uri =404"])
@@ -35,12 +35,12 @@ import Testing
 
     @Test("methods outside limit_except use its authentication and backend")
     func otherMethods() throws {
-        let asked = try server(
+        let withAuth = try server(
             "location / { limit_except GET { auth_basic A; auth_basic_user_file /users; } proxy_pass http://10.0.0.1; }"
         )
-        let routes = try #require(asked.configuration.listeners.first).routes
-        #expect(routes.map { $0.authentication != nil } == [false, true], "\(asked.yaml)")
-        #expect(asked.yaml.contains("routes:\n      - match: {methods: [GET, HEAD]}"), "\(asked.yaml)")
+        let routes = try #require(withAuth.configuration.listeners.first).routes
+        #expect(routes.map { $0.authentication != nil } == [false, true], "\(withAuth.yaml)")
+        #expect(withAuth.yaml.contains("routes:\n      - match: {methods: [GET, HEAD]}"), "\(withAuth.yaml)")
         let led = try server(
             "location / { limit_except GET { proxy_pass http://10.0.0.2; } proxy_pass http://10.0.0.1; }"
         )
@@ -80,7 +80,7 @@ import Testing
                 + "location @a { auth_basic A; auth_basic_user_file /users; proxy_pass http://10.0.0.1; }"
         )
         #expect(
-            imported.outcome.remarks.contains { $0.advice.hasPrefix("static files also require authentication") }
+            imported.outcome.diagnostics.contains { $0.advice.hasPrefix("static files inherit the authentication") }
         )
     }
 
@@ -148,5 +148,43 @@ import Testing
                 + "location / { proxy_pass http://10.0.0.1; }"
         ).yaml
         #expect(yaml.contains("- match: {path_regex: \"/admin.*\"}\n        basic_auth: "), "\(yaml)")
+    }
+
+    @Test(
+        "locations that nginx ranks differently against a regex are reported",
+        arguments: [
+            ("location ^~ /a/ { return 200; } location /a/b/ { return 201; }", ["location /a/b/"]),
+            ("location ^~ /a/ { return 200; } location ^~ /a/b/ { return 201; }", []),
+            ("location ^~ /c/ { return 200; } location /c/b/ { return 201; }", []),
+            ("location /a/ { return 200; location ~ b { return 403; } }", ["location ~ b"]),
+            (
+                "location /a/ { return 200; location /a/b/ { return 200; location ~ c { return 403; } } }",
+                ["location ~ c"]
+            ),
+            (
+                "location /a/ { return 200; location = /a/x { return 403; } location = /a/y { return 403; } }",
+                ["location = /a/x"]
+            ),
+            ("location ^~ /a/ { return 200; location ~ b { return 403; } }", []),
+        ] as [(String, [String])]
+    )
+    func precedenceDifferences(locations: String, reported: [String]) throws {
+        let diagnostics = try server("\(locations) location ~ ^/a/.*x { return 204; }").outcome.diagnostics
+        #expect(diagnostics.filter { $0.advice.contains("bypass") }.map(\.directive) == reported)
+    }
+
+    @Test("a location that outranks the prefixes /k and /k/ handles /k", arguments: ["= /k", "~ ^/k$"])
+    func prefixPair(location: String) throws {
+        let yaml = try server(
+            "location /k { return 204; } location /k/ { return 205; } location \(location) { return 403; }"
+        ).yaml
+        #expect(yaml.firstMatch(of: /status: (\d+)/)?.1 == "403", "\(yaml)")
+    }
+
+    @Test("the nested prefix /k/ does not take /k from the nested prefix /k")
+    func nestedPrefixPair() throws {
+        let yaml = try server("location / { return 204; location /k { return 403; } location /k/ { return 205; } }")
+            .yaml
+        #expect(yaml.firstMatch(of: /status: (\d+)/)?.1 == "403", "\(yaml)")
     }
 }

@@ -40,17 +40,15 @@ import Testing
     }
 
     @Test(
-        "clients cannot spoof a header by using underscores",
-        arguments: [
-            ("", ["x-gone", "x-user_id", "x_user-id", "x_user_id", "x_gone"]),
-            ("underscores_in_headers on;", ["x-gone"]),
-        ]
+        "clients cannot spoof a header by using underscores or dots",
+        arguments: [("", "all"), ("underscores_in_headers on;", "dotted")]
     )
-    func underscores(directive: String, removed: [String]) throws {
+    func headerVariants(directive: String, variants: String) throws {
         let (all, imported) = try routes(
             "\(directive) location / { proxy_set_header X-User-Id 7; proxy_set_header X-Gone \"\"; proxy_pass http://10.0.0.1; }"
         )
-        #expect(all.first?.requestHeaders.remove == removed, "\(imported.yaml)")
+        #expect(all.first?.requestHeaders.remove == ["x-gone"], "\(imported.yaml)")
+        #expect(all.first?.requestHeaders.removedVariants?.rawValue == variants)
     }
 
     @Test("logged durations stay in seconds")
@@ -101,7 +99,7 @@ import Testing
             "location / { satisfy any; allow 10.0.0.0/8; deny all; \(password) proxy_pass http://10.0.0.1; }"
         )
         #expect(all.map { $0.authentication == nil } == [true, false], "\(imported.yaml)")
-        #expect(all.first?.match.client != nil && all.last?.match.client == nil)
+        #expect(all.first?.match.clientAddress != nil && all.last?.match.clientAddress == nil)
         #expect(imported.remarks == [])
     }
 
@@ -110,10 +108,10 @@ import Testing
         let directive = "resolver 10.0.0.53 [::1]:5353 valid=30s;"
         let (_, used) = try routes("\(directive) set $app a.internal; location / { proxy_pass http://$app; }")
         let resolver = used.configuration.resolver
-        #expect(resolver.servers == [.ip("10.0.0.53", port: 53), .ip("::1", port: 5_353)], "\(used.yaml)")
-        #expect(resolver.interval == .seconds(30)...(.seconds(30)))
+        #expect(resolver.nameServers == [.ip("10.0.0.53", port: 53), .ip("::1", port: 5_353)], "\(used.yaml)")
+        #expect(resolver.ttlRange == .seconds(30)...(.seconds(30)))
         let (_, unused) = try routes("\(directive) location / { proxy_pass http://10.0.0.1; }")
-        #expect(unused.configuration.resolver.servers == [] && unused.remarks == [])
+        #expect(unused.configuration.resolver.nameServers == [] && unused.remarks == [])
         let (_, unknown) = try routes("resolver ns.example; set $app a; location / { proxy_pass http://$app; }")
         #expect(unknown.remarks == ["1 notImported resolver ns.example"])
     }

@@ -22,9 +22,9 @@ import Testing
             "location /api/ { proxy_pass http://10.0.0.1; } location / { expires 1h; add_header X-A b always; }"
         )
         let files = try #require(try routes(of: imported).last)
-        #expect(files.files?.directory == "/srv/www" && files.responseHeaders.add.map(\.name) == ["X-A"])
+        #expect(files.staticFiles?.directory == "/srv/www" && files.responseHeaders.add.map(\.name) == ["X-A"])
         #expect(
-            files.responseSettings.rules?.contains { $0.expiry == .after(.seconds(3_600)) } == true,
+            files.responseSettings.rules?.contains { $0.cacheExpiry == .after(.seconds(3_600)) } == true,
             "\(imported.yaml)"
         )
     }
@@ -46,8 +46,11 @@ import Testing
     func code(location: String) throws {
         let imported = try site("index index.php index.html; \(location)")
         let all = try routes(of: imported)
-        #expect(all.compactMap(\.files?.index).joined().allSatisfy { $0 == "index.html" }, "\(imported.yaml)")
-        let refused = all.prefix { $0.files == nil }.map(\.match.path)
+        #expect(
+            all.compactMap(\.staticFiles?.indexFileNames).joined().allSatisfy { $0 == "index.html" },
+            "\(imported.yaml)"
+        )
+        let refused = all.prefix { $0.staticFiles == nil }.map(\.match.path)
         #expect(refused == [.regex(#".*\.php"#), .regex(".*/")], "\(imported.yaml)")
     }
 
@@ -62,7 +65,7 @@ import Testing
         let imported = try site("location / { try_files $uri /index.php?$args; }")
         let last = try #require(try routes(of: imported).last)
         guard case .respond(let response) = last.target else { return #expect(Bool(false), "\(imported.yaml)") }
-        #expect(last.files?.tryPaths == ["${path}"] && response.status == 501)
+        #expect(last.staticFiles?.tryPaths == ["${path}"] && response.status == 501)
         #expect(imported.remarks.contains("1 returns501 try_files $uri /index.php?$args"))
     }
 
@@ -72,7 +75,7 @@ import Testing
             "location / { try_files $uri @app; } location @app { proxy_set_header Host $host; proxy_pass http://10.0.0.1; }"
         )
         let all = try routes(of: imported)
-        #expect(all.map { $0.files == nil } == [true, false], "\(imported.yaml)")
+        #expect(all.map { $0.staticFiles == nil } == [true, false], "\(imported.yaml)")
         #expect(all.first?.match.path == .regex(".*/") && all.first?.target == all.last?.target)
     }
 
@@ -114,7 +117,7 @@ import Testing
         let map = "map $sent_http_content_type $time { default off; text/html epoch; ~image/ 30d; }"
         let imported = try nginx("\(map) server { root /srv/www; expires $time; }")
         let rules = try #require(try routes(of: imported).first?.responseSettings.rules)
-        #expect(rules.map(\.expiry) == [.after(.seconds(30 * 86_400)), .past], "\(imported.yaml)")
+        #expect(rules.map(\.cacheExpiry) == [.after(.seconds(30 * 86_400)), .past], "\(imported.yaml)")
         #expect(imported.remarks == [Self.hidden])
     }
 
@@ -142,7 +145,7 @@ import Testing
     func otherPaths(location: String, directory: String, path: String) throws {
         let imported = try site(location)
         let route = try routes(of: imported).first {
-            $0.files?.directory == directory && $0.rewrite.path == .whole(path)
+            $0.staticFiles?.directory == directory && $0.rewrite.path == .whole(path)
         }
         #expect(route?.target == .respond(Route.notFoundResponse), "\(imported.yaml)")
         #expect(!imported.remarks.contains { $0.contains("returns501") }, "\(imported.remarks)")
@@ -193,17 +196,17 @@ import Testing
             others: ["/srv/www/no.html": ""]
         )
         let all = try routes(of: imported)
-        #expect(all.first?.match.path == .exact("/no.html") && all.first?.files == nil, "\(imported.yaml)")
+        #expect(all.first?.match.path == .exact("/no.html") && all.first?.staticFiles == nil, "\(imported.yaml)")
         let pages =
             try #require(imported.configuration.listeners.first).responseSettings.errorPages
             + (all.first { $0.match.path == .prefix("/shut") }?.responseSettings.errorPages ?? [])
-        #expect(pages.map(\.path) == ["/srv/www/no.html"], "\(imported.yaml)")
+        #expect(pages.map(\.filePath) == ["/srv/www/no.html"], "\(imported.yaml)")
     }
 
     @Test("a 404 fallback page becomes a path to try")
     func missingPage() throws {
         let imported = try site("error_page 404 =200 /index.html;")
-        #expect(try routes(of: imported).first?.files?.tryPaths == ["${path}", "${path}/", "/index.html"])
+        #expect(try routes(of: imported).first?.staticFiles?.tryPaths == ["${path}", "${path}/", "/index.html"])
         #expect(imported.remarks == [Self.hidden])
     }
 
@@ -212,7 +215,7 @@ import Testing
         let imported = try site("location /pub/ { autoindex on; }")
         #expect(
             try routes(of: imported).contains {
-                $0.files != nil && $0.match.path == nil || $0.match.path == .prefix("/pub")
+                $0.staticFiles != nil && $0.match.path == nil || $0.match.path == .prefix("/pub")
             }
         )
         #expect(imported.remarks.contains("1 notImported autoindex on"), "\(imported.remarks)")
@@ -231,18 +234,18 @@ import Testing
             ("if (!-f $request_filename) { proxy_pass http://10.0.0.1; }", ["${path}"]),
         ]
     )
-    func missingFiles(directive: String, places: [String]) throws {
+    func missingFiles(directive: String, tryPaths: [String]) throws {
         for text in [directive, "location / { \(directive) }"]
         where !directive.contains("proxy_pass") || text != directive {
             let imported = try site(text)
-            #expect(try routes(of: imported).last?.files?.tryPaths == places, "\(imported.yaml)")
+            #expect(try routes(of: imported).last?.staticFiles?.tryPaths == tryPaths, "\(imported.yaml)")
         }
     }
 
     @Test("a location with a rewrite still serves its files")
     func rewrittenFiles() throws {
         let imported = try site("location /old/ { rewrite ^/old/(.*)$ /new/$1 break; }")
-        let shown = try #require(try routes(of: imported).first { $0.files != nil }, "\(imported.yaml)")
+        let shown = try #require(try routes(of: imported).first { $0.staticFiles != nil }, "\(imported.yaml)")
         #expect(shown.match.path == .prefix("/old") && shown.rewrite.path == .prefix("/new"))
         #expect(!imported.yaml.contains("501"))
     }

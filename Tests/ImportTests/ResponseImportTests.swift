@@ -26,7 +26,7 @@ import Testing
             others: Self.pages
         )
         let responses = try #require(imported.configuration.listeners.first).responseSettings
-        #expect(responses.errorPages.map(\.path) == ["/srv/404.html", "/srv/50x.html"])
+        #expect(responses.errorPages.map(\.filePath) == ["/srv/404.html", "/srv/50x.html"])
         #expect(responses.errorPages.map(\.statuses) == [404...404, 500...599])
         #expect(responses.interceptedStatuses?.map(\.lowerBound) == [404, 500, 502, 503, 504])
         #expect(imported.remarks == [])
@@ -123,11 +123,11 @@ import Testing
         )
         let listener = try #require(imported.configuration.listeners.first)
         #expect(
-            listener.responseSettings.errorPages.map(\.path) == ["/a.http"]
+            listener.responseSettings.errorPages.map(\.filePath) == ["/a.http"]
                 && listener.responseSettings.compression?.isEnabled == true
         )
-        #expect(listener.routes.first?.responseSettings.errorPages.map(\.path) == ["/b.http"])
-        #expect(listener.routes.first?.responseSettings.compression?.types == ["image/png"])
+        #expect(listener.routes.first?.responseSettings.errorPages.map(\.filePath) == ["/b.http"])
+        #expect(listener.routes.first?.responseSettings.compression?.mediaTypes == ["image/png"])
         #expect(imported.remarks == [])
     }
 }

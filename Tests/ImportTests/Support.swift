@@ -7,21 +7,21 @@ import Testing
 struct TestFiles: ConfigurationEnvironment {
     var files: [String: String]
 
-    func bytes(of path: String) throws(UnreadableFile) -> [UInt8] {
+    func readFile(at path: String) throws(ConfigurationFileReadError) -> [UInt8] {
         guard let text = files[path] else { throw .failure("No such file or directory") }
         return Array(text.utf8)
     }
 
     func paths(matching pattern: String) -> [String] {
         let expression = pattern.split(separator: "*", omittingEmptySubsequences: false).map {
-            Pattern.escaped(String($0))
+            StringMatchPattern.escaped(String($0))
         }
         guard let expression = try? Regex(expression.joined(separator: "[^/]*")) else { return [] }
         return files.keys.filter { $0.wholeMatch(of: expression) != nil }.sorted()
     }
 
-    func identity(of path: String) -> String { path }
-    func variable(_ name: String) -> String? { nil }
+    func canonicalPath(of path: String) -> String { path }
+    func environmentVariable(_ name: String) -> String? { nil }
 }
 
 /// The result of an import.
@@ -37,13 +37,16 @@ struct Imported {
     }
     /// The remarks on directives that were not imported exactly.
     var remarks: [String] {
-        outcome.remarks.filter { $0.kind != .unneeded }.map { "\($0.position.line) \($0.kind) \($0.directive)" }
+        outcome.diagnostics.filter { $0.severity != .unneeded }.map {
+            "\($0.position.line) \($0.severity) \($0.directive)"
+        }
     }
 
-    /// Imports a file, with others that it may include; fails when Apus refuses the resulting configuration.
-    init(_ text: String, _ name: String, others: [String: String] = [:], from product: SourceProduct? = nil) throws {
+    /// Imports a file, with others that it may include; fails when Apus rejects the resulting configuration.
+    init(_ text: String, _ name: String, others: [String: String] = [:], from product: ImportSourceFormat? = nil) throws
+    {
         let files = TestFiles(files: others.merging([name: text]) { $1 })
-        outcome = try Importer(environment: files, checkRegex: { _ in nil }).importFiles(of: [name], for: product)
+        outcome = try Importer(environment: files, checkRegex: { _ in nil }).importFiles(at: [name], format: product)
         #expect(outcome.validationErrors == [], "\(outcome.generatedYAML)")
         configuration = try Configuration.load(yaml: outcome.generatedYAML, file: "apus.yaml", checkRegex: { _ in nil })
     }

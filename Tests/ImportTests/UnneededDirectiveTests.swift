@@ -17,8 +17,8 @@ import Testing
     ///
     /// `neverUnneeded`: Argument-dependent rules that never resolve to `unneeded`.
     private func expectCoverage(
-        of entries: [String: DirectiveRule],
-        families: [(String, DirectiveRule)] = [],
+        of entries: [String: DirectiveImportRule],
+        families: [(String, DirectiveImportRule)] = [],
         by directives: [(name: String, words: [String])],
         neverUnneeded: Set<String> = [],
         sourceLocation: SourceLocation = #_sourceLocation
@@ -32,14 +32,16 @@ import Testing
         }
         let covered = directives.compactMap { name, words -> String? in
             let key = entries[name] != nil ? name : families.first { name.hasPrefix($0.0) }.map { $0.0 + "*" }
-            guard let key, case .unneeded? = all[key]?.resolved(for: words) else { return nil }
+            guard let key, case .unneeded? = all[key]?.resolved(forArguments: words) else { return nil }
             return key
         }
         let open = Set(claims.keys).subtracting(covered)
         #expect(open.sorted() == neverUnneeded.sorted(), "in no case that is run", sourceLocation: sourceLocation)
         for name in neverUnneeded {
             for word in ["on", "off", "signed"] {
-                if case .unneeded? = all[name]?.resolved(for: [word]) { Issue.record("\(name) \(word) is not proved") }
+                if case .unneeded? = all[name]?.resolved(forArguments: [word]) {
+                    Issue.record("\(name) \(word) is not proved")
+                }
             }
         }
     }
@@ -51,8 +53,8 @@ import Testing
         }
         let upstreams = all.filter { $0.name == "upstream" }.flatMap { $0.block ?? [] }
         expectCoverage(
-            of: NginxDirectiveTable.rules,
-            families: NginxDirectiveTable.prefixRules,
+            of: NginxDirectiveTable.rulesByDirective,
+            families: NginxDirectiveTable.rulesByDirectivePrefix,
             by: all.filter { !upstreams.contains($0) }.map { ($0.name, $0.arguments) },
             neverUnneeded: ["auth_jwt_type", "http2", "modsecurity"]
         )
@@ -70,12 +72,12 @@ import Testing
             )
         }
         expectCoverage(
-            of: HAProxyKeywordTable.rules,
-            families: HAProxyKeywordTable.prefixRules,
+            of: HAProxyKeywordTable.rulesByKeyword,
+            families: HAProxyKeywordTable.rulesByKeywordPrefix,
             by: lines.map { ($0.keyword, $0.arguments) }
         )
         for (keyword, table) in [
-            ("server", HAProxyKeywordTable.serverOptions), ("bind", HAProxyKeywordTable.bindOptions),
+            ("server", HAProxyKeywordTable.serverOptionRules), ("bind", HAProxyKeywordTable.bindOptionRules),
         ] {
             let words = lines.filter { $0.keyword == keyword }.flatMap(\.arguments)
             let used = zip(words, words.dropFirst() + [""]).map { (name: $0, words: [$1]) }
@@ -98,10 +100,10 @@ import Testing
             default: nil
             }
         }
-        let entries = EnvoyFieldTable.unneededFields.union(claims).map { ($0, DirectiveRule.unneeded("")) }
+        let entries = EnvoyFieldTable.unneededFields.union(claims).map { ($0, DirectiveImportRule.unneeded("")) }
         expectCoverage(
             of: Dictionary(uniqueKeysWithValues: entries),
-            by: all.flatMap(\.outcome.remarks).map { (name($0.directive), []) }
+            by: all.flatMap(\.outcome.diagnostics).map { (name($0.directive), []) }
         )
     }
 }

@@ -7,7 +7,7 @@ struct YAMLScalarTests {
     @Test("escapes control characters")
     func controlCharacters() throws {
         let text = "é\u{9B}\u{1}\u{202E}\"\\"
-        let written = YAMLScalar.formatted(text, isInFlow: false)
+        let written = YAMLScalarFormatter.formatted(text, isInFlowCollection: false)
         #expect(written == #""é\U0000009b\U00000001\U0000202e\"\\""#)
     }
 }

@@ -11,6 +11,8 @@ struct AnnotationTests {
         try world.ingress("shop/a", annotations)
         try world.secret("shop/users", ["auth": "# staff\r\nalice:{SHA}x\r\n\r\n"])
         try world.secret("shop/backends", ["ca.crt": "authority", "tls.crt": "chain", "tls.key": "key"])
+        try world.add(KubernetesService.self, "shop/login", #""spec": {"ports": [{"port": 443}, {"port": 8443}]}"#)
+        try world.add(KubernetesService.self, "shop/copy", #""spec": {"ports": [{"port": 80}]}"#)
         return world.join()
     }
 
@@ -79,13 +81,13 @@ struct AnnotationTests {
     @Test("supported annotations produce a configuration without warnings", arguments: samples)
     func applied(_ annotations: [String: String]) throws {
         let outcome = try outcome(annotations)
-        #expect(outcome.faults == [])
+        #expect(outcome.diagnostics == [])
         #expect(outcome.whole != (try self.outcome([:]).whole))
     }
 
     @Test("every supported annotation has a sample, except canary options")
     func allAreTried() {
-        let applied = AnnotationTable.supportByName.filter { $0.value == .applied }.keys.filter {
+        let applied = IngressAnnotationSupportTable.supportByName.filter { $0.value == .applied }.keys.filter {
             !$0.contains("canary-")
         }
         #expect(Set(applied) == Set(Self.samples.flatMap(\.keys)))
@@ -97,13 +99,13 @@ struct AnnotationTests {
         let pool = try #require(outcome.whole.pools.first)
         #expect(pool.name == "web.80@a.shop" && pool.origin == "ingress shop/a" && outcome.ports == ["shop/web:80"])
         #expect(pool.timeouts.connect == .seconds(5) && pool.timeouts.response == .seconds(60))
-        #expect(outcome.routes.map(\.limits.bodySize) == [.bytes(1 << 20)] && outcome.faults == [])
+        #expect(outcome.routes.map(\.limits.bodySize) == [.bytes(1 << 20)] && outcome.diagnostics == [])
     }
 
     @Test("auth-tls-match-cn without auth-tls-secret is reported, and has no effect")
     func commonNameAlone() throws {
         let outcome = try outcome(["auth-tls-match-cn": "CN=a"])
-        #expect(outcome.targets != ["503"] && outcome.faults.contains { $0.contains("auth-tls-match-cn") })
+        #expect(outcome.targets != ["503"] && outcome.diagnostics.contains { $0.contains("auth-tls-match-cn") })
     }
 
     @Test(
@@ -129,7 +131,7 @@ struct AnnotationTests {
     func closing(_ annotations: [String: String]) throws {
         let outcome = try outcome(annotations)
         #expect(outcome.targets == ["503"] && outcome.whole.pools.isEmpty)
-        #expect(outcome.faults.contains { $0.contains("error") && $0.hasSuffix("routes return 503") })
+        #expect(outcome.diagnostics.contains { $0.contains("error") && $0.hasSuffix("routes return 503") })
     }
 
     @Test(
@@ -144,12 +146,12 @@ struct AnnotationTests {
             ("mirror-target", "http://copy.other.svc$request_uri", "is ignored"),
         ] as [(String, String, String?)]
     )
-    func lost(name: String, value: String, said: String?) throws {
+    func lost(name: String, value: String, expectedMessage: String?) throws {
         let outcome = try outcome([name: value])
         #expect(outcome.targets == ["web.80@a.shop"])
         #expect(
-            outcome.faults.map { $0.contains("warning: \(name): ") && $0.contains(said ?? "") }
-                == (said == nil ? [] : [true])
+            outcome.diagnostics.map { $0.contains("warning: \(name): ") && $0.contains(expectedMessage ?? "") }
+                == (expectedMessage == nil ? [] : [true])
         )
     }
 
@@ -157,15 +159,17 @@ struct AnnotationTests {
     func either() throws {
         let outcome = try outcome(Self.samples[6])
         #expect(outcome.targets == ["403", "web.80@a.shop", "web.80@a.shop"])
-        #expect(outcome.routes.map { $0.match.client?.ranges.count } == [1, 2, nil])
+        #expect(outcome.routes.map { $0.match.clientAddress?.ranges.count } == [1, 2, nil])
         #expect(outcome.routes.map { $0.authentication != nil } == [false, false, true])
-        #expect(Set(outcome.routes.dropFirst().map(\.limitScope)) == ["ingress shop/a"])
+        #expect(Set(outcome.routes.dropFirst().map(\.limitCounterName)) == ["ingress shop/a"])
     }
 
     @Test("external_hosts permits auth services in other namespaces or outside the cluster")
     func externalHosts() throws {
         let keys = ", external_hosts: ['*.login.svc', login.test]"
-        #expect(try outcome(["auth-url": "http://a.login.svc:81/"], keys).ports == ["shop/web:80", "login/a:81"])
+        #expect(
+            try outcome(["auth-url": "http://a.login.svc:81/"], keys).ports == ["shop/web:80", "login/a:81 by URL"]
+        )
         guard
             case .forwardAuth(let service) = try outcome(["auth-url": "https://login.test/a"], keys).routes[0]
                 .authentication
@@ -176,6 +180,30 @@ struct AnnotationTests {
         #expect(service.host == "login.test" && service.path == "/a")
     }
 
+    @Test(
+        "an unusable Service in a URL is reported until it is corrected",
+        arguments: ["auth-url", "mirror-target", "global-auth-url"],
+        ["shop", "other"]
+    )
+    func urlService(key: String, namespace: String) throws {
+        var world = try KubernetesFixture(", external_hosts: [target.other.svc]")
+        let url = "http://target.\(namespace).svc" + (key == "mirror-target" ? "$request_uri" : "/")
+        let isGlobal = key == "global-auth-url"
+        if isGlobal { try world.add(ConfigMap.self, "apus/nginx", #""data": {"global-auth-url": "\#(url)"}"#) }
+        try world.ingress("shop/a", isGlobal ? [:] : [key: url])
+        let steps: [(spec: String?, warning: String?)] = [
+            (nil, "does not exist"), (#""ports": [{"port": 81}]"#, "has no port 80"),
+            (#""ports": [{"port": 80}]"#, nil), (#""type": "ExternalName", "externalName": "b.test""#, "points to"),
+            (#""clusterIP": "None""#, nil),
+        ]
+        for (spec, warning) in steps {
+            if let spec { try world.add(KubernetesService.self, "\(namespace)/target", #""spec": {\#(spec)}"#) }
+            let expected = "\(key): the Service \(namespace)/target \(warning ?? "")"
+            let matches: [Bool] = world.join().diagnostics.map { $0.contains(expected) }
+            #expect(matches == (warning == nil ? [] : [true]))
+        }
+    }
+
     @Test("a wildcard for an external domain exposes no Service", arguments: ["auth-url", "mirror-target"])
     func externalWildcard(annotation: String) throws {
         let url = "http://db.other.svc.example.com" + (annotation == "auth-url" ? "/" : "$request_uri")
@@ -184,12 +212,12 @@ struct AnnotationTests {
 
     @Test("no annotation value causes a crash or bypasses authentication")
     func anyValues() throws {
-        let names = AnnotationTable.supportByName.keys.sorted().filter {
+        let names = IngressAnnotationSupportTable.supportByName.keys.sorted().filter {
             !["auth-type", "auth-secret", "satisfy"].contains($0)
         }
         let values =
             Self.samples.flatMap(\.values).sorted() + ["", "?", "$", "-1", "${", "a\nb", "\(Int.max)", "/", "é"]
-        var random = SeededGenerator(seed: 1)
+        var random = SeededRandomGenerator(seed: 1)
         for _ in 0..<400 {
             var annotations = ["auth-type": "basic", "auth-secret": "users"]
             for _ in 0..<4 {
@@ -205,9 +233,9 @@ struct AnnotationTests {
     func backendTrust() throws {
         let outcome = try outcome(Self.samples[9])
         let tls = try #require(outcome.whole.pools.first?.tls)
-        #expect(tls.verifies && tls.verifyDepth == 2 && tls.minimumVersion == .version13)
-        #expect(tls.supplied?.caCertificates == Array("authority".utf8))
-        #expect(tls.supplied?.certificate?.key == Array("key".utf8))
+        #expect(tls.verifiesCertificate && tls.verifyDepth == 2 && tls.minimumVersion == .version13)
+        #expect(tls.inMemoryCertificates?.caCertificates == Array("authority".utf8))
+        #expect(tls.inMemoryCertificates?.clientCertificate?.privateKeyPEM == Array("key".utf8))
         #expect(outcome.ports == ["shop/web:80 or shop/sorry"] && outcome.routes.map(\.isTraced) == [false])
     }
 
@@ -216,7 +244,10 @@ struct AnnotationTests {
         let route = try #require(try outcome(Self.samples[10]).routes.first)
         #expect(route.responseSettings.interceptedStatuses == [404...404, 503...503])
         let limit = try #require(route.rateLimit)
-        #expect(limit.requests == 7 && limit.period == .seconds(60) && limit.key != nil && limit.except.count == 1)
+        #expect(
+            limit.requestsPerPeriod == 7 && limit.period == .seconds(60) && limit.bucketKey != nil
+                && limit.exemptAddresses.count == 1
+        )
     }
 
     @Test("Ingresses with the same annotations share the options of their routes and pools, until one changes")
@@ -229,7 +260,7 @@ struct AnnotationTests {
         var (routes, pools) = (outcome.routes, outcome.whole.pools)
         #expect(routes[0].options.storageIdentifier == routes[1].options.storageIdentifier)
         #expect(pools[0].options.storageIdentifier == pools[1].options.storageIdentifier)
-        (routes[0].isTraced, pools[0].keepalive) = (false, 1)
-        #expect(routes.map(\.isTraced) == [false, true] && pools.map(\.keepalive) == [1, 32])
+        (routes[0].isTraced, pools[0].maxIdleConnections) = (false, 1)
+        #expect(routes.map(\.isTraced) == [false, true] && pools.map(\.maxIdleConnections) == [1, 32])
     }
 }

@@ -22,9 +22,9 @@ import Testing
         let namespace = any(["shop", "blog"])
         let key = "\(namespace)/\(any(["a", "b", "c", "d", "e"]))"
         switch any(Array(0..<10)) {
-        case 0, 1: world.objects.set(Ingress?.none, at: key)
-        case 2: world.objects.set(ServiceObject?.none, at: "\(namespace)/web")
-        case 3: world.objects.set(Secret?.none, at: "\(namespace)/\(any(["users", "tls"]))")
+        case 0, 1: world.objects.set(Ingress?.none, forKey: key)
+        case 2: world.objects.set(KubernetesService?.none, forKey: "\(namespace)/web")
+        case 3: world.objects.set(Secret?.none, forKey: "\(namespace)/\(any(["users", "tls"]))")
         case 4:
             let data = ["tls.crt": any(["one", "two"]), "tls.key": "key", "auth": "ann:$apr1$salt$hash"]
             try world.secret("\(namespace)/\(any(["users", "tls"]))", data)
@@ -43,16 +43,17 @@ import Testing
             var (indices, target) = ([Int](), "")
             switch route.target {
             case .pool(let pool): indices = [pool]
-            case .split(let shares, _): indices = shares.compactMap(\.pool)
+            case .split(let shares, _): indices = shares.compactMap(\.poolIndex)
             default: target = "\(route.target)"
             }
-            if case .forwardAuth(let service) = route.authentication { indices.append(service.pool) }
-            let place = "\(route.match.hosts) \(String(describing: route.match.path))"
-            return "\(place) \(route.authentication != nil) \(target) \(indices.map { pools[$0].name })"
+            if case .forwardAuth(let service) = route.authentication { indices.append(service.poolIndex) }
+            let hostsAndPath = "\(route.match.hosts) \(String(describing: route.match.path))"
+            return "\(hostsAndPath) \(route.authentication != nil) \(target) \(indices.map { pools[$0].name })"
         }
         let tls = outcome.whole.listeners[1].tls
-        return routes + pools.map { "\($0.name) \($0.sources)" }.sorted() + outcome.faults + outcome.ports.sorted()
-            + (tls?.supplied.map { "\($0)" } ?? []) + (tls?.acmeNames ?? [])
+        return routes + pools.map { "\($0.name) \($0.backendSources)" }.sorted() + outcome.diagnostics
+            + outcome.ports.sorted()
+            + (tls?.inMemoryCertificates.map { "\($0)" } ?? []) + (tls?.acmeNames ?? [])
     }
 
     @Test("incremental updates match a fresh translation", arguments: [false, true])
@@ -87,8 +88,8 @@ import Testing
         func renewed() -> [Int] {
             let after = world.join().whole
             defer { before = after }
-            let known = Set(before.listeners[1].dynamicRoutes.map(ObjectIdentifier.init))
-            let groups = after.listeners[1].dynamicRoutes.filter { !known.contains(ObjectIdentifier($0)) }
+            let known = Set(before.listeners[1].dynamicRouteGroups.map(ObjectIdentifier.init))
+            let groups = after.listeners[1].dynamicRouteGroups.filter { !known.contains(ObjectIdentifier($0)) }
             #expect(groups.allSatisfy { $0.routes.count <= 256 })
             return [groups.count, after.pools.indices(differingFrom: before.pools).count]
         }
@@ -97,7 +98,7 @@ import Testing
         try put("b1")
         #expect(renewed() == [1, 1])
         // The last pool fills the gap.
-        world.objects.set(Ingress?.none, at: "shop/a300")
+        world.objects.set(Ingress?.none, forKey: "shop/a300")
         #expect(renewed() == [2, 1])
     }
 
@@ -105,47 +106,51 @@ import Testing
     func concerned() throws {
         var world = try KubernetesFixture()
         for number in 0..<20 { try world.ingress("shop/a\(number)", path: "/a\(number)") }
-        var book = IngressHostIndex(source: try world.source, defaults: IngressDefaults())
-        let all = world.objects.ingresses.mapValues(ServedIngress.init)
-        for served in all.values { book.add(served) }
-        _ = book.recompute()
+        var hostIndex = IngressHostIndex(source: try world.source, defaults: IngressDefaults())
+        let all = world.objects.ingresses.mapValues(ManagedIngress.init)
+        for served in all.values { hostIndex.add(served) }
+        _ = hostIndex.recomputeChangedHosts()
         func add(_ key: String, _ annotations: [String: String] = [:], path: String) throws -> Set<String> {
             try world.ingress(key, annotations, path: path)
-            let served = ServedIngress(try #require(world.objects.ingresses[key]))
-            book.add(served)
-            return book.recompute().union(book.relatedIngresses(of: served)).subtracting([key])
+            let served = ManagedIngress(try #require(world.objects.ingresses[key]))
+            hostIndex.add(served)
+            return hostIndex.recomputeChangedHosts().union(hostIndex.ingressKeys(dependingOnPathsOf: served))
+                .subtracting([key])
         }
         #expect(try add("shop/new", path: "/new") == [])
         #expect(try add("shop/canary", ["canary": "true"], path: "/a3") == ["shop/a3"])
         #expect(try add("shop/asking", ["auth-url": "http://$host/login/check"], path: "/own") == [])
         #expect(try add("shop/login", path: "/login") == ["shop/asking"])
         #expect(try add("shop/shorter", path: "/log") == [])
-        book.remove(try #require(all["shop/a0"]))
-        #expect(book.recompute() == ["shop/a1"])
+        hostIndex.remove(try #require(all["shop/a0"]))
+        #expect(hostIndex.recomputeChangedHosts() == ["shop/a1"])
         #expect(try add("shop/regex", ["use-regex": "true"], path: "/x").count == 23)
     }
 
     @Test("hundreds of routes on one host keep their order and owners across updates")
     func oneHost() throws {
-        var (world, random) = (try KubernetesFixture(), FastGenerator(seed: 44))
+        var (world, random) = (try KubernetesFixture(), FastRandomGenerator(seed: 44))
         var paths: [String: String] = [:]
         for round in 0..<8 {
             // The host grows and shrinks, so that groups are split and merged.
             for _ in 0..<(round == 0 ? 900 : 300) {
-                let name = "a\(random.below(900))"
-                paths[name] = random.below(10) < (round < 2 || round > 5 ? 9 : 1) ? "/\(random.below(1_500))" : nil
-                world.objects.set(Ingress?.none, at: "shop/\(name)")
+                let name = "a\(random.nextIntBelow(900))"
+                paths[name] =
+                    random.nextIntBelow(10) < (round < 2 || round > 5 ? 9 : 1) ? "/\(random.nextIntBelow(1_500))" : nil
+                world.objects.set(Ingress?.none, forKey: "shop/\(name)")
                 if let path = paths[name] { try world.ingress("shop/\(name)", path: path) }
             }
-            let byAge = world.objects.ingresses.values.sorted { $0.metadata.creationOrder < $1.metadata.creationOrder }
-                .map(\.metadata.name)
+            let byAge = world.objects.ingresses.values.sorted {
+                $0.metadata.creationSortKey < $1.metadata.creationSortKey
+            }
+            .map(\.metadata.name)
             var taken: Set<String?> = []
             let owners = byAge.filter { taken.insert(paths[$0]).inserted }
             let expected = (2...5).reversed().flatMap { length in owners.filter { paths[$0]?.count == length } }
             let outcome = world.join()
-            #expect(outcome.routes.map(\.limitScope) == expected.map { "ingress shop/\($0)" }, "round \(round)")
+            #expect(outcome.routes.map(\.limitCounterName) == expected.map { "ingress shop/\($0)" }, "round \(round)")
             #expect(zip(outcome.targets, expected).allSatisfy { $0.hasSuffix("\($1).shop") })
-            #expect(outcome.faults.count == byAge.count - owners.count)
+            #expect(outcome.diagnostics.count == byAge.count - owners.count)
         }
     }
 }

@@ -38,7 +38,7 @@ struct GatewayRouteTests {
         let outcome = try world.settle()
         let names = ["host", "wild"] + matches.indices.map { "r\($0)" } + ["a-younger"]
         #expect(outcome.targets(of: outcome.gatewayRoutes) == names.map { "web.80@\($0).shop_http" })
-        #expect(outcome.faults == [] && outcome.ports == ["shop/web:80"])
+        #expect(outcome.diagnostics == [] && outcome.ports == ["shop/web:80"])
     }
 
     @Test("a broader listener's route gets no requests for a more specific listener")
@@ -107,7 +107,7 @@ struct GatewayRouteTests {
         ]
     )
     mutating func grants(kind: String, namespace: String, target: String, isGranted: Bool) throws {
-        try world.add(ServiceObject.self, "blog/web", #""spec": {"ports": [{"port": 80}]}"#)
+        try world.add(KubernetesService.self, "blog/web", #""spec": {"ports": [{"port": 80}]}"#)
         let user = #"{"group": "\#(GatewayAPI.group)", "kind": "\#(kind)", "namespace": "\#(namespace)"}"#
         try world.add(
             ReferenceGrant.self,
@@ -132,7 +132,7 @@ struct GatewayRouteTests {
         ]
     )
     mutating func weights(spec: String, reason: String) throws {
-        try world.add(ServiceObject.self, "shop/odd", #""spec": {\#(spec)}"#)
+        try world.add(KubernetesService.self, "shop/odd", #""spec": {\#(spec)}"#)
         let weights = [("web", 1_000_000), ("web", 1_000_000), ("api", 0), ("odd", 500_000)]
         let backends = weights.map { #"{"name": "\#($0)", "port": 80, "weight": \#($1)}"# }.joined(separator: ",")
         try world.route("shop/a", #"{"backendRefs": [\#(backends)]}"#)
@@ -140,7 +140,7 @@ struct GatewayRouteTests {
             Issue.record("the route has no shares")
             return
         }
-        #expect(shares.map(\.status) == [500, nil] && shares.map(\.weight) == [250_000, 1_000_000])
+        #expect(shares.map(\.errorStatus) == [500, nil] && shares.map(\.weight) == [250_000, 1_000_000])
         #expect(world.routeErrors("shop/a") == ["ResolvedRefs=False:\(reason)"])
     }
 
@@ -165,7 +165,7 @@ struct GatewayRouteTests {
         )
         try world.route("shop/b", wrong)
         let outcome = try world.settle()
-        #expect(outcome.gatewayTargets == ["500", "500", "web.80"] && outcome.faults.count == 3)
+        #expect(outcome.gatewayTargets == ["500", "500", "web.80"] && outcome.diagnostics.count == 3)
         #expect(world.routeErrors("shop/a") == ["PartiallyInvalid=True:UnsupportedValue"])
         #expect(world.routeErrors("shop/b") == ["Accepted=False:UnsupportedValue"])
     }
@@ -188,7 +188,7 @@ struct GatewayRouteTests {
             changes.set.map { $0.name + $0.value } == ["a1", "a2"] && changes.add.isEmpty && changes.remove == ["b"]
         )
         #expect(outcome.gatewayTargets == ["web.80", "split"])
-        let shares = outcome.gatewayRoutes[1].shareRoutes
+        let shares = outcome.gatewayRoutes[1].splitTargetRoutes
         #expect(outcome.targets(of: shares) == ["web.80@a.shop_http", "api.80@a.shop_http"])
         #expect(shares.map { $0.requestHeaders.add.count } == [1, 0])
     }
@@ -222,9 +222,9 @@ struct GatewayRouteTests {
             route.timeouts.response == .seconds(90) && route.timeouts.idle == .seconds(90)
                 && route.mirror?.ratePerMillion == 666_667
         )
-        #expect(route.timeouts.request == .seconds(90))
-        #expect(route.cors?.methods == ["GET", "HEAD", "POST"] && route.cors?.allowsCredentials == false)
-        #expect(world.join().faults.map { $0.contains(": warning: spec.rules[0]: ") } == [true, true, true])
+        #expect(route.timeouts.request == nil && route.timeouts.attempt == .seconds(90))
+        #expect(route.cors?.allowedMethods == ["GET", "HEAD", "POST"] && route.cors?.allowsCredentials == false)
+        #expect(world.join().diagnostics.map { $0.contains(": warning: spec.rules[0]: ") } == [true, true, true])
     }
 
     @Test("gRPC routes match by service before method and use HTTP/2, also when copied from a member")

@@ -5,7 +5,7 @@ import Testing
 
 struct GatewayServiceTests {
     private func patch(in world: inout KubernetesFixture) throws -> String? {
-        let write = world.join().writes.compactMap { $0 as? IngressReporter.APIWrite }.first
+        let write = world.join().writes.compactMap { $0 as? IngressStatusReporter.APIWrite }.first
         return try write.map { String(decoding: try JSONEncoder().encode($0.body), as: UTF8.self) }
     }
 
@@ -16,10 +16,10 @@ struct GatewayServiceTests {
         try world.settle()
         var service = try #require(world.objects.services.values.first { $0.metadata.labels?["team"] == "shop" })
         service.metadata.annotations?["foreign"] = "1"
-        world.objects.set(service, at: service.metadata.namespacedName)
+        world.objects.set(service, forKey: service.metadata.namespacedName)
         #expect(try patch(in: &world) == nil)
         service.spec.loadBalancerSourceRanges = ["192.0.2.0/24"]
-        world.objects.set(service, at: service.metadata.namespacedName)
+        world.objects.set(service, forKey: service.metadata.namespacedName)
         #expect(try patch(in: &world)?.contains(#""loadBalancerSourceRanges":null"#) == true)
         try world.gateway()
         let body = try patch(in: &world) ?? ""
@@ -30,10 +30,43 @@ struct GatewayServiceTests {
     func rejection() throws {
         var world = try KubernetesFixture.withGateways()
         try world.gateway()
-        world.objects.recordServiceWrite(of: "shop/gate", error: "exceeded quota")
-        #expect(world.join().faults.contains { $0.contains("exceeded quota") })
+        world.objects.recordServiceWrite(forGateway: "shop/gate", error: "exceeded quota")
+        #expect(world.join().diagnostics.contains { $0.contains("exceeded quota") })
         _ = try world.write()
         #expect(world.gatewayErrors[0] == "Programmed=False:NoResources")
-        #expect(try world.settle().faults == [])
+        #expect(try world.settle().diagnostics == [])
+    }
+
+    @Test("Annotations that an earlier release wrote are removed")
+    func earlierRelease() throws {
+        var world = try KubernetesFixture.withGateways()
+        try world.gateway()
+        try world.settle()
+        let key = try #require(world.objects.services.keys.first { $0.hasPrefix("apus/apus-gate") })
+        let metadata = """
+            , "labels": {"apus/gateways-of": "apus"}, "annotations": {"old": "1", "foreign": "1"}, "managedFields": [
+            {"manager": "apus", "fieldsV1": {"f:metadata": {"f:annotations": {".": {}, "f:old": {}}}}},
+            {"manager": "cloud", "fieldsV1": {"f:metadata": {"f:annotations": {"f:foreign": {}}}}}]
+            """
+        try world.add(KubernetesService.self, key, #""spec": {}"#, metadata: metadata)
+        let body = try patch(in: &world) ?? ""
+        #expect(body.contains(#""old":null"#) && !body.contains("foreign"))
+    }
+
+    @Test("IP families are copied to a new Service, but never patched")
+    func ipFamilies() throws {
+        var world = try KubernetesFixture.withGateways()
+        var template = try #require(world.objects.services["apus/apus"])
+        template.spec.ipFamilies = ["IPv6"]
+        world.objects.set(template, forKey: "apus/apus")
+        try world.gateway()
+        #expect(try patch(in: &world)?.contains(#""ipFamilies":["IPv6"]"#) == true)
+        try world.settle()
+        template.spec.ipFamilies = ["IPv4"]
+        world.objects.set(template, forKey: "apus/apus")
+        #expect(try patch(in: &world) == nil)
+        template.spec.ipFamilyPolicy = "PreferDualStack"
+        world.objects.set(template, forKey: "apus/apus")
+        #expect(try patch(in: &world)?.contains("ipFamilies") == false)
     }
 }

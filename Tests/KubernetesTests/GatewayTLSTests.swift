@@ -46,7 +46,7 @@ struct GatewayTLSTests {
     @Test("a certificate serves only its listener's names, even beside a missing Secret")
     mutating func certificateNames() throws {
         try world.gateway("shop/gate", https("missing", "all") + "," + https("team", "deep", host: "*.team.test"))
-        let certificates = try #require(try world.settle().opened.first?.tls?.supplied)
+        let certificates = try #require(try world.settle().opened.first?.tls?.inMemoryCertificates)
         #expect(certificates.map(\.hosts) == [["a.test"], ["*.team.test", ".team.test"], ["*.eu.team.test"]])
         #expect(certificates.map(\.isFallback) == [true, false, false])
         #expect(world.gatewayErrors[1].hasPrefix("ResolvedRefs=False:InvalidCertificateRef"))
@@ -94,7 +94,7 @@ struct GatewayTLSTests {
     mutating func inheritedNetworks() throws {
         self = try Self(tls: "{}, accept_from: [192.0.2.0/24]")
         try world.gateway("shop/gate", Self.passthroughListener)
-        #expect(try world.settle().opened.map(\.acceptFrom.count) == [1])
+        #expect(try world.settle().opened.map(\.allowedPeers.count) == [1])
     }
 
     @Test("the oldest BackendTLSPolicy applies, and an invalid one never falls back to plaintext")
@@ -103,7 +103,7 @@ struct GatewayTLSTests {
         try world.route("shop/a")
         for name in ["a", "b"] { try addPolicy(name) }
         let tls = try world.settle().whole.pools.first?.tls
-        #expect(tls?.serverName == "a.test" && tls?.supplied?.certificate?.name == "secret shop/all")
+        #expect(tls?.serverName == "a.test" && tls?.inMemoryCertificates?.clientCertificate?.name == "secret shop/all")
         #expect(policyErrors("a") == [""] && policyErrors("b") == ["Accepted=False:Conflicted"])
         try addPolicy("a", ca: "missing")
         #expect(try world.settle().gatewayTargets == ["500"])
@@ -119,18 +119,18 @@ struct GatewayTLSTests {
             try world.object(TLSRoute.self, "shop/\(name)", spec)
         }
         let outcome = try world.settle()
-        let routes = try #require(outcome.opened.first?.streams)
-        #expect(routes.map(\.names) == [[.exact("b.test")], [.wildcard(suffix: "test")]])
-        let pools = routes.compactMap { $0.shares?.first?.pool }.map { outcome.whole.pools[$0] }
+        let routes = try #require(outcome.opened.first?.tcpRoutes)
+        #expect(routes.map(\.sniPatterns) == [[.exact("b.test")], [.wildcard(suffix: "test")]])
+        let pools = routes.compactMap { $0.weightedTargets?.first?.poolIndex }.map { outcome.whole.pools[$0] }
         #expect(pools.map(\.name) == ["web.80@b.shop_tls", "web.80@a.shop_tls"] && pools.allSatisfy { $0.tls == nil })
     }
 
     @Test("a TCP listener whose route kind is forbidden is reported and conflicts with nothing")
     mutating func forbiddenKind() throws {
-        world.objects.unlistedKinds["tcproutes"] = 403
+        world.objects.listFailureStatusByKind["tcproutes"] = 403
         try world.gateway("shop/gate", KubernetesFixture.http + #", {"name": "tcp", "port": 80, "protocol": "TCP"}"#)
         let outcome = try world.settle()
-        #expect(outcome.opened.count == 1 && outcome.faults.contains { $0.contains("Apus ignores tcproutes") })
+        #expect(outcome.opened.count == 1 && outcome.diagnostics.contains { $0.contains("Apus ignores tcproutes") })
         #expect(world.gatewayErrors[2].hasPrefix("Accepted=False:UnsupportedProtocol"))
     }
 
@@ -138,17 +138,35 @@ struct GatewayTLSTests {
     mutating func unsupportedFeatures() throws {
         try world.gateway()
         try world.route("shop/a")
-        try world.add(ServiceObject.self, "shop/web", #""spec": {"ports": [{"port": 80, "appProtocol": "odd"}]}"#)
+        try world.add(KubernetesService.self, "shop/web", #""spec": {"ports": [{"port": 80, "appProtocol": "odd"}]}"#)
         try world.object(ListenerSet.self, "shop/a", #""parentRef": {"name": "gate"}"#)
         let outcome = try world.settle()
-        #expect(outcome.gatewayTargets == ["web.80"] && outcome.faults.map { $0.contains("appProtocol odd") } == [true])
+        #expect(
+            outcome.gatewayTargets == ["web.80"] && outcome.diagnostics.map { $0.contains("appProtocol odd") } == [true]
+        )
         #expect(world.objects.listenerSets["shop/a"]?.status?.conditions?.map(\.status) == ["False", "False"])
     }
 
     @Test("a status update keeps the position of other controllers' conditions")
     func conditionOrder() {
         let current = ["other.test/Ready", "Accepted"].map { StatusCondition($0, unless: nil) }
-        let context = StatusUpdateContext(controller: "apus/gateway", generation: 2, time: "now")
+        let context = GatewayStatusUpdateContext(controllerName: "apus/gateway", generation: 2, timestamp: "now")
         #expect(context.mergedConditions([current[1]], replacing: current).map(\.observedGeneration) == [nil, 2])
+    }
+
+    @Test("a full policy status keeps its entries, and further Gateways get a warning")
+    mutating func ancestorLimit() throws {
+        try addPolicy("a")
+        for names in [(1...16).map { "old\($0)" }, ["new"]] {
+            for name in names {
+                try world.gateway("shop/\(name)")
+                let spec = #""parentRefs": [{"name": "\#(name)"}], "rules": [{\#(KubernetesFixture.toWeb)}]"#
+                try world.object(HTTPRoute.self, "shop/\(name)", spec)
+            }
+            try world.settle()
+        }
+        let listed = world.objects.backendTLSPolicies["shop/a"]?.status?.ancestors.map(\.ancestorRef.name) ?? []
+        #expect(listed.count == 16 && !listed.contains("new"))
+        #expect(world.join().diagnostics.map { $0.contains("shop/new, but its status is full") } == [true, true])
     }
 }

@@ -10,7 +10,7 @@ struct GatewayTests {
         #"{"name": "\#(name)", "port": 443, "protocol": "HTTPS", "tls": {"certificateRefs": [{\#(secret)}]}\#(more)}"#
     }
 
-    private static func services(of world: KubernetesFixture) -> [ServiceObject] {
+    private static func services(of world: KubernetesFixture) -> [KubernetesService] {
         world.objects.services.values.filter { $0.metadata.labels != nil }.sorted {
             $0.metadata.name < $1.metadata.name
         }
@@ -28,7 +28,7 @@ struct GatewayTests {
         _ = try world.write()
         #expect(world.gatewayErrors == ["Programmed=False:AddressNotAssigned", ""])
         let outcome = try world.settle()
-        #expect(world.gatewayErrors == ["", ""] && outcome.faults == [] && outcome.routes.isEmpty)
+        #expect(world.gatewayErrors == ["", ""] && outcome.diagnostics == [] && outcome.routes.isEmpty)
         #expect(
             world.objects.gateways["shop/gate"]?.status?.addresses == [.init(type: "IPAddress", value: "192.0.2.1")]
         )
@@ -48,7 +48,7 @@ struct GatewayTests {
         try world.settle()
         let services = Self.services(of: world)
         world.objects.services[services[1].metadata.namespacedName]?.spec.ports = services[0].spec.ports
-        world.objects.changes.affectsGateways = true
+        world.objects.pendingChanges.affectsGateways = true
         world.objects.services[services[0].metadata.namespacedName]?.metadata.creationTimestamp = "2001"
         world.objects.services[services[1].metadata.namespacedName]?.metadata.creationTimestamp = "2000"
         #expect(world.join().opened.map { $0.name.drop { $0 != "@" } } == ["@other.shop"])
@@ -73,9 +73,9 @@ struct GatewayTests {
         var world = try KubernetesFixture.withGateways()
         for key in ["shop/gate", "shop/other"] { try world.gateway(key) }
         try world.settle()
-        world.objects.replace([GatewayObject<GatewayClass>]())
+        world.objects.replaceAll(with: [GatewayObject<GatewayClass>]())
         #expect(try world.settle().opened.isEmpty && Self.services(of: world).count == 2)
-        world.objects.set(GatewayObject<Gateway>?.none, at: "shop/other")
+        world.objects.set(GatewayObject<Gateway>?.none, forKey: "shop/other")
         #expect(try world.settle().opened.isEmpty && Self.services(of: world).count == 1)
         try world.object(GatewayClass.self, "apus", #""controllerName": "other.test/gateway""#)
         try world.settle()
@@ -150,11 +150,13 @@ struct GatewayTests {
         let outcome = try world.settle()
         let listener = try #require(outcome.opened.first)
         #expect(
-            listener.tls?.supplied.map { "\($0.name) \($0.hosts)" } == [
+            listener.tls?.inMemoryCertificates.map { "\($0.name) \($0.hosts)" } == [
                 #"secret shop/one ["a.test", "b.test"]"#, #"secret shop/two ["two"]"#,
             ]
         )
-        #expect(listener.acceptProxy.count == 2 && outcome.whole.listeners[1].tls?.supplied.count == 1)
+        #expect(
+            listener.proxyProtocolSenders.count == 2 && outcome.whole.listeners[1].tls?.inMemoryCertificates.count == 1
+        )
     }
 
     @Test("a status has the observed generation and keeps transition times and other controllers' entries")
@@ -173,9 +175,9 @@ struct GatewayTests {
             KubernetesFixture.routeSpec(#"{"backendRefs": [{"name": "x"}]}"#),
             generation: 2
         )
-        #expect(old.compactMap { $0.apiWrite(in: world.objects, at: "later") }.isEmpty)
+        #expect(old.compactMap { $0.makeWriteIfNeeded(in: world.objects, timestamp: "later") }.isEmpty)
         #expect(try world.write(at: "later") == ["PATCH a/status"])
-        let conditions = world.objects.httpRoutes["shop/a"]?.status?.parents.last?.conditions
+        let conditions = world.objects.httpRoutes["shop/a"]?.status?.parents.first?.conditions
         #expect(
             conditions?.map(\.observedGeneration) == [2, 2]
                 && conditions?.map(\.lastTransitionTime) == ["now", "later"]
@@ -185,21 +187,35 @@ struct GatewayTests {
         #expect(world.objects.httpRoutes["shop/a"]?.status?.parents == [foreign])
     }
 
+    @Test("a route's status keeps the order of its parents")
+    func parentOrder() {
+        func parent(_ name: String, of controller: String = "apus/gateway") -> RouteStatus.Parent {
+            RouteStatus.Parent(parentRef: .init(name: name), controllerName: controller, conditions: [])
+        }
+        let context = GatewayStatusUpdateContext(controllerName: "apus/gateway", generation: 1, timestamp: "now")
+        let foreign = parent("b", of: "other.test/gateway")
+        let current = RouteStatus(parents: [parent("a"), foreign, parent("c")])
+        let reordered = RouteStatus(parents: [parent("c"), parent("a")]).mergedStatus(current, with: context)
+        #expect(reordered == nil)
+        let changed = RouteStatus(parents: [parent("d"), parent("a")]).mergedStatus(current, with: context)
+        #expect(changed?.parents == [parent("a"), foreign, parent("d")])
+    }
+
     @Test("an unavailable optional kind counts as synced and keeps its objects", arguments: [403, 404])
     func refusedKind(status: Int) async throws {
         var world = try KubernetesFixture.withGateways()
         try world.gateway()
         var source = try world.source
         source.tokenFile = "/dev/null"
-        let server = KubernetesClient(source, variable: { _ in nil }) { _ throws(APIFailure) in (status, []) }
-        let store = ObjectStore()
+        let server = KubernetesClient(source, variable: { _ in nil }) { _ throws(KubernetesAPIError) in (status, []) }
+        let store = KubernetesObjectCache()
         store.update { [gateways = world.objects.gateways] in $0.gateways = gateways }
-        let watches = source.watches(into: store)
-        for watch in watches { _ = try? await watch.list(from: server) }
-        let known = watches.map(\.name).filter { store.hasSynced([$0]) }
+        let watches = source.makeResourceWatches(updating: store)
+        for watch in watches { _ = try? await watch.listReturningResourceVersion(using: server) }
+        let known = watches.map(\.kindCacheName).filter { store.hasSynced([$0]) }
         #expect(
-            Set(known.dropFirst(6)) == GatewayAPI.supplementaryKinds
-                && store.objects.unlistedKinds["tcproutes"] == status
+            Set(known.dropFirst(6)) == GatewayAPI.kindsNotRequiredForHTTP
+                && store.objects.listFailureStatusByKind["tcproutes"] == status
         )
         #expect(
             known.prefix(6) == [
@@ -208,7 +224,7 @@ struct GatewayTests {
         )
         #expect(
             store.objects.gateways.count == 1 && store.watchError == nil
-                && store.unavailableKindErrors["gateways"]?.status == status
+                && store.errorsByUnavailableKind["gateways"]?.status == status
         )
     }
 }

@@ -37,9 +37,10 @@ struct HostTests {
         let outcome = world.join()
         #expect(outcome.targets == ["web.80@z.shop"] && outcome.routes[0].match.path == .regex("(?i)(?:/a).*"))
         #expect(
-            outcome.faults.count == 1 && outcome.faults[0].hasPrefix("ingress other/a: error: a.test with the path /a")
+            outcome.diagnostics.count == 1
+                && outcome.diagnostics[0].hasPrefix("ingress other/a: error: a.test with the path /a")
         )
-        world.objects.set(Ingress?.none, at: "shop/z")
+        world.objects.set(Ingress?.none, forKey: "shop/z")
         #expect(world.join().targets == ["web.80@a.other"])
     }
 
@@ -51,7 +52,7 @@ struct HostTests {
         #expect(world.join().targets.contains("302"))
         try world.ingress("shop/root")
         let outcome = world.join()
-        #expect(!outcome.targets.contains("302") && outcome.faults.contains { $0.contains("app-root") })
+        #expect(!outcome.targets.contains("302") && outcome.diagnostics.contains { $0.contains("app-root") })
         try world.ingress("shop/b", ["app-root": "/b"], path: "/b")
         #expect(world.join().targets.contains("302"))
     }
@@ -65,7 +66,7 @@ struct HostTests {
         try world.ingress("other/alias", ["server-alias": "c.a.test"], host: "own.test")
         let outcome = world.join()
         #expect(outcome.routes.map(\.match.hosts) == [[.exact("own.test")], [.wildcard(suffix: "a.test")]])
-        #expect(outcome.faults.count { $0.contains("belongs to the namespace shop") } == 2)
+        #expect(outcome.diagnostics.count { $0.contains("belongs to the namespace shop") } == 2)
     }
 
     @Test("an unsupported host-wide restriction disables the host only if its owner set it")
@@ -88,7 +89,7 @@ struct HostTests {
         try world.ingress("shop/b", host: "b.test", spec: Self.secured)
         try world.ingress("shop/plain", host: "c.test")
         try world.ingress("other/a", host: "c.test", path: "/o", spec: Self.secured)
-        let supplied = try #require(world.join().whole.listeners[1].tls).supplied
+        let supplied = try #require(world.join().whole.listeners[1].tls).inMemoryCertificates
         #expect(supplied.map(\.name) == ["default secret shop/tls", "secret shop/tls"])
         #expect(supplied.map(\.hosts) == [[], ["a.test", "b.test"]])
     }
@@ -120,7 +121,7 @@ struct HostTests {
         #expect(outcome.targets == ["403", next, next, main, "split"])
         guard case .split(let shares, let key) = outcome.routes[4].target else { return }
         #expect(shares.map(\.weight) == [999, 1] && key != nil)
-        #expect(outcome.faults.map { $0.prefix { $0 != ":" } } == ["ingress other/next"])
+        #expect(outcome.diagnostics.map { $0.prefix { $0 != ":" } } == ["ingress other/next"])
     }
 
     @Test("an invalid canary does not affect the primary")
@@ -130,7 +131,10 @@ struct HostTests {
         try world.ingress("shop/next", ["canary": "true", "canary-by-header": "no name"])
         let outcome = world.join()
         #expect(outcome.targets == ["web.80@a.shop"])
-        #expect(outcome.faults.count == 1 && outcome.faults[0].hasPrefix("ingress shop/next: error: canary: gets no"))
+        #expect(
+            outcome.diagnostics.count == 1
+                && outcome.diagnostics[0].hasPrefix("ingress shop/next: error: canary: gets no")
+        )
     }
 
     @Test("auth-url resolves within the namespace, even if another namespace has a longer path")
@@ -141,7 +145,7 @@ struct HostTests {
         #expect(world.join().targets.last == "503")
         try world.ingress("shop/login", path: "/oauth2")
         let pool = world.join().whole.pools.first { $0.name == "auth@a.shop" }
-        #expect(pool?.sources.map(\.kind) == [.supplied("shop/web:80")])
+        #expect(pool?.backendSources.map(\.kind) == [.supplied("shop/web:80")])
     }
 
     @Test("the ConfigMap sets trusted proxies, and an unsupported restriction disables all routes")
@@ -151,8 +155,12 @@ struct HostTests {
         let fronts = #""use-proxy-protocol": "true", "proxy-real-ip-cidr": "10.0.0.0/8", "hsts": "false""#
         try world.add(ConfigMap.self, "apus/nginx", #""data": {\#(fronts)}"#)
         let outcome = world.join()
-        #expect(outcome.whole.listeners.map { [$0.acceptProxy.count, $0.trustedProxies.count] } == [[1, 0], [1, 0]])
-        #expect(outcome.routes[0].responseHeaders.isEmpty && outcome.faults == [])
+        #expect(
+            outcome.whole.listeners.map { [$0.proxyProtocolSenders.count, $0.trustedProxies.count] } == [
+                [1, 0], [1, 0],
+            ]
+        )
+        #expect(outcome.routes[0].responseHeaders.isEmpty && outcome.diagnostics == [])
         try world.add(ConfigMap.self, "apus/nginx", #""data": {"block-user-agents": "curl"}"#)
         #expect(world.join().targets == ["503"])
     }
@@ -164,7 +172,8 @@ struct HostTests {
         for end in ["a", "b"] { try world.ingress("shop/\(name)\(end)", host: "\(end).test") }
         let outcome = world.join()
         #expect(
-            Set(outcome.targets).count == 2 && outcome.targets.allSatisfy { $0.count < 200 } && outcome.faults == []
+            Set(outcome.targets).count == 2 && outcome.targets.allSatisfy { $0.count < 200 }
+                && outcome.diagnostics == []
         )
     }
 
@@ -189,6 +198,6 @@ struct HostTests {
         try world.ingress("shop/site", ["server-alias": (0...4_096).map { "a\($0).test" }.joined(separator: ",")])
         let outcome = world.join()
         #expect(outcome.targets == ["503"])
-        #expect(outcome.faults.contains { $0.contains("use fewer aliases") })
+        #expect(outcome.diagnostics.contains { $0.contains("use fewer aliases") })
     }
 }

@@ -14,9 +14,9 @@ extension KubernetesFixture {
         var world = try Self(", gateways: {service: apus/apus, annotations: {private: 'yes'}}\(keys)", tls: tls)
         try world.object(GatewayClass.self, "apus", #""controllerName": "apus/gateway""#)
         let own = #""spec": {"type": "LoadBalancer", "selector": {"app": "apus"}, "clusterIP": "10.0.0.1"}"#
-        try world.add(ServiceObject.self, "apus/apus", own, metadata: #", "uid": "1""#)
+        try world.add(KubernetesService.self, "apus/apus", own, metadata: #", "uid": "1""#)
         for key in ["shop/web", "shop/api"] {
-            try world.add(ServiceObject.self, key, #""spec": {"ports": [{"port": 80}]}"#)
+            try world.add(KubernetesService.self, key, #""spec": {"ports": [{"port": 80}]}"#)
         }
         return world
     }
@@ -24,7 +24,12 @@ extension KubernetesFixture {
     /// Adds an object that is newer than all others.
     ///
     /// `spec` is JSON without the outer braces.
-    mutating func object<Kind: GatewayKind>(_ kind: Kind.Type, _ key: String, _ spec: String, generation: Int = 1)
+    mutating func object<Kind: GatewayResourceKind>(
+        _ kind: Kind.Type,
+        _ key: String,
+        _ spec: String,
+        generation: Int = 1
+    )
         throws
     {
         let year = 2_000 + objects.gateways.count + objects.httpRoutes.count + objects.grpcRoutes.count
@@ -53,7 +58,7 @@ extension KubernetesFixture {
 
     /// Applies the pending API writes and returns them.
     mutating func write(at time: String = "now") throws -> [String] {
-        let reports = join().writes.compactMap { $0.apiWrite(in: objects, at: time) }
+        let reports = join().writes.compactMap { $0.makeWriteIfNeeded(in: objects, timestamp: time) }
         for report in reports { try perform(report) }
         return reports.map { "\($0.method) \($0.path.split(separator: "/").suffix(2).joined(separator: "/"))" }
     }
@@ -63,7 +68,7 @@ extension KubernetesFixture {
         _ = try write()
         for (key, service) in objects.services where service.metadata.labels != nil {
             objects.services[key]?.status = LoadBalancerStatus(loadBalancer: .init(ingress: [.init(ip: "192.0.2.1")]))
-            objects.changes.affectsGateways = true
+            objects.pendingChanges.affectsGateways = true
         }
         _ = try write()
         #expect(try write() == [])
@@ -72,9 +77,9 @@ extension KubernetesFixture {
 
     private struct Patch<Status: Decodable>: Decodable { var status: Status }
 
-    private mutating func perform(_ report: IngressReporter.APIWrite) throws {
+    private mutating func perform(_ report: IngressStatusReporter.APIWrite) throws {
         let (body, steps) = (try JSONEncoder().encode(report.body), report.path.split(separator: "/"))
-        func patch<Kind: GatewayKind>(_ kind: Kind.Type) throws {
+        func patch<Kind: GatewayResourceKind>(_ kind: Kind.Type) throws {
             guard steps.dropLast(2).last == Kind.resource.name[...] else { return }
             let key = (steps.count > 6 ? "\(steps[4])/" : "") + steps[steps.count - 2]
             objects[keyPath: Kind.cacheKeyPath][key]?.status = try JSONDecoder().decode(
@@ -83,11 +88,13 @@ extension KubernetesFixture {
             )
             .status
         }
-        if report.method == "DELETE" { return objects.set(ServiceObject?.none, at: "apus/\(steps[steps.count - 1])") }
+        if report.method == "DELETE" {
+            return objects.set(KubernetesService?.none, forKey: "apus/\(steps[steps.count - 1])")
+        }
         guard steps.last == "status" else {
-            var service = try JSONDecoder().decode(ServiceObject.self, from: body)
+            var service = try JSONDecoder().decode(KubernetesService.self, from: body)
             service.metadata.namespace = "apus"
-            return objects.set(service, at: service.metadata.namespacedName)
+            return objects.set(service, forKey: service.metadata.namespacedName)
         }
         try patch(GatewayClass.self)
         try patch(Gateway.self)

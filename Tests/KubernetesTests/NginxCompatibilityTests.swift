@@ -1,4 +1,5 @@
 import ApusConfiguration
+import FoundationEssentials
 import Testing
 
 @testable import Kubernetes
@@ -22,7 +23,8 @@ struct NginxCompatibilityTests {
             Ingress.self,
             "shop/a",
             #""spec": {"ingressClassName": "nginx", "rules": [{"host": "a.test"}]}"#,
-            metadata: #", "annotations": {"\#(IngressAnnotations.prefix)permanent-redirect": "https://b.test/"}"#
+            metadata:
+                #", "annotations": {"\#(IngressAnnotations.annotationPrefix)permanent-redirect": "https://b.test/"}"#
         )
         #expect(world.join().targets == ["301"])
     }
@@ -30,7 +32,7 @@ struct NginxCompatibilityTests {
     @Test("Snippets may only restate default request headers", arguments: ["auth-snippet", "configuration-snippet"])
     mutating func snippets(name: String) throws {
         try world.ingress("shop/a", [name: "proxy_set_header X-Forwarded-Host $http_host;"])
-        #expect(world.join().faults == [])
+        #expect(world.join().diagnostics == [])
         try world.ingress("shop/a", [name: "proxy_set_header X-Forwarded-Host b.test;"])
         #expect(world.join().targets == ["503"])
     }
@@ -39,23 +41,23 @@ struct NginxCompatibilityTests {
     mutating func ports() throws {
         try world.ingress("shop/a")
         try world.ingress("shop/b", ["canary": "true", "canary-weight": "30"])
-        try world.add(ServiceObject.self, "shop/web", #""spec": {"ports": [{"port": 81, "targetPort": 80}]}"#)
+        try world.add(KubernetesService.self, "shop/web", #""spec": {"ports": [{"port": 81, "targetPort": 80}]}"#)
         #expect(world.join().ports == ["shop/web:81", "shop/web:81 or shop/web:81"])
     }
 
     @Test("A zone with too few pods is not preferred", arguments: [("abbb", "-bbb"), ("aabbb", "aabbb")])
-    mutating func zones(given: String, expected: String) throws {
+    mutating func zones(input: String, expected: String) throws {
         try world.ingress("shop/a")
-        let endpoints = given.enumerated().map { #"{"addresses": ["10.0.0.\#($0)"], "zone": "\#($1)"}"# }
+        let endpoints = input.enumerated().map { #"{"addresses": ["10.0.0.\#($0)"], "zone": "\#($1)"}"# }
         try world.add(
             EndpointSlice.self,
             "shop/web",
             #""addressType": "IPv4", "ports": [{"port": 80}], "endpoints": [\#(endpoints.joined(separator: ","))]"#,
             metadata: #", "labels": {"kubernetes.io/service-name": "web"}"#
         )
-        let backends = try ServicePort(service: "shop/web", port: .init(number: 80)).backends(
+        let backends = try ServicePort(serviceKey: "shop/web", port: .init(number: 80)).backends(
             in: world.objects,
-            by: world.source
+            using: world.source
         )
         #expect(backends.map { $0.zone ?? "-" }.joined() == expected)
     }
@@ -68,8 +70,11 @@ struct NginxCompatibilityTests {
             spec: #""ingressClassName": "nginx", "tls": [{"hosts": ["b.test"], "secretName": "tls"}]"#
         )
         let outcome = world.join()
-        #expect(outcome.whole.listeners[1].tls?.supplied.flatMap(\.hosts) == (name == "*.test" ? ["a.test"] : []))
-        #expect(outcome.faults.contains { $0.contains("does not list a.test") })
+        #expect(
+            outcome.whole.listeners[1].tls?.inMemoryCertificates.flatMap(\.hosts)
+                == (name == "*.test" ? ["a.test"] : [])
+        )
+        #expect(outcome.diagnostics.contains { $0.contains("does not list a.test") })
     }
 
     @Test("Client certificates protect all Ingresses of a host once the Secret exists")
@@ -89,7 +94,7 @@ struct NginxCompatibilityTests {
         try world.secret("blog/tls", ["tls.crt": "*.test", "tls.key": "key"])
         let spec = #""ingressClassName": "nginx", "tls": [{"hosts": ["b.test"], "secretName": "tls"}]"#
         try world.ingress("blog/b", path: "/blog", spec: spec)
-        #expect(world.join().whole.listeners[1].tls?.supplied.isEmpty == true)
+        #expect(world.join().whole.listeners[1].tls?.inMemoryCertificates.isEmpty == true)
     }
 
     @Test("Clients without a certificate cannot send ssl-client-* headers", arguments: ["off", "optional"])
@@ -98,13 +103,13 @@ struct NginxCompatibilityTests {
         try world.ingress("shop/a", ["auth-tls-secret": "shop/ca", "auth-tls-verify-client": mode])
         try world.ingress("shop/b", path: "/b")
         let changes = world.join().routes.map(\.requestHeaders).filter { $0.remove.contains("ssl-client-subject-dn") }
-        #expect(changes.map { $0.remove.contains("ssl_client-verify") } == [true, true])
+        #expect(changes.map { $0.removedVariants } == [.all, .all])
     }
 
     @Test("The limits of auth-tls-error-page are reported")
     mutating func errorPage() throws {
         try world.ingress("shop/a", ["auth-tls-secret": "shop/ca", "auth-tls-error-page": "https://b.test/"])
-        #expect(world.join().faults.contains { $0.contains("is not shown for invalid certificates") })
+        #expect(world.join().diagnostics.contains { $0.contains("is not shown for invalid certificates") })
     }
 
     @Test("An underscore in canary-by-header also matches a hyphen")
@@ -118,13 +123,98 @@ struct NginxCompatibilityTests {
     mutating func passthrough() throws {
         try world.ingress("shop/a")
         try world.ingress("blog/b", ["ssl-passthrough": "true"])
-        #expect(world.join().whole.listeners[1].tls?.passthroughPools == [:])
-        world.objects.set(Ingress?.none, at: "shop/a")
+        #expect(world.join().whole.listeners[1].tls?.passthroughPoolIndicesBySNI == [:])
+        world.objects.set(Ingress?.none, forKey: "shop/a")
         let whole = world.join().whole
         #expect(
-            whole.listeners[1].tls?.passthroughPools.mapValues { whole.pools[$0].name } == [
+            whole.listeners[1].tls?.passthroughPoolIndicesBySNI.mapValues { whole.pools[$0].name } == [
                 "a.test": "passthrough_web.80@b.blog"
             ]
         )
+    }
+
+    @Test("A port is found by the name of its target port, also in a copy from another member")
+    mutating func namedTargetPort() throws {
+        try world.add(KubernetesService.self, "shop/web", #""spec": {"ports": [{"port": 81, "targetPort": "app"}]}"#)
+        let copy = try JSONDecoder().decode(
+            KubernetesService.self,
+            from: JSONEncoder().encode(world.objects.services["shop/web"])
+        )
+        #expect(copy.port(matching: .init(name: "app"))?.port == 81 && copy.port(matching: .init(name: "other")) == nil)
+    }
+
+    @Test("An auth service is reached on the same port as from ingress-nginx")
+    mutating func authServicePorts() throws {
+        world = try KubernetesFixture(", external_hosts: [login.test]")
+        try world.add(
+            EndpointSlice.self,
+            "shop/login-1",
+            #""addressType": "IPv4", "ports": [{"port": 4180}], "endpoints": [{"addresses": ["10.1.0.1"]}]"#,
+            metadata: #", "labels": {"kubernetes.io/service-name": "login"}"#
+        )
+        let cases: [(spec: String, port: Int, isFromAuthOrMirrorURL: Bool, backends: [String])] = [
+            (#""clusterIP": "10.0.0.1""#, 80, true, ["10.1.0.1:4180"]),
+            (#""clusterIP": "10.0.0.1""#, 4_180, true, []),
+            (#""clusterIP": "10.0.0.1""#, 4_180, false, ["10.1.0.1:4180"]),
+            (#""clusterIP": "None""#, 4_180, true, ["10.1.0.1:4180"]),
+            (#""clusterIP": "None""#, 81, false, []),
+            (#""type": "ExternalName", "externalName": "login.test""#, 80, true, ["login.test:80"]),
+            (#""type": "ExternalName", "externalName": "login.test""#, 80, false, ["login.test:4180"]),
+        ]
+        let source = try world.source
+        for (spec, number, isFromAuthOrMirrorURL, expected) in cases {
+            try world.add(
+                KubernetesService.self,
+                "shop/login",
+                #""spec": {\#(spec), "ports": [{"port": 80, "targetPort": 4180}]}"#
+            )
+            let port = ServicePort(
+                serviceKey: "shop/login",
+                port: .init(number: number),
+                isFromAuthOrMirrorURL: isFromAuthOrMirrorURL
+            )
+            let names = port.backends(in: world.objects, using: source).map(\.name)
+            #expect(names == expected, "\(spec) \(port.backendListName)")
+        }
+    }
+
+    @Test("An Ingress is translated again when its CRL expires")
+    mutating func crlExpiry() throws {
+        try world.secret("shop/ca", ["ca.crt": "certificate", "ca.crl": "100"])
+        try world.ingress("shop/a", ["auth-tls-secret": "shop/ca"])
+        _ = world.join()
+        world.advanceTime(to: 100)
+        #expect(world.objects.pendingChanges.changedIngressKeys == [])
+        world.advanceTime(to: 101)
+        #expect(world.objects.pendingChanges.changedIngressKeys == ["shop/a"])
+        world.objects.set(Ingress?.none, forKey: "shop/a")
+        _ = world.join()
+        world.advanceTime(to: 102)
+        #expect(world.objects.pendingChanges.changedIngressKeys == [])
+    }
+
+    @Test("A certificate that expires in use is reported for its Ingress, its Gateway and as the default")
+    mutating func certificateExpiry() throws {
+        world = try KubernetesFixture.withGateways(", default_certificate: apus/default")
+        for key in ["shop/tls", "apus/default"] { try world.secret(key, ["tls.crt": "a.test", "tls.key": "100"]) }
+        try world.ingress(
+            "shop/a",
+            spec: #""ingressClassName": "nginx", "tls": [{"hosts": ["a.test"], "secretName": "tls"}]"#
+        )
+        try world.gateway(
+            "shop/gate",
+            #"{"name": "https", "port": 443, "protocol": "HTTPS", "tls": {"certificateRefs": [{"name": "tls"}]}}"#
+        )
+        try world.settle()
+        world.advanceTime(to: 100)
+        #expect(world.join().diagnostics == [])
+        world.advanceTime(to: 101)
+        let warnings = world.join().diagnostics.filter { $0.contains("has expired") }
+        for origin in ["ingress shop/a", "gateway shop/gate", "secret apus/default"] {
+            let matching = warnings.filter { $0.contains(origin) }
+            #expect(matching.count == 1, "\(origin)")
+        }
+        world.advanceTime(to: 102)
+        #expect(world.objects.pendingChanges.isEmpty)
     }
 }

@@ -13,7 +13,11 @@ struct ObjectTests {
     func endpoints() throws {
         var world = try KubernetesFixture()
         let ports = #"[{"name": "dns", "port": 80, "protocol": "UDP"}, {"name": "http", "port": 80}]"#
-        try world.add(ServiceObject.self, "shop/web", #""spec": {"ports": \#(ports), "ipFamilies": ["IPv4", "IPv6"]}"#)
+        try world.add(
+            KubernetesService.self,
+            "shop/web",
+            #""spec": {"ports": \#(ports), "ipFamilies": ["IPv4", "IPv6"]}"#
+        )
         func slice(_ name: String, _ type: String, _ endpoints: String) throws {
             let fields =
                 #""addressType": "\#(type)", "ports": [{"name": "http", "port": 8000}], "endpoints": [\#(endpoints)]"#
@@ -30,22 +34,22 @@ struct ObjectTests {
         )
         try slice("twice", "IPv4", #"{"addresses": ["10.0.0.1"], "zone": "a"}"#)
         try slice("six", "IPv6", #"{"addresses": ["fd00::1"]}"#)
-        let backends = ServicePort(service: "shop/web", port: .init(number: 80))
-            .backends(in: world.objects, by: try world.source)
+        let backends = ServicePort(serviceKey: "shop/web", port: .init(number: 80))
+            .backends(in: world.objects, using: try world.source)
         #expect(backends.map(\.name) == ["10.0.0.1:8000", "10.0.0.3:8000", "10.0.0.4:8000"])
-        #expect(backends.map(\.backup) == [nil, 1, nil] && backends.map(\.zone) == ["a", nil, "b"])
+        #expect(backends.map(\.backupLevel) == [nil, 1, nil] && backends.map(\.zone) == ["a", nil, "b"])
     }
 
     @Test("endpoint and status changes need no retranslation")
     func cheapChanges() throws {
         var world = try KubernetesFixture()
         try world.ingress("shop/a")
-        (world.objects.changes, world.objects.changedServices) = (ObjectChanges(), [])
+        (world.objects.pendingChanges, world.objects.servicesWithBackendChanges) = (KubernetesObjectChanges(), [])
         try world.add(EndpointSlice.self, "shop/one", #""addressType": "IPv4""#, metadata: Self.label)
         var ingress = world.objects.ingresses["shop/a"]
         ingress?.status = LoadBalancerStatus(loadBalancer: .init(ingress: [.init(ip: "192.0.2.1")]))
-        world.objects.set(ingress, at: "shop/a")
-        #expect(world.objects.changes.isEmpty && world.objects.changedServices == ["shop/web"])
+        world.objects.set(ingress, forKey: "shop/a")
+        #expect(world.objects.pendingChanges.isEmpty && world.objects.servicesWithBackendChanges == ["shop/web"])
     }
 
     @Test("keeps only certificates and password hashes from a Secret")
@@ -61,7 +65,7 @@ struct ObjectTests {
 
     @Test("a watch parses any chunking, resumes from the last version and relists when it expires")
     func watch() async throws {
-        let answers = [
+        let responses = [
             #"{"metadata": {"continue": "a/b"}, "items": [\#(Self.object("a", version: 1)), {"metadata": 1}]}"#,
             #"{"metadata": {"resourceVersion": "2"}, "items": [\#(Self.object("b", version: 2))]}"#,
             #"{"type": "DELETED", "object": \#(Self.object("a", version: 3))}\#n"#
@@ -70,23 +74,23 @@ struct ObjectTests {
             #"{"type": "ERROR", "object": {"code": 410, "message": "too old"}}\#n"#,
             #"{"metadata": {"resourceVersion": "9"}, "items": [\#(Self.object("c", version: 8))]}"#,
         ]
-        let store = ObjectStore()
+        let store = KubernetesObjectCache()
         let count = Atomic(0)
-        let (asked, tell) = AsyncStream.makeStream(of: (url: String, known: [String]).self)
-        var source = KubernetesSource(listeners: [])
+        let (requests, continuation) = AsyncStream.makeStream(of: (url: String, known: [String]).self)
+        var source = KubernetesSourceSettings(listenerNames: [])
         source.tokenFile = "/dev/null"
-        let server = KubernetesClient(source, variable: { _ in nil }) { request throws(APIFailure) in
-            tell.yield((request.url, store.objects.ingressClasses.keys.sorted()))
+        let server = KubernetesClient(source, variable: { _ in nil }) { request throws(KubernetesAPIError) in
+            continuation.yield((request.url, store.objects.ingressClasses.keys.sorted()))
             let number = count.add(1, ordering: .relaxed).oldValue
-            guard number < answers.count else { throw APIFailure("is away") }
-            guard let piece = request.onChunk else { return (200, Array(answers[number].utf8)) }
-            for byte in answers[number].utf8 { piece([byte]) }
+            guard number < responses.count else { throw KubernetesAPIError("is away") }
+            guard let onChunk = request.onResponseChunk else { return (200, Array(responses[number].utf8)) }
+            for byte in responses[number].utf8 { onChunk([byte]) }
             return (200, [])
         }
-        let task = Task { await ObjectWatch<IngressClass>(store: store).run(server) }
+        let task = Task { await TypedResourceWatch<IngressClass>(store: store).run(using: server) }
         defer { task.cancel() }
         var seen: [String] = []
-        for await (url, known) in asked.prefix(7) {
+        for await (url, known) in requests.prefix(7) {
             seen.append("\(url.split { "?&".contains($0) }.last ?? "") \(known.joined())")
         }
         let wanted = [
@@ -100,18 +104,18 @@ struct ObjectTests {
     func members() async throws {
         var world = try KubernetesFixture()
         for number in 0..<300 { try world.secret("shop/s\(number)", ["tls.crt": String(repeating: "c", count: 2_000)]) }
-        let (one, other) = (ObjectStore(), ObjectStore())
-        one.replace(Array(world.objects.secrets.values), isFromServer: true)
+        let (one, other) = (KubernetesObjectCache(), KubernetesObjectCache())
+        one.replaceAll(with: Array(world.objects.secrets.values), isFromAPIServer: true)
         var pages = 0
-        let isCopied = await ObjectWatch<Secret>(store: other).copyFromMember { key in
+        let isCopied = await TypedResourceWatch<Secret>(store: other).copyObjectsFromClusterMember { key in
             pages += 1
-            return ObjectWatch<Secret>(store: one).encodePage(after: key)
+            return TypedResourceWatch<Secret>(store: one).encodeClusterSyncPage(afterKey: key)
         }
         #expect(
             isCopied && pages > 3 && other.objects.secrets == world.objects.secrets
                 && !other.hasLiveWatches(["secrets"])
         )
-        one.replace([Secret](), isFromServer: false)
+        one.replaceAll(with: [Secret](), isFromAPIServer: false)
         #expect(one.objects.secrets.count == 300)
     }
 
@@ -130,8 +134,8 @@ struct ObjectTests {
             ---
             a: "
             """
-        var review = IngressReview()
-        let errors = review.read(Array(text.replacing("\n", with: "\r\n").utf8), file: "a.yaml")
+        var review = IngressCompatibilityChecker()
+        let errors = review.addManifestsReturningErrors(Array(text.replacing("\n", with: "\r\n").utf8), file: "a.yaml")
         #expect(errors.count == 1 && errors[0].hasPrefix("a.yaml:9: error: "))
         let findings = review.findings { _ in nil }
         #expect(findings.map { "\($0.name) \($0.diagnostics.count)" } == ["default/a 1", "default/b 1", "default/c 1"])

@@ -1,5 +1,6 @@
 import Glibc
 import Logging
+import TestSupport
 import Testing
 
 @testable import Logs
@@ -10,7 +11,7 @@ import Testing
         private let socket: CInt
         private let path: String
 
-        init(path: String) {
+        init(path: String) throws {
             self.path = path
             self.socket = Glibc.socket(AF_UNIX, CInt(SOCK_DGRAM.rawValue), 0)
             var address = sockaddr_un()
@@ -24,11 +25,12 @@ import Testing
                     bind(socket, $0, socklen_t(MemoryLayout<sockaddr_un>.size))
                 }
             }
-            #expect(status == 0)
+            try #require(status == 0)
         }
 
         deinit {
             close(self.socket)
+            ProcessSpawner.waitForPendingSpawn()
             unlink(self.path)
         }
 
@@ -45,23 +47,23 @@ import Testing
     @Test func come_with_their_fields_also_after_a_restart_of_the_journal() async throws {
         let directory = try PrivateDirectory()
         let path = directory.file("other")
-        var journal: Journal? = Journal(path: path)
+        var journal: Journal? = try Journal(path: path)
         let log = NodeLog(.journal, standardError: .file(directory.file("file")), journal: path)
-        let logger = Logger(label: "apus") { log.handler(label: $0) }
+        let logger = Logger(label: "apus") { log.makeLogHandler(label: $0) }
         logger.warning("backend is down", metadata: ["pool": "web"])
         let fields = ["MESSAGE=backend is down pool=web", "PRIORITY=4", "SYSLOG_IDENTIFIER=apus", "APUS_POOL=web"]
         #expect(journal?.next().map(String.init) == fields)
         journal = nil
         for number in 0..<3 { logger.info("line \(number)") }
         await until { log.errorMessage != nil }
-        journal = Journal(path: path)
+        journal = try Journal(path: path)
         for number in 0..<3 { #expect(journal?.next().first == "MESSAGE=line \(number)") }
     }
 
     @Test func are_filtered_by_one_level_for_all_loggers() async throws {
         let directory = try PrivateDirectory()
         let log = NodeLog(.file, standardError: .file(directory.file("file")), journal: "")
-        let logger = Logger(label: "apus") { log.handler(label: $0) }
+        let logger = Logger(label: "apus") { log.makeLogHandler(label: $0) }
         var quiet = logger
         quiet.logLevel = .error
         for level in [Logger.Level.info, .debug, .critical] {
@@ -71,7 +73,7 @@ import Testing
                 logger.error("error \(level)")
             }
         }
-        log.print("as it is\n")
+        log.printToStandardError("as it is\n")
         await log.flush()
         let text = try #require(directory.text(of: "file"))
         let lines = text.split(separator: "\n").map { $0.split(separator: "] ").last }

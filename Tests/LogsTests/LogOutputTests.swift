@@ -23,7 +23,7 @@ import Testing
                 output.write("line \(round).\(number)\n")
             }
             await output.close()
-            #expect(counts.current == .init())
+            #expect(counts.totals == .init())
         }
         #expect(self.directory.text(of: "file") == expected)
     }
@@ -41,7 +41,7 @@ import Testing
         // The umask of the systemd units.
         let before = umask(0o077)
         let output = LogOutput.plain(.file(self.directory.file("file")))
-        #expect(await output.waitUntilOpen() == nil)
+        #expect(await output.waitForOpenReturningError() == nil)
         umask(before)
         var status = stat()
         #expect(stat(self.directory.file("file"), &status) == 0 && status.st_mode & 0o777 == 0o640)
@@ -49,7 +49,7 @@ import Testing
 
     @Test func say_why_they_cannot_be_opened() async {
         let output = LogOutput.plain(.file(self.directory.file("missing/file")))
-        let trouble = await output.waitUntilOpen()
+        let trouble = await output.waitForOpenReturningError()
         #expect(trouble == "cannot open \(self.directory.file("missing/file")): No such file or directory")
     }
 
@@ -61,7 +61,7 @@ import Testing
         }
         let output = LogOutput.plain(.file("\(directory)/file"))
         output.write("line\n")
-        #expect(await output.waitUntilOpen() != nil)
+        #expect(await output.waitForOpenReturningError() != nil)
         #expect(mkdir(directory, 0o700) == 0)
         await until { output.unwrittenBytes == 0 }
         #expect(output.errorMessage == nil)
@@ -71,8 +71,8 @@ import Testing
     @Test func keep_the_newest_lines_and_report_the_gap() async throws {
         let reader = try self.pipe()
         let counts = LogLossCounters()
-        let place = LogOutput.Destination.file(self.directory.file("file"))
-        let output = LogOutput(place, maxBytes: 100_000, counts: counts) { Array("\($0) lost\n".utf8) }
+        let destination = LogOutput.Destination.file(self.directory.file("file"))
+        let output = LogOutput(destination, maxBytes: 100_000, counts: counts) { Array("\($0) lost\n".utf8) }
         // A pipe takes 40 lines in each page (fcntl F_GETPIPE_SZ); 20 more have to wait.
         let pages = Int(fcntl(reader.descriptor, 1_032)) / 4_096
         let first = String(repeating: "x", count: 99) + "\n"
@@ -80,7 +80,7 @@ import Testing
         await until { output.unwrittenBytes == 2_000 }
         let filling = String(repeating: "y", count: 94) + "\n"
         for number in 1_000..<3_000 { output.write("\(number) \(filling)") }
-        let lost = Int(counts.current.chunks)
+        let lost = Int(counts.totals.droppedChunks)
         #expect(lost == 1_020 && output.unwrittenBytes == 100_000)
         let lines = reader.text(until: "2999 \(filling)").split(separator: "\n")
         let gap = try #require(lines.firstIndex(of: "\(lost) lost"))
@@ -89,15 +89,19 @@ import Testing
     }
 
     @Test func limit_line_length_by_destination() throws {
-        #expect(LogOutput.Destination.file(self.directory.file("file")).maxLineLength(nil) == 32_767)
-        #expect(LogOutput.Destination.file(self.directory.file("file")).maxLineLength(10_000) == 10_000)
+        #expect(LogOutput.Destination.file(self.directory.file("file")).maxLineLength(maxMessageBytes: nil) == 32_767)
+        #expect(
+            LogOutput.Destination.file(self.directory.file("file")).maxLineLength(maxMessageBytes: 10_000) == 10_000
+        )
     }
 
     @Test func keep_the_longest_lines_of_two_nodes_apart_in_one_pipe() async throws {
         let reader = try self.pipe()
-        let place = LogOutput.Destination.file(self.directory.file("file"))
-        let outputs = (0..<2).map { _ in LogOutput.plain(place, maxBytes: 4 << 20) }
-        let lines = ["x", "y"].map { String(repeating: $0, count: place.maxLineLength(nil) - 1) + "\n" }
+        let destination = LogOutput.Destination.file(self.directory.file("file"))
+        let outputs = (0..<2).map { _ in LogOutput.plain(destination, maxBytes: 4 << 20) }
+        let lines = ["x", "y"].map {
+            String(repeating: $0, count: destination.maxLineLength(maxMessageBytes: nil) - 1) + "\n"
+        }
         // More than the pipe has room for, so that both wait for the reader again and again.
         async let text = reader.text(until: "last\n")
         for _ in 0..<300 { for (output, line) in zip(outputs, lines) { output.write(line) } }
@@ -126,7 +130,7 @@ import Testing
         async let closed: Void = output.close()
         #expect(reader.text(until: "last\n").utf8.count == 400_005)
         await closed
-        #expect(counts.current == .init())
+        #expect(counts.totals == .init())
     }
 
     @Test func do_not_block_shutdown_on_a_stalled_reader() async throws {
@@ -136,7 +140,7 @@ import Testing
         output.write(String(repeating: "x\n", count: 200_000))
         output.write("last\n")
         await output.close()
-        #expect(counts.current.chunks == 2)
+        #expect(counts.totals.droppedChunks == 2)
         withExtendedLifetime(reader) {}
     }
 
@@ -174,16 +178,16 @@ import Testing
         await until { output.errorMessage != nil }
         #expect(output.errorMessage == "cannot write: No space left on device")
         await output.close()
-        #expect(counts.current.chunks == 3 && counts.current.bytes == 15 && counts.current.failures > 0)
+        #expect(counts.totals.droppedChunks == 3 && counts.totals.droppedBytes == 15 && counts.totals.writeFailures > 0)
     }
 
     @Test func drop_lines_after_close() async {
         let counts = LogLossCounters()
         let output = LogOutput.plain(.file(self.directory.file("file")), counts: counts)
-        #expect(await output.waitUntilOpen() == nil)
+        #expect(await output.waitForOpenReturningError() == nil)
         await output.close()
         output.write("late\n")
-        #expect(counts.current == .init(chunks: 1, bytes: 5))
+        #expect(counts.totals == .init(droppedChunks: 1, droppedBytes: 5))
         #expect(self.directory.text(of: "file") == "")
     }
 }

@@ -35,16 +35,16 @@ import Testing
         (.rewriteOnNewLine, "one\ntw\ntwo\nthree\n"),
     ])
     func resumes_without_losing_a_line(continuationMode: PartialLineRecovery, expected: String) {
-        let queue = LogQueue(maxBytes: 100, reportsDroppedLines: false, counts: LogLossCounters())
+        let queue = LogQueue(maxBytes: 100, reportsDroppedLines: false, lossCounters: LogLossCounters())
         let sink = ScriptedSink([.wrote(6), .failed(ENOSPC)], continuationMode: continuationMode)
         let writer = LogWriter(queue: queue, sink: sink) { _ in [] }
         queue.append(Self.oneLine)
-        guard case .backingOff(let end) = writer.advance(now: 0) else {
+        guard case .backingOff(let end) = writer.writePending(now: 0) else {
             Issue.record("it goes on at once")
             return
         }
         #expect(queue.errorMessage == "cannot write: No space left on device" && queue.unwrittenBytes == 8)
-        guard case .backingOff = writer.advance(now: end - 1), case .idle = writer.advance(now: end) else {
+        guard case .backingOff = writer.writePending(now: end - 1), case .idle = writer.writePending(now: end) else {
             Issue.record("it goes on at another time")
             return
         }
@@ -53,24 +53,24 @@ import Testing
     }
 
     @Test func begins_a_new_file_with_a_whole_line() {
-        let queue = LogQueue(maxBytes: 100, reportsDroppedLines: false, counts: LogLossCounters())
+        let queue = LogQueue(maxBytes: 100, reportsDroppedLines: false, lossCounters: LogLossCounters())
         let sink = ScriptedSink([.wrote(6), .failed(ENOSPC)], continuationMode: .rewriteOnNewLine)
         let writer = LogWriter(queue: queue, sink: sink) { _ in [] }
         queue.append(Self.oneLine)
-        _ = writer.advance(now: 0)
-        queue.reopen()
-        _ = writer.advance(now: 1)
+        _ = writer.writePending(now: 0)
+        queue.requestReopen()
+        _ = writer.writePending(now: 1)
         #expect(sink.text == "one\ntw(new file)two\nthree\n")
     }
 
     @Test func shrinks_its_queue_while_writes_fail() {
         let counts = LogLossCounters()
-        let queue = LogQueue(maxBytes: 64 << 20, reportsDroppedLines: false, counts: counts)
+        let queue = LogQueue(maxBytes: 64 << 20, reportsDroppedLines: false, lossCounters: counts)
         let writer = LogWriter(queue: queue, sink: ScriptedSink([.failed(ENOSPC)], continuationMode: .rest)) { _ in [] }
-        let piece = [UInt8](repeating: UInt8(ascii: "x"), count: 1 << 18)
-        for _ in 0..<20 { queue.append(piece) }
-        #expect(counts.current.chunks == 0)
-        _ = writer.advance(now: 0)
-        #expect(counts.current.chunks == 16 && queue.unwrittenBytes == LogQueue.maxBytesWhileFailing)
+        let chunk = [UInt8](repeating: UInt8(ascii: "x"), count: 1 << 18)
+        for _ in 0..<20 { queue.append(chunk) }
+        #expect(counts.totals.droppedChunks == 0)
+        _ = writer.writePending(now: 0)
+        #expect(counts.totals.droppedChunks == 16 && queue.unwrittenBytes == LogQueue.maxBytesWhileWritesFail)
     }
 }

@@ -6,14 +6,14 @@ import Testing
 @Suite("Diagnostic log messages") struct NodeLogMessageTests {
     private static let message = NodeLogMessage(
         level: .notice,
-        label: "apus",
-        source: "Proxy",
+        loggerLabel: "apus",
+        sourceModule: "Proxy",
         text: "backend is down",
         metadata: ["node": "lb-1", "reason": "status 500", "backend": "10.0.0.1:80", "pool": "web"]
     )
 
     private func text(_ message: NodeLogMessage, _ form: NodeLogMessage.Format) -> String {
-        String(decoding: message.bytes(as: form), as: UTF8.self)
+        String(decoding: message.rendered(as: form), as: UTF8.self)
     }
 
     @Test func have_time_and_fields_first_in_files() throws {
@@ -79,9 +79,9 @@ import Testing
     func keep_all_fields_where_a_line_has_a_limit(form: NodeLogMessage.Format) {
         var message = Self.message
         let whole = self.text(message, form)
-        #expect(message.bytes(as: form, maxLine: 200) == message.bytes(as: form))
+        #expect(message.rendered(as: form, maxLineBytes: 200) == message.rendered(as: form))
         message.metadata["reason"] = "\(String(repeating: "\u{1B}é", count: 1_000)) "
-        let line = String(decoding: message.bytes(as: form, maxLine: 200), as: UTF8.self)
+        let line = String(decoding: message.rendered(as: form, maxLineBytes: 200), as: UTF8.self)
         // The severity in front is not a part of the text.
         #expect((190...203).contains(line.utf8.count) && line.hasSuffix("\n"), "\(line)")
         #expect(line.contains(#"\u{1b}é…"#) || line.contains(#"é\u{1b}…"#), "\(line)")
@@ -95,6 +95,6 @@ import Testing
         message.metadata = ["client": "192.0.2.7", "listener": "web"]
         let recent = RecentLogMessages()
         recent.record(message)
-        #expect(recent.all.map(\.text) == ["backend is down listener=web"])
+        #expect(recent.retainedMessages.map(\.text) == ["backend is down listener=web"])
     }
 }

@@ -1,4 +1,5 @@
 import Glibc
+import TestSupport
 import Testing
 
 @testable import Logs
@@ -9,7 +10,7 @@ final class PrivateDirectory {
 
     init() throws {
         var template = Array("/tmp/apus-logs-XXXXXX".utf8CString)
-        guard let path = mkdtemp(&template) else { throw LogFailure(subject: "mkdtemp", errno: errno) }
+        guard let path = mkdtemp(&template) else { throw LogDestinationError(failedOperation: "mkdtemp", errno: errno) }
         self.path = String(cString: path)
     }
 
@@ -38,7 +39,10 @@ final class Reader: Sendable {
         self.descriptor = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC)
     }
 
-    deinit { close(self.descriptor) }
+    deinit {
+        close(self.descriptor)
+        ProcessSpawner.waitForPendingSpawn()
+    }
 
     /// Reads until the received text ends with these words.
     func text(until end: String) -> String {

@@ -1,6 +1,7 @@
 import Base
 import Glibc
 import Logging
+import TestSupport
 import Testing
 
 @testable import Logs
@@ -12,45 +13,54 @@ import Testing
         let port: Int
 
         /// Binds an IP socket to an ephemeral port or to the given one.
-        init(_ kind: __socket_type, port: Int = 0) {
-            self.socket = Glibc.socket(AF_INET, CInt(kind.rawValue), 0)
-            var one: CInt = 1
-            setsockopt(self.socket, SOL_SOCKET, SO_REUSEADDR, &one, socklen_t(MemoryLayout<CInt>.size))
-            var address = sockaddr_in()
-            address.sin_family = sa_family_t(AF_INET)
-            address.sin_port = in_port_t(port).bigEndian
-            address.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
-            var length = socklen_t(MemoryLayout<sockaddr_in>.size)
-            let socket = self.socket
-            withUnsafeMutablePointer(to: &address) { pointer in
-                pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                    #expect(bind(socket, $0, length) == 0)
-                    getsockname(socket, $0, &length)
-                }
-            }
-            self.port = Int(in_port_t(bigEndian: address.sin_port))
-            if kind == SOCK_STREAM { listen(self.socket, 8) }
+        init(_ kind: __socket_type, port: Int = 0) throws {
+            let address = try BlockingHostResolver.addresses(of: "127.0.0.1", port: port)[0]
+            let socket = Glibc.socket(AF_INET, CInt(kind.rawValue | SOCK_CLOEXEC.rawValue), 0)
+            // Only a reserved port is shared: with this option, two UDP sockets can get the same ephemeral port.
+            var isReusable: CInt = port == 0 ? 0 : 1
+            setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &isReusable, socklen_t(MemoryLayout<CInt>.size))
+            let status = address.withSockAddr { bind(socket, $0, $1) }
+            try #require(status == 0)
+            if kind == SOCK_STREAM { try #require(listen(socket, 8) == 0) }
+            self.socket = socket
+            self.port = Int(SocketAddressBytes(boundTo: socket)?.ipComponents?.port ?? 0)
         }
 
         /// Binds a Unix socket.
-        init(path: String) {
-            self.socket = Glibc.socket(AF_UNIX, CInt(SOCK_DGRAM.rawValue), 0)
+        init(path: String) throws {
+            let socket = Glibc.socket(AF_UNIX, CInt(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+            let status = SocketAddressBytes(unixPath: path)?.withSockAddr { bind(socket, $0, $1) }
+            try #require(status == 0)
+            self.socket = socket
             self.port = 0
-            let socket = self.socket
-            #expect(SocketAddressBytes(unixPath: path)?.withSockAddr { bind(socket, $0, $1) } == 0)
         }
 
         deinit { close(self.socket) }
 
-        /// The next message.
-        func next() -> String { Self.next(of: self.socket) }
+        /// Accepts the next connection, which the caller must close.
+        func accept() throws -> CInt {
+            try Self.waitUntilReadable(self.socket)
+            let connection = Glibc.accept(self.socket, nil, nil)
+            try #require(connection >= 0)
+            return connection
+        }
 
-        static func next(of socket: CInt) -> String {
+        private static func waitUntilReadable(_ socket: CInt) throws {
             var wanted = pollfd(fd: socket, events: Int16(POLLIN), revents: 0)
-            guard poll(&wanted, 1, 20_000) == 1 else { return "(nothing came)" }
+            var count = poll(&wanted, 1, 60_000)
+            while count < 0, errno == EINTR { count = poll(&wanted, 1, 60_000) }
+            try #require(count == 1, "the syslog server received nothing")
+        }
+
+        /// The next message.
+        func next() throws -> String { try Self.next(of: self.socket) }
+
+        static func next(of socket: CInt) throws -> String {
+            try Self.waitUntilReadable(socket)
             var bytes = [UInt8](repeating: 0, count: 65_536)
             let count = recv(socket, &bytes, bytes.count, 0)
-            return String(decoding: bytes[..<max(0, count)], as: UTF8.self)
+            try #require(count > 0)
+            return String(decoding: bytes[..<count], as: UTF8.self)
         }
     }
 
@@ -59,7 +69,7 @@ import Testing
     }
 
     @Test func each_line_is_a_datagram() throws {
-        let server = Server(SOCK_DGRAM)
+        let server = try Server(SOCK_DGRAM)
         let output = self.output(.udp("127.0.0.1", port: server.port))
         output.write("first\n<0>second\n")
         let form = #/<134>1 \d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ \S+ edge \d+ - - (.*)/#
@@ -70,7 +80,7 @@ import Testing
 
     @Test func a_local_socket_gets_rfc_3164() throws {
         let directory = try PrivateDirectory()
-        let server = Server(path: directory.file("other"))
+        let server = try Server(path: directory.file("other"))
         self.output(.unix(directory.file("other"))).write("line\n")
         let form = #/<134>[A-Z][a-z]{2} [ \d]\d \d\d:\d\d:\d\d edge\[\d+\]: line/#
         #expect(try form.wholeMatch(in: server.next()) != nil)
@@ -83,7 +93,7 @@ import Testing
         let size = wanted ?? 8_096
         for address in [SyslogServer.Address.unix(directory.file("other")), .udp("a", port: 1), .tcp("a", port: 1)] {
             let server = SyslogServer(address, facility: 16, tag: "edge")
-            let maxLine = LogOutput.Destination.syslog(server).maxLineLength(wanted)
+            let maxLine = LogOutput.Destination.syslog(server).maxLineLength(maxMessageBytes: wanted)
             var form = SyslogFormatter(server, hasSeverities: false)
             var message = form.message(for: [UInt8](repeating: UInt8(ascii: "x"), count: maxLine - 1))[...]
             if case .tcp = address {
@@ -97,31 +107,36 @@ import Testing
     }
 
     @Test func tcp_messages_are_length_prefixed_and_survive_a_restart() async throws {
-        var server: Server? = Server(SOCK_STREAM)
-        let port = try #require(server?.port)
+        let reservation = try RefusingPort()
+        defer { withExtendedLifetime(reservation) {} }
+        let port = reservation.number
+        var server: Server? = try Server(SOCK_STREAM, port: port)
         let output = self.output(.tcp("127.0.0.1", port: port))
         output.write("one\n")
-        let first = accept(try #require(server?.socket), nil, nil)
-        let message = Server.next(of: first)
+        let accepted = try server?.accept()
+        let first = try #require(accepted)
+        let message = try Server.next(of: first)
         let length = try #require(message.split(separator: " ").first.flatMap { Int($0) })
         #expect(message.utf8.count == length + "\(length) ".utf8.count && message.hasSuffix(" - - one"))
         server = nil
         close(first)
+        ProcessSpawner.waitForPendingSpawn()
         output.write("two\n")
         await until { output.errorMessage != nil }
-        let next = Server(SOCK_STREAM, port: port)
-        let second = accept(next.socket, nil, nil)
-        #expect(Server.next(of: second).hasSuffix(" - - two"))
-        close(second)
+        let next = try Server(SOCK_STREAM, port: port)
+        let second = try next.accept()
+        defer { close(second) }
+        let resent = try Server.next(of: second)
+        #expect(resent.hasSuffix(" - - two"))
     }
 
     @Test(arguments: [SOCK_STREAM, SOCK_DGRAM], [[0, 1], [1, 0], [0, 0, 1]])
     func the_addresses_of_a_server_are_tried_in_turn(kind: __socket_type, listening: [Int]) throws {
-        let server = Server(kind)
+        let server = try Server(kind)
         // All of 127.0.0.0/8 is this host; at the others nobody listens.
         let addresses = try listening.enumerated().map { index, isHere in
             let host = isHere == 1 ? "127.0.0.1" : "127.0.0.\(index + 2)"
-            return try #require(try HostLookup.addresses(of: host, port: server.port).first)
+            return try #require(try BlockingHostResolver.addresses(of: host, port: server.port).first)
         }
         let address: SyslogServer.Address =
             kind == SOCK_STREAM ? .tcp("log.test", port: server.port) : .udp("log.test", port: server.port)
@@ -133,34 +148,35 @@ import Testing
                 result = Array("\(number)\n".utf8).withUnsafeBytes { sink.write($0) }
                 if case .full(let socket) = result {
                     var wanted = pollfd(fd: socket, events: Int16(POLLOUT), revents: 0)
-                    #expect(poll(&wanted, 1, 20_000) == 1)
+                    try #require(poll(&wanted, 1, 20_000) == 1)
                 } else {
                     try #require(result == .wrote(2))
                 }
             }
         }
-        let source = kind == SOCK_STREAM ? accept(server.socket, nil, nil) : server.socket
+        let source = try kind == SOCK_STREAM ? server.accept() : server.socket
+        defer { if source != server.socket { close(source) } }
         var came = ""
-        while !came.hasSuffix("- 3") { came += Server.next(of: source) }
+        while !came.hasSuffix("- 3") { came += try Server.next(of: source) }
         #expect(came.matches(of: /- - (\d)/).map(\.output.1) == ["1", "2", "3"])
         sink.close()
     }
 
     @Test func messages_of_the_node_go_there_too_with_their_severity() throws {
         let directory = try PrivateDirectory()
-        let server = Server(SOCK_DGRAM)
+        let server = try Server(SOCK_DGRAM)
         let log = NodeLog(.file, standardError: .file(directory.file("file")), journal: "")
         log.setSyslogServer(SyslogServer(.udp("127.0.0.1", port: server.port), facility: 3, tag: "apus"))
-        let logger = Logger(label: "apus") { log.handler(label: $0) }
+        let logger = Logger(label: "apus") { log.makeLogHandler(label: $0) }
         logger.warning("backend is down", metadata: ["pool": "web"])
-        let message = server.next()
+        let message = try server.next()
         #expect(message.hasPrefix("<28>1 ") && message.hasSuffix(" - - backend is down pool=web"))
         log.setSyslogServer(
             SyslogServer(.udp("127.0.0.1", port: server.port), facility: 3, tag: "apus"),
-            maxMessage: 1_024
+            maxMessageBytes: 1_024
         )
         logger.warning("backend is down", metadata: ["reason": "\(String(repeating: "x", count: 2_000))", "zone": "a"])
-        let long = server.next()
+        let long = try server.next()
         #expect(long.utf8.count == 1_024 && long.hasSuffix("xx… zone=a") && long.contains(" backend is down reason=xx"))
     }
 }

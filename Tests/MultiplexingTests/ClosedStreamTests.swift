@@ -83,7 +83,7 @@ struct ClosedStreamTests {
         client.serve = { stream in stream.write("HTTP/1.1 204 No Content\r\n\r\n") }
         client.send(wrong.frames.flatMap(\.bytes))
         // Abandon malformed requests, as the proxy does.
-        for stream in client.streams where stream.events.contains(.malformed) { stream.stream?.abandon() }
+        for stream in client.streams where stream.events.contains(.malformed) { stream.stream?.resetIfStillOpen() }
         client.read()
         let code = client.goAwayCode ?? client.response(1).reset
         #expect(code.map(wrong.codes.contains) == true, "\(code ?? -1)")
@@ -131,7 +131,7 @@ struct ClosedStreamTests {
         let ids = Array(stride(from: 1, to: 20, by: 2))
         for id in ids { client.begin(id) }
         #expect(ids.allSatisfy { client.response($0).isComplete })
-        #expect(ids.allSatisfy { nghttp2_session_find_stream(client.session.handle, Int32($0)) == nil })
+        #expect(ids.allSatisfy { nghttp2_session_find_stream(client.session.nghttp2Session, Int32($0)) == nil })
     }
 
     @Test("reserved bits, unknown codes and unsolicited ACKs are ignored")

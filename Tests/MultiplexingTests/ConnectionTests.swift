@@ -129,10 +129,10 @@ struct ConnectionTests {
     func settings() {
         let client = FramePeer(limits: HeadLimits(headerSize: 2_048, headerCount: 10), streams: 3)
         let payload = client.frames.first?.payload ?? []
-        let told = stride(from: 0, to: payload.count, by: 6).map {
+        let advertised = stride(from: 0, to: payload.count, by: 6).map {
             (Int(payload[$0 + 1]), client.frames[0].number(at: $0 + 2))
         }
-        #expect(Dictionary(uniqueKeysWithValues: told) == [3: 3, 6: 2_048 + 320, 8: 1])
+        #expect(Dictionary(uniqueKeysWithValues: advertised) == [3: 3, 6: 2_048 + 320, 8: 1])
     }
 
     @Test("excess streams are refused, and close the connection once SETTINGS is acknowledged")
@@ -146,7 +146,7 @@ struct ConnectionTests {
     }
 
     @Test("frames may come byte by byte, and sections in many parts")
-    func pieces() {
+    func splitInput() {
         let client = FramePeer()
         client.readSize = 1
         client.send(Self.frame(1, 1, Array(Self.block.prefix(5)), flags: 1))
@@ -162,18 +162,18 @@ struct ConnectionTests {
     func goAway() {
         let client = FramePeer()
         client.begin(1)
-        client.session.sendGoAway(lastStreamID: .max)
+        client.session.sendGoAway(lastAcceptedStreamID: .max)
         client.read()
         client.begin(3)
         #expect(client.goAwayCode == 0 && client.streams.count == 2)
         client.session.rejectsNewStreams = true
-        client.session.sendGoAway(lastStreamID: client.session.lastStreamID)
+        client.session.sendGoAway(lastAcceptedStreamID: client.session.lastAcceptedStreamID)
         client.begin(5)
         #expect(client.frames.last?.number() == 3 && client.response(5).reset == 7 && client.streams.count == 2)
         client.streams[1].write("HTTP/1.1 204 No Content\r\n\r\n")
         client.read()
         #expect(client.response(3).isComplete)
-        client.session.end(.noError)
+        client.session.closeConnection(with: .noError)
         client.read()
         #expect(client.session.isTerminated)
     }
@@ -184,11 +184,13 @@ struct ConnectionTests {
         backend.send(Frame(type: Frame.Kind.settings))
         let streams = (0..<3).map { _ in backend.sendRequest("GET / HTTP/1.1\r\nHost: a\r\n\r\n") }
         backend.send(Self.frame(7, 0, Frame.number(3, 4) + Frame.number(0, 4)))
-        #expect(streams.map(\.stream?.closeCode) == [nil, nil, .refusedStream] && backend.session.hasReceivedGoAway)
+        #expect(
+            streams.map(\.stream?.closeErrorCode) == [nil, nil, .refusedStream] && backend.session.hasReceivedGoAway
+        )
         let late = backend.sendRequest("GET / HTTP/1.1\r\nHost: a\r\n\r\n")
-        #expect(late.stream?.closeCode == .refusedStream)
+        #expect(late.stream?.closeErrorCode == .refusedStream)
         backend.begin(1, [(":status", "204")])
-        #expect(streams[0].events.contains(.complete))
+        #expect(streams[0].events.contains(.inboundMessageComplete))
         backend.session.connectionEnded()
         #expect(streams[1].events.contains(.closed) && backend.session.streams.isEmpty)
     }

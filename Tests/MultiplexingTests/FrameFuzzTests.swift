@@ -60,7 +60,7 @@ import Testing
     static func use(_ user: TestStream, _ generator: inout FuzzInputGenerator) {
         switch generator.below(12) {
         case 0: user.stream?.inboundBytesConsumed()
-        case 1: user.stream?.abandon()
+        case 1: user.stream?.resetIfStillOpen()
         case 2: user.write("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
         case 3: user.write("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n")
         case 4: user.write("HTTP/1.1 204 No Content\r\nX: y\r\n\r\n")
@@ -96,7 +96,7 @@ import Testing
                 try #require(user.events.contains(.closed))
                 if user.stream?.violation == nil { try Self.checkRequest(user) }
             }
-            requests += client.streams.filter { $0.events.contains(.complete) }.count
+            requests += client.streams.filter { $0.events.contains(.inboundMessageComplete) }.count
             if client.goAwayCode != nil { goodbyes += 1 }
         }
         #expect(requests > 100 && goodbyes > 100, "\(requests) requests, \(goodbyes) goodbyes")
@@ -109,7 +109,7 @@ import Testing
             let limits = HeadLimits(headerSize: 32_768, headerCount: 100)
             guard case .complete(let length) = parser.parseRequest(raw, limits: limits) else { return }
             let rest = UnsafeRawBufferPointer(rebasing: raw[length...])
-            let isComplete = user.events.contains(.complete)
+            let isComplete = user.events.contains(.inboundMessageComplete)
             switch parser.request.framing {
             case .none: try #require(rest.isEmpty || parser.request.hasUpgrade)
             case .length(let count):
@@ -122,10 +122,10 @@ import Testing
     /// Whether the bytes are exactly one complete chunked body.
     private static func isChunked(_ bytes: UnsafeRawBufferPointer) throws -> Bool {
         var (decoder, rest) = (ChunkedDecoder(), bytes)
-        decoder.trailers = .http2Output
+        decoder.trailerRules = .forSendingOverHTTP2
         while true {
             let count: Int
-            switch decoder.next(rest) {
+            switch decoder.decodeNext(rest) {
             case .data(let used), .framing(let used), .nonCanonicalSizeLine(let used, _), .repaired(let used, _),
                 .drop(let used):
                 count = used
@@ -171,7 +171,7 @@ import Testing
             }
             backend.session.connectionEnded()
             for user in backend.streams { try #require(user.events.contains(.closed)) }
-            responses += backend.streams.filter { $0.events.contains(.complete) }.count
+            responses += backend.streams.filter { $0.events.contains(.inboundMessageComplete) }.count
         }
         #expect(responses > 40, "\(responses) answers")
     }
@@ -185,14 +185,14 @@ import Testing
                 forwardsOutput: true
             )
             let server = FramePeer(joining: client)
-            let (question, response) = (Self.message(&generator), Self.message(&generator))
+            let (request, response) = (Self.message(&generator), Self.message(&generator))
             server.serve = { $0.write("HTTP/1.1 200 OK\r\n" + response) }
-            let user = client.sendRequest("POST /a HTTP/1.1\r\nHost: a.example\r\n" + question)
+            let user = client.sendRequest("POST /a HTTP/1.1\r\nHost: a.example\r\n" + request)
             for _ in 0..<2_000 where !user.events.contains(.closed) { server.exchange(with: client) }
-            let asked = try #require(server.streams.first)
-            try #require(Self.meaning(asked.string) == Self.meaning(question))
+            let requestStream = try #require(server.streams.first)
+            try #require(Self.meaning(requestStream.string) == Self.meaning(request))
             try #require(Self.meaning(user.string) == Self.meaning(response))
-            try #require(user.events.contains(.complete) && user.stream?.violation == nil)
+            try #require(user.events.contains(.inboundMessageComplete) && user.stream?.violation == nil)
         }
     }
 

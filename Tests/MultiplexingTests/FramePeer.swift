@@ -4,9 +4,9 @@ import TestSupport
 @testable import Multiplexing
 
 /// A stream delegate that records inbound bytes and buffers the outbound body.
-final class TestStream: MessageStreamDelegate {
+final class TestStream: MultiplexedHTTPStreamDelegate {
     /// The stream; nil until it is known.
-    var stream: MessageStream?
+    var stream: MultiplexedHTTPStream?
     private(set) var text: [UInt8] = []
     private(set) var events: StreamEvents = []
     private var waiting: [UInt8] = []
@@ -16,7 +16,7 @@ final class TestStream: MessageStreamDelegate {
     var pendingOutboundBytes: Int { self.waiting.count }
     var string: String { String(decoding: self.text, as: UTF8.self) }
 
-    func bufferInbound(_ text: UnsafeRawBufferPointer) { self.text += text }
+    func bufferInbound(_ bytes: UnsafeRawBufferPointer) { self.text += bytes }
 
     func drainOutbound(into target: UnsafeMutableRawBufferPointer) {
         target.copyBytes(from: self.waiting.prefix(target.count))
@@ -52,7 +52,7 @@ final class TestStream: MessageStreamDelegate {
 }
 
 /// A session together with a scripted peer that sends raw frames.
-final class FramePeer: StreamSessionDelegate {
+final class FramePeer: StreamDelegateFactory {
     /// The frames received on one stream.
     struct ReceivedMessage: Equatable {
         var sections: [TestHeaderList] = []
@@ -104,7 +104,7 @@ final class FramePeer: StreamSessionDelegate {
             maxConcurrentStreams: streams,
             supportsExtendedConnect: takesTunnels
         )
-        let workspace = HeaderBufferPool(randomWord: { 0x0123_4567_89AB_CDEF })
+        let workspace = HeaderBufferPool(nextRandomUInt64: { 0x0123_4567_89AB_CDEF })
         self.session = HTTP2Session(configuration, isSecure: true, bufferPool: workspace)
         self.session.delegate = self
         let payload = settings.flatMap { Frame.number($0.0, 2) + Frame.number($0.1, 4) }
@@ -114,9 +114,17 @@ final class FramePeer: StreamSessionDelegate {
     /// Acts as the backend of a client session.
     ///
     /// With `forwardsOutput`, the output is kept for another session.
-    init(responseLimits limits: HeadLimits, window: Int = StreamReceiveWindow.fullSize, forwardsOutput: Bool = false) {
+    init(
+        responseLimits limits: HeadLimits,
+        window: Int = StreamReceiveWindow.maxSizeWithoutReservation,
+        forwardsOutput: Bool = false
+    ) {
         let configuration = HTTP2Configuration(responseLimits: limits, window: window)
-        self.session = HTTP2Session(configuration, isSecure: false, bufferPool: HeaderBufferPool(randomWord: { 0 }))
+        self.session = HTTP2Session(
+            configuration,
+            isSecure: false,
+            bufferPool: HeaderBufferPool(nextRandomUInt64: { 0 })
+        )
         self.forwardsOutput = forwardsOutput
         self.read()
     }
@@ -129,7 +137,11 @@ final class FramePeer: StreamSessionDelegate {
             maxConcurrentStreams: 100,
             supportsExtendedConnect: false
         )
-        self.session = HTTP2Session(configuration, isSecure: false, bufferPool: HeaderBufferPool(randomWord: { 0 }))
+        self.session = HTTP2Session(
+            configuration,
+            isSecure: false,
+            bufferPool: HeaderBufferPool(nextRandomUInt64: { 0 })
+        )
         self.session.delegate = self
         self.forwardsOutput = true
     }
@@ -162,7 +174,7 @@ final class FramePeer: StreamSessionDelegate {
         return user
     }
 
-    func makeDelegate(for stream: MessageStream) -> any MessageStreamDelegate {
+    func makeDelegate(for stream: MultiplexedHTTPStream) -> any MultiplexedHTTPStreamDelegate {
         let user = TestStream()
         user.stream = stream
         self.streams.append(user)
@@ -175,9 +187,9 @@ final class FramePeer: StreamSessionDelegate {
     func send(_ bytes: [UInt8]) {
         var rest = bytes[...]
         while !rest.isEmpty {
-            let piece = Array(rest.prefix(self.readSize))
-            rest = rest.dropFirst(piece.count)
-            piece.withUnsafeBytes { self.session.receive($0, now: self.now) }
+            let chunk = Array(rest.prefix(self.readSize))
+            rest = rest.dropFirst(chunk.count)
+            chunk.withUnsafeBytes { self.session.receive($0, now: self.now) }
             self.session.dispatchEvents()
             self.serveComplete()
             self.read()
@@ -186,7 +198,7 @@ final class FramePeer: StreamSessionDelegate {
 
     private func serveComplete() {
         guard let serve = self.serve else { return }
-        for stream in self.streams where stream.events.contains(.complete) {
+        for stream in self.streams where stream.events.contains(.inboundMessageComplete) {
             if self.served.insert(ObjectIdentifier(stream)).inserted { serve(stream) }
         }
     }

@@ -10,7 +10,7 @@ struct RequestTests {
 
     /// The translated request, or its error.
     private func outcome(_ headers: [(String, String)], isLast: Bool = true) -> (
-        text: String, fault: HeaderSectionError?
+        text: String, failure: HeaderSectionError?
     ) {
         let client = FramePeer()
         client.begin(1, headers, isLast: isLast)
@@ -51,7 +51,7 @@ struct RequestTests {
             let both = outcome(Self.line + [("host", host)]).text
             #expect(both.contains("\r\nHost: a.example\r\n") && !both.contains("host:"))
         }
-        #expect(outcome(Self.line + [("host", "a.example:80")]).fault == .differingHosts)
+        #expect(outcome(Self.line + [("host", "a.example:80")]).failure == .differingHosts)
     }
 
     private static let connect = [(":method", "CONNECT"), (":protocol", "WebSocket")] + line.dropFirst()
@@ -71,9 +71,9 @@ struct RequestTests {
         for name in ["", "a, b", "a b", "a/", "a/b/c"] {
             var headers = Self.connect
             headers[1].1 = name
-            #expect(outcome(headers, isLast: false).fault == .malformedValue, "\(name)")
+            #expect(outcome(headers, isLast: false).failure == .malformedValue, "\(name)")
         }
-        #expect(outcome(Self.connect + [("content-length", "0")], isLast: false).fault == .malformedLength)
+        #expect(outcome(Self.connect + [("content-length", "0")], isLast: false).failure == .malformedLength)
     }
 
     /// A header section that must be rejected.
@@ -189,13 +189,13 @@ struct RequestTests {
     @Test("a GET without END_STREAM is chunked only if data or trailers follow", arguments: 0..<3)
     func pendingHead(kind: Int) {
         let client = FramePeer()
-        client.session.waitsForEndOfRequest = true
+        client.session.buffersHeadUntilEndStream = true
         client.begin(1, isLast: false)
-        #expect(client.streams[0].events == .headPending)
+        #expect(client.streams[0].events == .requestHeadBuffered)
         if kind == 2 { client.begin(1, [("x", "1")]) } else { client.sendData(["", "a"][kind], on: 1, isLast: true) }
         let endings = ["a.example", "chunked\r\n\r\n1\r\na\r\n0", "chunked\r\n\r\n0\r\nx: 1"]
         #expect(client.streams[0].string.hasSuffix(endings[kind] + "\r\n\r\n"))
-        #expect(client.streams[0].events.contains(.complete))
+        #expect(client.streams[0].events.contains(.inboundMessageComplete))
     }
 
     @Test(
@@ -204,7 +204,7 @@ struct RequestTests {
     )
     func announcedBody(name: String, value: String) {
         let client = FramePeer()
-        client.session.waitsForEndOfRequest = true
+        client.session.buffersHeadUntilEndStream = true
         client.begin(1, Self.line + [(name, value)], isLast: false)
         #expect(client.streams[0].events == .readable)
     }
@@ -218,9 +218,12 @@ struct RequestTests {
         #expect(client.streams[0].string.hasSuffix("\r\n\r\n3\r\nabc\r\n0\r\nx-sum: 1\r\n\r\n"))
         client.begin(3, Self.line + [("content-length", "5")], isLast: false)
         client.sendData("ab", on: 3)
-        #expect(!client.streams[1].events.contains(.complete))
+        #expect(!client.streams[1].events.contains(.inboundMessageComplete))
         client.sendData("cde", on: 3, isLast: true)
-        #expect(client.streams[1].string.hasSuffix("\r\n\r\nabcde") && client.streams[1].events.contains(.complete))
+        #expect(
+            client.streams[1].string.hasSuffix("\r\n\r\nabcde")
+                && client.streams[1].events.contains(.inboundMessageComplete)
+        )
     }
 
     @Test("a body with the wrong length or ending is an error", arguments: 0..<5)

@@ -42,7 +42,7 @@ struct ResponseTests {
         backend.sendData("hello", on: 1)
         backend.begin(1, [("grpc-status", "0")])
         #expect(stream.string.hasSuffix("chunked\r\n\(Self.end)5\r\nhello\r\n0\r\ngrpc-status: 0\r\n\r\n"))
-        #expect(stream.events.contains(.complete) && stream.events.contains(.closed))
+        #expect(stream.events.contains(.inboundMessageComplete) && stream.events.contains(.closed))
     }
 
     @Test("extended CONNECT waits for backend support, and a 2xx becomes a 101")
@@ -55,8 +55,11 @@ struct ResponseTests {
         )
         #expect(backend.response(1).sections.isEmpty)
         backend.send(Frame(type: Frame.Kind.settings, payload: [0, 8, 0, 0, 0, 1]))
-        let asked = backend.response(1).sections.first
-        #expect(asked?.first(name: ":method") == "CONNECT" && asked?.first(name: ":protocol") == "websocket")
+        let requestHeaders = backend.response(1).sections.first
+        #expect(
+            requestHeaders?.first(name: ":method") == "CONNECT"
+                && requestHeaders?.first(name: ":protocol") == "websocket"
+        )
         backend.begin(1, [(":status", "200"), ("x-a", "1")], isLast: false)
         let lines = [
             "HTTP/1.1 101 Switching Protocols", "x-a: 1", "Connection: Upgrade", "Upgrade: websocket",

@@ -15,7 +15,7 @@ struct WindowGrowthTests {
         init(isBackend: Bool = false, budget: ReceiveWindowBudget) {
             self.peer = isBackend ? FramePeer(responseLimits: .responseDefault) : FramePeer()
             self.initialWindow = isBackend ? 262_144 : 65_535
-            self.peer.session.windowBudget = budget
+            self.peer.session.receiveWindowBudget = budget
             if isBackend {
                 _ = self.peer.sendRequest("GET / HTTP/1.1\r\nHost: a\r\n\r\n")
                 self.peer.send(
@@ -59,7 +59,7 @@ struct WindowGrowthTests {
     func growth(isBackend: Bool) {
         let sender = Sender(isBackend: isBackend, budget: self.budget)
         for (usage, reserved) in [(0.1, 2 << 20), (0.85, 0), (0.1, 2 << 20)] {
-            self.budget.update(memoryLimit: 64 << 20, usage: usage)
+            self.budget.update(memoryLimit: 64 << 20, usedFraction: usage)
             sender.run(rounds: 4)
             #expect(sender.credit == 262_144 + reserved && self.budget.reservedBytes == reserved)
         }
@@ -79,7 +79,7 @@ struct WindowGrowthTests {
     func shares() {
         var reservations = [0, 0, 0]
         for turn in 0..<60 {
-            reservations[turn % 3] += self.budget.adjust(reservations[turn % 3], within: .min ... .max)
+            reservations[turn % 3] += self.budget.adjustReservation(reservations[turn % 3], byAmountIn: .min ... .max)
         }
         #expect(reservations.allSatisfy { abs($0 - 1 << 20) < 100 })
     }

@@ -41,14 +41,14 @@ struct WindowTests {
         let client = FramePeer()
         #expect(client.granted(0) == (1 << 20) - 65_535)
         client.begin(1, isLast: false)
-        let piece = String(repeating: "x", count: 16_000)
-        for _ in 0..<4 { client.sendData(piece, on: 1) }
+        let chunk = String(repeating: "x", count: 16_000)
+        for _ in 0..<4 { client.sendData(chunk, on: 1) }
         #expect(client.granted(1) == 0)
         client.streams[0].stream?.inboundBytesConsumed()
         client.read()
         #expect(client.granted(1) == 64_000)
         for _ in 0..<4 {
-            client.sendData(piece, on: 1)
+            client.sendData(chunk, on: 1)
             client.streams[0].stream?.inboundBytesConsumed()
             client.read()
         }

@@ -23,10 +23,10 @@ struct AccessLogReloadTests {
 
     @Test("a reload changes path and format, and in-flight requests are logged with the old ones")
     func changes() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                if request.target == "/slow" { try gate.wait() }
+                if request.target == "/slow" { try latch.wait() }
                 try connection.send(RawResponse.ok())
             }
         }
@@ -50,7 +50,7 @@ struct AccessLogReloadTests {
             }
             try await node.reload(self.yaml(backend, "{}"))
             #expect(try node.get("/unheard").status == 200)
-            gate.open()
+            latch.open()
             #expect(try slow.response().status == 200)
             try await self.until("old", in: directory, contains: #""target":"/slow""#)
             await node.beginShutdown()

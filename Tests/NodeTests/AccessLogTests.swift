@@ -83,8 +83,8 @@ struct AccessLogTests {
         #expect(line.bytes_in == 8)
         #expect(line.bytes_out == whole.utf8.count)
         #expect(line.time.count == 24 && line.time.hasSuffix("Z") && line.time.contains("T"))
-        let (sent, answered) = (try #require(line.sent_ms), try #require(line.answered_ms))
-        #expect(0 <= sent && sent <= answered && answered <= line.total_ms)
+        let (sent, responded) = (try #require(line.sent_ms), try #require(line.answered_ms))
+        #expect(0 <= sent && sent <= responded && responded <= line.total_ms)
     }
 
     @Test("a line has the user agent, referer and request ID")
@@ -104,9 +104,9 @@ struct AccessLogTests {
 
     @Test("a line has the assigned request ID and the TLS version")
     func nameAndTLS() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
         let backend = try Backend.responding()
         let routes = "routes: [{request_headers: {set: {X-Request-ID: \"${request_id}\"}}, pool: main}]"
         let tls = "tls: {certificates: [\(issued.yaml)]}"
@@ -159,10 +159,10 @@ struct AccessLogTests {
             """
         try await serve(yaml: yaml, stopping: [backend]) { node in
             let log = "\(directory.path)/access.log"
-            for (place, next) in [yaml, nil].enumerated() {
-                #expect(try node.get("/\(place)").status == 200)
-                try await self.untilLogged("/\(place)", in: directory)
-                try #require(rename(log, "\(log).\(place)") == 0)
+            for (index, next) in [yaml, nil].enumerated() {
+                #expect(try node.get("/\(index)").status == 200)
+                try await self.untilLogged("/\(index)", in: directory)
+                try #require(rename(log, "\(log).\(index)") == 0)
                 try await node.reload(next)
             }
             #expect(try node.get("/last").status == 200)
@@ -267,5 +267,38 @@ struct AccessLogTests {
         }
         #expect(lines.map(\.retries) == [0, 1])
         #expect(lines.map(\.failed_attempts) == [nil, "first: connection terminated"])
+    }
+
+    @Test(
+        "TCP and UDP lines have the route's number",
+        arguments: ["tcp", "udp"],
+        [("json", #""route":2,"#), ("route=${route}", "route=2")]
+    )
+    func layer4Route(transport: String, log: (format: String, expected: String)) async throws {
+        let directory = try PrivateDirectory()
+        defer { directory.remove() }
+        let (tcp, udp) = (try Backend.lineEcho("one"), try DatagramBackend.echoing("one"))
+        defer { udp.stop() }
+        let yaml = """
+            listeners:
+              web:
+                address: "127.0.0.1:0"
+                protocol: \(transport)
+                routes: [{match: {client: 10.0.0.0/8}, pool: main}, {pool: main}]
+                \(transport == "udp" ? "sessions: {responses: 1}" : "")
+            pools: {main: {backends: ["\(transport == "udp" ? udp.address : tcp.address)"]}}
+            log: {access: {to: "\(directory.path)/access.log", format: "\(log.format)"}}
+            """
+        try await serve(yaml: yaml, stopping: [tcp]) { node in
+            try await node.untilReady()
+            if transport == "udp" {
+                _ = try DatagramSocket(to: node.endpoint("web")).exchange("a")
+            } else {
+                _ = try node.client().line()
+            }
+            await node.beginShutdown()
+            try node.untilEnded()
+            #expect(try directory.text(of: "access.log").contains(log.expected))
+        }
     }
 }

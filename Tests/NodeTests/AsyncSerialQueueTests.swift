@@ -12,7 +12,7 @@ struct AsyncSerialQueueTests {
         await withTaskGroup(of: Void.self) { group in
             for _ in 0..<50 {
                 group.addTask {
-                    _ = await queue.run {
+                    _ = await queue.runUnlessQueueIsFull {
                         inside.update { $0 = ($0.now + 1, max($0.most, $0.now + 1), $0.total + 1) }
                         for _ in 0..<10 { await Task.yield() }
                         inside.update { $0.now -= 1 }
@@ -27,10 +27,10 @@ struct AsyncSerialQueueTests {
     @Test("the queue length is limited")
     func limit() async {
         let queue = AsyncSerialQueue()
-        let gate = AsyncStream<Void>.makeStream()
+        let latch = AsyncStream<Void>.makeStream()
         await withTaskGroup(of: Bool.self) { group in
             for _ in 0..<100 {
-                group.addTask { await queue.run { for await _ in gate.stream { break } } != nil }
+                group.addTask { await queue.runUnlessQueueIsFull { for await _ in latch.stream { break } } != nil }
             }
             // One runs, 64 wait, and the rest are rejected immediately.
             var refused = 0
@@ -38,7 +38,7 @@ struct AsyncSerialQueueTests {
                 #expect(!hasRun)
                 refused += 1
             }
-            gate.continuation.finish()
+            latch.continuation.finish()
             for await hasRun in group { #expect(hasRun) }
         }
     }

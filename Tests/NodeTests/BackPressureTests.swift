@@ -124,13 +124,13 @@ struct BackPressureTests {
         arguments: UnreadByBackend.allCases
     )
     func slowBackend(unread: UnreadByBackend) async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let isIntact = Monitor<Bool?>(nil)
         let backend = try Backend { connection in
             TestSocket.set(SO_RCVBUF, to: CInt(Self.receiveBuffer), on: connection.stream.descriptor)
             guard let request = try connection.head() else { return }
             if unread == .tunnel || unread == .framedTunnel { try connection.send(WebSocket.response(to: request)) }
-            try gate.wait()
+            try latch.wait()
             if unread == .earlyBytes { try connection.send(WebSocket.response(to: request)) }
             let result = try Self.receiveAll(connection.stream)
             isIntact.update { $0 = result }
@@ -145,7 +145,7 @@ struct BackPressureTests {
             startThread { try? Self.sendAll(client.stream, stalled: stalled) }
             try stalled.wait("the client to be held up") { $0 != nil }
             #expect(try #require(stalled.now) < Self.maxBuffered + Self.maxReceiveBuffer)
-            gate.open()
+            latch.open()
             if unread != .body, unread != .stream { #expect(try client.response().status == 101) }
             #expect(try client.response().status == 200)
             #expect(isIntact.now == true)

@@ -163,10 +163,10 @@ struct BackendHealthTests {
 
     @Test("a backend is not used before its first check has ended")
     func uncheckedIsUnused() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                if request.target == "/health" { try gate.wait() }
+                if request.target == "/health" { try latch.wait() }
                 try connection.send(RawResponse.ok())
             }
         }
@@ -176,19 +176,19 @@ struct BackendHealthTests {
             try backend.record.wait("the first check") { $0.targets == ["/health"] }
             #expect(!node.isReady)
             #expect(backend.record.now.targets == ["/health"])
-            gate.open()
+            latch.open()
             #expect(try client.response().status == 200)
         }
     }
 
     @Test("a backend that a reload adds is not used before its first check has ended")
     func newcomerIsUnused() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let (old, new) = (
             try Backend.responding(),
             try Backend { connection in
                 while let request = try connection.request() {
-                    if request.target == "/health" { try gate.wait() }
+                    if request.target == "/health" { try latch.wait() }
                     try connection.send(RawResponse.ok())
                 }
             }
@@ -209,7 +209,7 @@ struct BackendHealthTests {
             try new.record.wait("the first check") { $0.targets == ["/health"] }
             for _ in 0..<10 { #expect(try node.get().status == 200) }
             #expect(new.record.now.targets == ["/health"])
-            gate.open()
+            latch.open()
             try await node.untilReady()
             for _ in 0..<10 { #expect(try node.get().status == 200) }
             #expect(new.record.now.targets.contains("/"))

@@ -45,10 +45,10 @@ struct BalancingTests {
 
     @Test("least connections avoids a busy backend")
     func leastConnections() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let script: Backend.Script = { connection in
             while let request = try connection.request() {
-                if request.target == "/held" { try gate.wait() }
+                if request.target == "/held" { try latch.wait() }
                 try connection.send(RawResponse.ok())
             }
         }
@@ -63,7 +63,7 @@ struct BalancingTests {
             for _ in 0..<10 { #expect(try client.get().status == 200) }
             #expect(backends[busy].requests.count == 1)
             #expect(backends[1 - busy].requests.count == 10)
-            gate.open()
+            latch.open()
             #expect(try held.response().status == 200)
         }
     }
@@ -180,10 +180,10 @@ struct BalancingTests {
 
     @Test("a waiting client that goes away leaves the queue")
     func waitingClientGone() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             while try connection.request() != nil {
-                try gate.wait()
+                try latch.wait()
                 try connection.send(RawResponse.ok())
             }
         }
@@ -200,7 +200,7 @@ struct BalancingTests {
             let next = try node.client()
             try next.send(Request.get("/next"))
             try await node.until("apus_pool_waiting{pool=\"main\"}", is: 1)
-            gate.open()
+            latch.open()
             #expect(try held.response().status == 200)
             #expect(try next.response().status == 200)
             #expect(backend.record.now.targets == ["/held", "/next"])

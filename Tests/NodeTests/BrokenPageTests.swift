@@ -61,7 +61,7 @@ struct BrokenPageTests {
     }
 
     /// Sends a request on a new connection and waits for any outcome.
-    private func ask(_ node: RunningNode, _ path: String, from host: String = "127.0.0.1") throws {
+    private func sendRequest(_ node: RunningNode, _ path: String, from host: String = "127.0.0.1") throws {
         let client = try Client(node.endpoint, from: .ip(host, port: 0))
         try client.send(Request.get(path, "Connection: close"))
         _ = try? client.stream.readToEnd()
@@ -87,7 +87,7 @@ struct BrokenPageTests {
         let backends = [try backend(mode), try backend(mode)]
         let timeout = mode == .silence || mode == .half ? "50ms" : "20s"
         try await serve(yaml: yaml(backends, timeout: timeout), stopping: backends) { node async throws in
-            for number in 0..<12 { try ask(node, "/broken?\(number)") }
+            for number in 0..<12 { try sendRequest(node, "/broken?\(number)") }
             #expect(backends.allSatisfy { $0.requests.count == 6 })
             #expect(try await ejections(node, backends) == 0)
         }
@@ -100,7 +100,7 @@ struct BrokenPageTests {
     func retried(retries: String) async throws {
         let backends = [try backend(.status503), try backend(.status503)]
         try await serve(yaml: yaml(backends, pool: "retries: {\(retries)}"), stopping: backends) { node async throws in
-            for _ in 0..<8 { try ask(node, "/broken") }
+            for _ in 0..<8 { try sendRequest(node, "/broken") }
             #expect(backends.map { $0.requests.count }.reduce(0, +) > 8)
             #expect(try await ejections(node, backends) == 0)
         }
@@ -113,7 +113,7 @@ struct BrokenPageTests {
         let yaml = yaml(shadows).replacing("pool: main}", with: "routes: [{mirror: {pool: main}, pool: front}]}")
             .replacing("pools:\n", with: "pools:\n  front: {backends: [\"\(front.address)\"]}\n")
         try await serve(yaml: yaml, stopping: shadows + [front]) { node in
-            for _ in 0..<12 { try ask(node, "/broken") }
+            for _ in 0..<12 { try sendRequest(node, "/broken") }
             try await node.until(#"apus_requests_total{pool="main",code="503"}"#, is: 12)
             #expect(try await ejections(node, shadows) == 0)
         }
@@ -125,9 +125,9 @@ struct BrokenPageTests {
         try await serve(yaml: yaml(backends), stopping: backends) { node in
             for number in 0..<6 {
                 if isByClient {
-                    try ask(node, "/broken", from: "127.0.0.\(10 + number)")
+                    try sendRequest(node, "/broken", from: "127.0.0.\(10 + number)")
                 } else {
-                    try ask(node, "/broken/\(number)")
+                    try sendRequest(node, "/broken/\(number)")
                 }
             }
             try await untilEjection(node, backends)
@@ -143,7 +143,7 @@ struct BrokenPageTests {
         let backends = [try backend(mode), try backend(mode)]
         let timeout = mode == .silence ? "50ms" : "20s"
         try await serve(yaml: yaml(backends, timeout: timeout), stopping: backends) { node in
-            for number in 0..<6 { try ask(node, "/broken/\(number)") }
+            for number in 0..<6 { try sendRequest(node, "/broken/\(number)") }
             if mode == .status500 || mode == .status501 {
                 #expect(try await ejections(node, backends) == 0)
             } else {
@@ -160,7 +160,7 @@ struct BrokenPageTests {
         let backends = [try backend(.status500), try backend(.status500)]
         let yaml = yaml(backends).replacing("{consecutive", with: "{statuses: \(statuses), window: 0s, consecutive")
         try await serve(yaml: yaml, stopping: backends) { node in
-            for _ in 0..<6 { try ask(node, "/broken") }
+            for _ in 0..<6 { try sendRequest(node, "/broken") }
             try await untilEjection(node, backends)
         }
     }
@@ -170,7 +170,7 @@ struct BrokenPageTests {
         let good = try Backend.responding()
         let bad = try Backend { connection in _ = try connection.request() }
         try await serve(yaml: yaml([bad, good]), stopping: [bad, good]) { node in
-            for _ in 0..<6 { try ask(node, "/broken") }
+            for _ in 0..<6 { try sendRequest(node, "/broken") }
             try await node.until("apus_backend_ejections_total{pool=\"main\",backend=\"\(bad.address)\"}", is: 1)
         }
     }

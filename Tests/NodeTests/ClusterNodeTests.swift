@@ -36,7 +36,7 @@ struct ClusterNodeTests {
                 if ContinuousClock.now > deadline { throw WireError.hang("waiting for one idle node: \(growth)") }
             } while growth.reduce(0, +) < 10 * nodes.count
             let idle = growth.indices.filter { growth[$0] == 0 }
-            if let place = idle.first, idle.count == 1, isWanted(place) { return place }
+            if let index = idle.first, idle.count == 1, isWanted(index) { return index }
         }
     }
 
@@ -66,10 +66,10 @@ struct ClusterNodeTests {
 
     @Test("a new node with a critical pool is ready only after it has reached a backend itself")
     func reachCriticalPool() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                if request.target == "/gated" { try gate.wait() }
+                if request.target == "/gated" { try latch.wait() }
                 try connection.send(RawResponse.ok())
             }
         }
@@ -82,7 +82,7 @@ struct ClusterNodeTests {
             try await newcomer.until("apus_backend_up{pool=\"main\",backend=\"b0\"}", is: 1)
             let response = try await newcomer.admin("/readyz")
             #expect(response.status == 503 && response.text.contains("no usable backend: main"))
-            gate.open()
+            latch.open()
             try await newcomer.untilReady()
         }
     }
@@ -98,14 +98,14 @@ struct ClusterNodeTests {
             try await witness.untilAlive("twin", "witness")
             let younger = try await cluster.start("twin")
             try await witness.untilAlive("twin", "twin~2", "witness")
-            var told = ""
+            var reported = ""
             for node in [witness, older, younger] {
                 let response = try await node.admin("/readyz")
                 #expect(response.status == 200)
-                told += response.text
+                reported += response.text
                 #expect(try node.get().status == 200)
             }
-            #expect(told.contains("another node has this name, so this one is twin~2"))
+            #expect(reported.contains("another node has this name, so this node runs as twin~2"))
         }
     }
 
@@ -260,9 +260,9 @@ struct ClusterNodeTests {
                 #expect(packets > 0 && bytes > packets * 20 && bytes <= packets * 1_200)
             }
             // Every error series exists from the start, so that increases are visible.
-            for fault in ["foreign", "unknown_key", "bad_seal", "replayed", "oversized", "malformed", "unsealed"] {
+            for failure in ["foreign", "unknown_key", "bad_seal", "replayed", "oversized", "malformed", "unsealed"] {
                 for transport in ["udp", "tcp"] {
-                    let labels = "{direction=\"in\",transport=\"\(transport)\",outcome=\"\(fault)\"}"
+                    let labels = "{direction=\"in\",transport=\"\(transport)\",outcome=\"\(failure)\"}"
                     #expect(value("apus_cluster_packets_total\(labels)") == 0)
                 }
             }

@@ -37,7 +37,7 @@ struct ClusterOverviewTests {
     }
 
     /// Sends traffic until a node's overview matches.
-    private func ask(
+    private func sendRequest(
         _ node: RunningNode,
         _ query: String,
         with nodes: [RunningNode],
@@ -66,7 +66,7 @@ struct ClusterOverviewTests {
             let nodes = [try await cluster.start("one"), try await cluster.start("two")]
             for node in nodes { try await node.untilAlive("one", "two") }
             // Only the second node has traffic, so the first must get it from the second's report.
-            let seen = try await ask(nodes[0], "", with: [nodes[1]]) { response in
+            let seen = try await sendRequest(nodes[0], "", with: [nodes[1]]) { response in
                 response.silent.isEmpty
                     && response.pools[0].backends?.allSatisfy { $0.traffic.requestsPerSecond > 0 } == true
             }
@@ -74,9 +74,11 @@ struct ClusterOverviewTests {
             #expect(seen.pools[0].backends?.map(\.state) == ["up", "up"])
             #expect(seen.listeners[0].routes.map(\.match) == ["all"])
             #expect(seen.listeners[0].routes[0].traffic.requestsPerSecond > 0)
-            let own = try await ask(nodes[0], "?member=one&pool=", with: []) { _ in true }
+            let own = try await sendRequest(nodes[0], "?member=one&pool=", with: []) { _ in true }
             #expect(own.traffic.requestsPerSecond == 0 && own.pools[0].backends == nil)
-            let other = try await ask(nodes[0], "?member=two", with: [nodes[1]]) { $0.traffic.requestsPerSecond > 0 }
+            let other = try await sendRequest(nodes[0], "?member=two", with: [nodes[1]]) {
+                $0.traffic.requestsPerSecond > 0
+            }
             #expect(other.silent.isEmpty)
             #expect(try await nodes[0].admin("/v1/cluster?member=three").status == 404)
             let history = try await nodes[0].admin("/v1/cluster/history")

@@ -1,4 +1,5 @@
 import Node
+import TestSupport
 import Testing
 
 @testable import Harness
@@ -60,10 +61,10 @@ struct ConfigurationReloaderTests {
 
     @Test("an in-flight request completes on its original backend, which still counts it")
     func exchangesEnd() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let slow = try Backend { connection in
             while try connection.request() != nil {
-                try gate.wait()
+                try latch.wait()
                 try connection.send(RawResponse.ok("late"))
             }
         }
@@ -75,21 +76,21 @@ struct ConfigurationReloaderTests {
             try await node.reload(yaml([slow.address, other.address], pool: "algorithm: least_connections"))
             #expect(try await node.admin("/v1/pools").text.contains(#""in_flight":{"cluster":1,"local":1}"#))
             for _ in 0..<5 { #expect(try node.get().text == "other") }
-            gate.open()
+            latch.open()
             #expect(try client.response().text == "late")
         }
     }
 
     @Test("a queued request keeps waiting in the reloaded pool")
     func waitingMoves() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let full = try Backend { connection in
             while try connection.request() != nil {
-                try gate.wait()
+                try latch.wait()
                 try connection.send(RawResponse.ok("late"))
             }
         }
-        let room = try Backend.responding(RawResponse.ok("room"))
+        let spare = try Backend.responding(RawResponse.ok("room"))
         func limited(_ more: String) -> String {
             """
             listeners:
@@ -99,26 +100,26 @@ struct ConfigurationReloaderTests {
               main: {backends: [{address: "\(full.address)", max_connections: 1}\(more)], queue: {timeout: 20s}}
             """
         }
-        try await serve(yaml: limited(""), stopping: [full, room]) { node in
+        try await serve(yaml: limited(""), stopping: [full, spare]) { node in
             let first = try node.client()
             try first.send(Request.get("/"))
             while full.requests.isEmpty { await Task.yield() }
             let second = try node.client()
             try second.send(Request.get("/"))
             try await node.until(#"apus_pool_waiting{pool="main"}"#, is: 1)
-            try await node.reload(limited(", \"\(room.address)\""))
+            try await node.reload(limited(", \"\(spare.address)\""))
             #expect(try second.response().text == "room")
-            gate.open()
+            latch.open()
             #expect(try first.response().text == "late")
         }
     }
 
     @Test("capacity freed by a request from before a reload goes to those queued after it")
-    func roomFromBefore() async throws {
-        let gate = ThreadLatch()
+    func capacityFreedAcrossReload() async throws {
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             while try connection.request() != nil {
-                try gate.wait()
+                try latch.wait()
                 try connection.send(RawResponse.ok())
             }
         }
@@ -131,7 +132,7 @@ struct ConfigurationReloaderTests {
             try second.send(Request.get("/"))
             try await node.until(#"apus_pool_waiting{pool="main"}"#, is: 1)
             try await node.reload(yaml([backend.address], pool: "\(limit)\n    keepalive: 7"))
-            gate.open()
+            latch.open()
             for client in [first, second] { #expect(try client.response().status == 200) }
         }
     }
@@ -188,7 +189,9 @@ struct ConfigurationReloaderTests {
     func listeners() async throws {
         let backend = try Backend.responding()
         try await serve(yaml: yaml([backend.address]), stopping: [backend]) { node in
-            try await node.reload(yaml([backend.address], listener: "more: {address: \"127.0.0.1:0\", pool: main}"))
+            // A dedicated address, so that no other test takes the port of the closed listener.
+            let host = unusedLoopbackAddress()
+            try await node.reload(yaml([backend.address], listener: "more: {address: \"\(host):0\", pool: main}"))
             let more = node.endpoint("more")
             #expect(try Client(more).get().status == 200)
             #expect(try node.get().status == 200)
@@ -262,10 +265,10 @@ struct ConfigurationReloaderTests {
 
     @Test("a reload during shutdown is rejected, since it would reopen listeners")
     func notWhileEnding() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let slow = try Backend { connection in
             while try connection.request() != nil {
-                try gate.wait()
+                try latch.wait()
                 try connection.send(RawResponse.ok("late"))
             }
         }
@@ -279,7 +282,7 @@ struct ConfigurationReloaderTests {
             let response = try await node.postReload()
             #expect(response.status == 503)
             #expect(response.text.contains("the node is shutting down"))
-            gate.open()
+            latch.open()
             #expect(try client.response().text == "late")
             await end.value
         }

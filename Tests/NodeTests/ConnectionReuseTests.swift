@@ -80,10 +80,10 @@ struct ConnectionReuseTests {
 
     @Test("idle connections exceed the keepalive limit only briefly")
     func keepaliveLimit() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             while try connection.request() != nil {
-                try gate.wait()
+                try latch.wait()
                 try connection.send(RawResponse.ok())
             }
         }
@@ -91,7 +91,7 @@ struct ConnectionReuseTests {
             let clients = try (0..<5).map { _ in try node.client() }
             for client in clients { try client.send(Request.get()) }
             try backend.record.wait("all requests") { $0.requests.count == 5 }
-            gate.open()
+            latch.open()
             for client in clients { #expect(try client.response().status == 200) }
             // The next burst of requests reuses them.
             for client in clients { try client.send(Request.get()) }
@@ -105,10 +105,10 @@ struct ConnectionReuseTests {
 
     @Test("near the connection limit, surplus idle connections are not kept for every client")
     func extraLimit() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             while try connection.request() != nil {
-                try gate.wait()
+                try latch.wait()
                 try connection.send(RawResponse.ok())
             }
         }
@@ -117,7 +117,7 @@ struct ConnectionReuseTests {
             let clients = try (0..<5).map { _ in try node.client() }
             for client in clients { try client.send(Request.get()) }
             try backend.record.wait("all requests") { $0.requests.count == 5 }
-            gate.open()
+            latch.open()
             for client in clients { #expect(try client.response().status == 200) }
             // One slot is free, so one connection is kept beyond the limit of two.
             try backend.record.wait("the end of the others") { $0.ended.count >= 2 }

@@ -77,17 +77,17 @@ import Testing
             func text(_ host: String, _ path: String = "/") throws -> String {
                 try client.exchange("GET \(path) HTTP/1.1\r\nHost: \(host)\r\n\r\n").text
             }
-            func untilSaid(_ wanted: String, by host: String) async throws {
+            func waitForBody(_ wanted: String, by host: String) async throws {
                 let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
                 while try text(host) != wanted {
                     if ContinuousClock.now > deadline { throw WireError.hang("waiting for \(host) to say \(wanted)") }
                     try await Task.sleep(for: .milliseconds(2))
                 }
             }
-            try await untilSaid("wide", by: "a.test")
+            try await waitForBody("wide", by: "a.test")
             #expect(try [text("A.Test.:80", "/own"), text("b.test"), text("c.test")] == ["a", "b", "c"])
             try containers.set(["a": parts[0], "b": parts[1], "none": "{}", "wide": parts[3]])
-            try await untilSaid("wide", by: "c.test")
+            try await waitForBody("wide", by: "c.test")
             #expect(try [text("a.test", "/own"), text("b.test")] == ["a", "b"])
             let lines = try await node.admin("/metrics").text.split(separator: "\n")
             #expect(lines.contains { $0.hasPrefix("apus_route_requests_total") && $0.hasSuffix(#"match="b.test"} 2"#) })
@@ -139,14 +139,22 @@ import Testing
     @Test("a new container is served while another's first health check is pending")
     func firstChecks() async throws {
         let (silent, good) = (try Backend { $0.waitForEnd() }, try Backend.responding())
-        let unchecked = container(silent, path: "/silent", pool: ", health_check: {timeout: 5s}")
-        let containers = try FakeContainerSource(["silent": unchecked])
+        let unchecked = container(silent, path: "/silent", pool: ", health_check: {timeout: 10m}")
+        let containers = try FakeContainerSource([:])
         try await serve(yaml: Self.yaml, stopping: [silent, good], containers: containers.watch) { node in
             let client = try node.client()
+            try containers.set(["silent": unchecked])
             try silent.record.wait("a check") { $0.connections > 0 }
             try containers.set(["silent": unchecked, "good": container(good, path: "/good")])
             try await until(200, "/good", client)
             #expect(try await node.admin("/v1/pools").text.contains(#""state":"unchecked""#))
+            let warning = "reload stopped waiting for the first health checks"
+            #expect(!node.warnings.now.contains { $0.contains(warning) })
+
+            // A reload of the file does wait for a pending check, and logs when it gives up.
+            let pool = "{backends: [\"\(silent.address)\"], health_check: {timeout: 10m}}"
+            try await node.reload(Self.yaml + "\npools: {slow: \(pool)}")
+            #expect(node.warnings.now.contains { $0.contains(warning) })
         }
     }
 
@@ -194,7 +202,7 @@ import Testing
             """
         )
         let yaml = Self.yaml.replacing("docker: {", with: "docker: {url: 'http://\(engine.address)', ")
-        try await serve(yaml: yaml, stopping: [backend, engine], containers: Node.containers) { node in
+        try await serve(yaml: yaml, stopping: [backend, engine], containers: Node.containerUpdates) { node in
             try await until(200, "/blog", try node.client())
             let pools = try await node.admin("/v1/pools").text
             #expect(pools.contains(#""name":"container@blog","origin":"container blog""#))
@@ -223,7 +231,7 @@ import Testing
     }
 
     @Test("an invalid container is reported once and returns 503, and the others are served")
-    func faults() async throws {
+    func errors() async throws {
         let backend = try Backend.responding()
         let bad = container(backend, path: "/bad", pool: ", algorithm: fair")
         let containers = try FakeContainerSource(["bad": bad])
@@ -234,8 +242,8 @@ import Testing
             try await until(200, "/good", client)
             #expect(try client.exchange(Request.get("/bad")).status == 503)
             #expect(node.warnings.now.count { $0.contains("container bad: error: pools.app.algorithm: must be ") } == 1)
-            let told = #""faults":[{"level":"error","origin":"container bad","text":"pools.app.algorithm: must be "#
-            for path in ["/v1/pools", "/v1/cluster"] { #expect(try await node.admin(path).text.contains(told)) }
+            let reported = #""faults":[{"level":"error","origin":"container bad","text":"pools.app.algorithm: must be "#
+            for path in ["/v1/pools", "/v1/cluster"] { #expect(try await node.admin(path).text.contains(reported)) }
         }
     }
 }

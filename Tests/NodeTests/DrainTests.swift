@@ -1,16 +1,20 @@
 import ApusConfiguration
 import Glibc
+import TestSupport
 import Testing
 
 @testable import Harness
 
 @Suite("Graceful shutdown")
 struct DrainTests {
-    /// A backend that responds once the gate opens.
-    private static func held(_ gate: ThreadLatch) throws -> Backend {
+    /// A dedicated address, so that no other test takes the port of a closed listener.
+    private let host = unusedLoopbackAddress()
+
+    /// A backend that responds once the latch opens.
+    private static func held(_ latch: ThreadLatch) throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
-                if request.target == "/held" { try gate.wait() }
+                if request.target == "/held" { try latch.wait() }
                 try connection.send(RawResponse.ok(request.target))
             }
         }
@@ -34,16 +38,16 @@ struct DrainTests {
 
     @Test("in-flight requests complete with Connection: close, then the node exits")
     func inFlightEnds() async throws {
-        let gate = ThreadLatch()
-        let backend = try Self.held(gate)
-        try await serve(backend) { node in
+        let latch = ThreadLatch()
+        let backend = try Self.held(latch)
+        try await serve(backend, host: self.host) { node in
             let endpoint = node.endpoint
             let client = try node.client()
             try client.send(Request.get("/held"))
             try backend.record.wait("the request") { $0.requests.count == 1 }
             await node.beginShutdown()
             try untilRefused(endpoint)
-            gate.open()
+            latch.open()
             let response = try client.response()
             #expect(response.text == "/held" && response["connection"] == "close")
             #expect(try client.hasEnded())
@@ -54,7 +58,7 @@ struct DrainTests {
 
     @Test("during the notice period the node keeps accepting and keeps connections alive")
     func notice() async throws {
-        try await serve(.responding(), rest: "drain: {notice: 500ms, deadline: 10s}") { node in
+        try await serve(.responding(), host: self.host, rest: "drain: {notice: 500ms, deadline: 10s}") { node in
             await node.beginShutdown()
             let response = try node.get()
             #expect(response.status == 200 && response["connection"] == nil)
@@ -79,9 +83,9 @@ struct DrainTests {
 
     @Test("a keep-alive connection gets one final response")
     func requestOnKeptConnection() async throws {
-        let gate = ThreadLatch()
-        let backend = try Self.held(gate)
-        try await serve(backend) { node in
+        let latch = ThreadLatch()
+        let backend = try Self.held(latch)
+        try await serve(backend, host: self.host) { node in
             let endpoint = node.endpoint
             let (held, kept) = (try node.client(), try node.client())
             #expect(try kept.get("/1").status == 200)
@@ -96,7 +100,7 @@ struct DrainTests {
             let response = try kept.response()
             #expect(response.text == "/2" && response["connection"] == "close")
             #expect(try kept.hasEnded())
-            gate.open()
+            latch.open()
             #expect(try held.response().text == "/held")
             try node.untilEnded()
         }
@@ -118,7 +122,7 @@ struct DrainTests {
 
     @Test("shutdown waits for an open tunnel")
     func tunnelGoesOn() async throws {
-        try await serve(.echoing()) { node in
+        try await serve(.echoing(), host: self.host) { node in
             let endpoint = node.endpoint
             let client = try node.client()
             let socket = try client.webSocket()
@@ -147,10 +151,10 @@ struct DrainTests {
     @Test("graceful shutdown under load loses no request")
     func nothingLostUnderLoad() async throws {
         let backend = try Self.held(ThreadLatch())
-        try await serve(backend, rest: "drain: {notice: 200ms, deadline: 10s}") { node in
+        try await serve(backend, host: self.host, rest: "drain: {notice: 200ms, deadline: 10s}") { node in
             let endpoint = node.endpoint
             let lost = Monitor(0)
-            let answered = Monitor(0)
+            let responseCount = Monitor(0)
             let running = Monitor(8)
             for _ in 0..<8 {
                 startThread {
@@ -159,8 +163,8 @@ struct DrainTests {
                     // response.
                     while let client = try? Client(endpoint) {
                         do {
-                            while try client.get("/x")["connection"] != "close" { answered.update { $0 += 1 } }
-                            answered.update { $0 += 1 }
+                            while try client.get("/x")["connection"] != "close" { responseCount.update { $0 += 1 } }
+                            responseCount.update { $0 += 1 }
                         } catch WireError.truncated {
                             lost.update { $0 += 1 }
                         } catch WireError.reset {
@@ -171,12 +175,12 @@ struct DrainTests {
                     }
                 }
             }
-            try answered.wait("traffic") { $0 > 100 }
+            try responseCount.wait("traffic") { $0 > 100 }
             await node.beginShutdown()
             try node.untilEnded()
             try running.wait("the clients' end") { $0 == 0 }
             #expect(lost.now == 0)
-            #expect(backend.requests.count == answered.now)
+            #expect(backend.requests.count == responseCount.now)
         }
     }
 }

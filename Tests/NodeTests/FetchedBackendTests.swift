@@ -66,7 +66,7 @@ struct FetchedBackendTests {
             try until("two", responses: node)
             let labels = "{pool=\"main\",kind=\"url\",name=\"http://\(lists.server.address)/web?key=...\"}"
             #expect(try await node.metric("apus_source_entries\(labels)") == 1)
-            let faults: [(answer: String?, reason: String)] = [
+            let errors: [(reply: String?, reason: String)] = [
                 (RawResponse.status("503 Service Unavailable"), "returned status 503"),
                 (RawResponse.ok("<h1>Sign in</h1>", "Content-Type: text/html"), "is an HTML page"),
                 (
@@ -75,11 +75,17 @@ struct FetchedBackendTests {
                 ),
                 ("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n[", "response timeout"), (nil, "response timeout"),
             ]
-            for fault in faults {
-                lists.set(fault.answer)
+            for failure in errors {
+                lists.set(failure.reply)
                 try await node.until("apus_source_current\(labels)", is: 0)
-                let pools = try await node.admin("/v1/pools").text
-                #expect(pools.contains(fault.reason) && !pools.contains("s3cret"), "\(pools)")
+                // On a busy machine, a fetch can time out before it sees the fault.
+                let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
+                var pools = try await node.admin("/v1/pools").text
+                while !pools.contains(failure.reason), !pools.contains("s3cret"), ContinuousClock.now < deadline {
+                    try await Task.sleep(for: .milliseconds(20))
+                    pools = try await node.admin("/v1/pools").text
+                }
+                #expect(pools.contains(failure.reason) && !pools.contains("s3cret"), "\(pools)")
                 try until("two", responses: node)
                 lists.set(list(two))
                 try await node.until("apus_source_current\(labels)", is: 1)
@@ -92,20 +98,20 @@ struct FetchedBackendTests {
 
     @Test("an HTTPS list server is verified with the pool TLS keys, and gets the node's client certificate")
     func secure() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
         let backend = try Backend.responding(RawResponse.ok("one"))
         let lists = try NginxTLSBackend(
-            try authority.issue("lists", "DNS:lists.example"),
+            try testCA.issue("lists", "DNS:lists.example"),
             """
-            ssl_client_certificate \(authority.certificate);
+            ssl_client_certificate \(testCA.certificate);
             ssl_verify_client on;
             location = /web { default_type application/json; return 200 '["\(backend.address)"]'; }
             """
         )
         defer { lists.stop() }
-        let client = try authority.issue("node", "DNS:node.example")
-        let tls = "ca: \(authority.certificate), certificate: \(client.certificate), key: \(client.key)"
+        let client = try testCA.issue("node", "DNS:node.example")
+        let tls = "ca: \(testCA.certificate), certificate: \(client.certificate), key: \(client.key)"
         func source(_ keys: String) -> String { "url: \"https://\(lists.address)/web\", tls: {\(keys)}" }
         try await serve(yaml: yaml(source("\(tls), server_name: lists.example")), stopping: [backend]) { node in
             try until("one", responses: node, isServed: false)

@@ -72,13 +72,13 @@ struct HostNameTests {
 
     @Test("TLS connections try the next address")
     func secured() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let backend = try NginxTLSBackend(try authority.issue("backend", "DNS:app"))
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let backend = try NginxTLSBackend(try testCA.issue("backend", "DNS:app"))
         defer { backend.stop() }
         let dead = try DeadAddress(deadHost, port: backend.port)
         defer { withExtendedLifetime(dead) {} }
-        let tls = ", tls: {ca: \(authority.certificate)}"
+        let tls = ", tls: {ca: \(testCA.certificate)}"
         try await serveNamed(backend.port, pool: tls) { node async throws in
             #expect(try node.get().status == 200)
         }
@@ -86,7 +86,7 @@ struct HostNameTests {
         try await serveNamed(backend.port, listener: ", protocol: tcp", pool: tls) { node async throws in
             #expect(try node.get().status == 200)
         }
-        let second = try NginxTLSBackend(try authority.issue("second", "DNS:app"), listen: "http2")
+        let second = try NginxTLSBackend(try testCA.issue("second", "DNS:app"), listen: "http2")
         defer { second.stop() }
         let other = try DeadAddress(deadHost, port: second.port)
         defer { withExtendedLifetime(other) {} }

@@ -27,8 +27,8 @@ struct InheritedAddressTests {
                 health: {address: "\(Endpoint(other.localAddress).text)"}
                 """
             let configuration = try Configuration.load(yaml: yaml, file: "apus.yaml", checkRegex: { _ in nil })
-                .assigningSockets(inherited)
-            return configuration.listeners.map(\.socket) + [configuration.health?.socket]
+                .assigningInheritedSockets(inherited)
+            return configuration.listeners.map(\.systemdSocketName) + [configuration.healthEndpoint?.systemdSocketName]
         }
         let one = "a: {address: \"\(address)\", pool: main}"
         #expect(try sockets(one) == ["http", "health"])

@@ -71,13 +71,13 @@ struct LocalResponseStatusTests {
     func trickledHead() async throws {
         try await serve(.responding(), listener: "timeouts: {head: 200ms}") { node in
             let client = try node.client()
-            let isAnswered = Monitor(false)
+            let hasResponded = Monitor(false)
             startThread {
                 try? client.send("GET / HTTP/1.1\r\nHost: a\r\nX: ")
-                while !isAnswered.now, (try? client.send("a")) != nil { usleep(1_000) }
+                while !hasResponded.now, (try? client.send("a")) != nil { usleep(1_000) }
             }
             let response = try client.response()
-            isAnswered.update { $0 = true }
+            hasResponded.update { $0 = true }
             Self.expect(response, 408, "http_request_error", closes: true)
         }
     }

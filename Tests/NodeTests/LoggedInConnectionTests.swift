@@ -69,7 +69,7 @@ struct LoggedInConnectionTests {
     }
 
     @Test("a preemptive login also pins its connection, and others stay shared")
-    func unasked() async throws {
+    func preemptiveLogin() async throws {
         let backend = try Backend.responding()
         try await serve(backend) { node in
             let clients = try (0..<3).map { _ in try node.client() }

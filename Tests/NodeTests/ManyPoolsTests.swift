@@ -18,13 +18,13 @@ import Testing
             pools: {\((0..<300).map { #"p\#($0): {backends: ["\#(backend.address)"]}"# }.joined(separator: ", "))}
             """
         try await serve(yaml: yaml, stopping: [backend]) { node in
-            let asked = [0, 127, 128, 299]
+            let requested = [0, 127, 128, 299]
             for client in [try node.client(), try node.client()] {
-                for number in asked { #expect(try client.exchange(Request.get("/\(number)")).status == 200) }
+                for number in requested { #expect(try client.exchange(Request.get("/\(number)")).status == 200) }
             }
             let lines = try await node.admin("/metrics").text.split(separator: "\n")
                 .filter { $0.hasPrefix("apus_backend_requests_total{") && $0.contains("\(backend.address)") }
-            #expect(lines.map { $0.hasSuffix(" 2") } == (0..<300).map(asked.contains))
+            #expect(lines.map { $0.hasSuffix(" 2") } == (0..<300).map(requested.contains))
         }
     }
 }

@@ -16,7 +16,7 @@ import Testing
     private func backends(_ sections: String) throws -> [String] {
         let containers = try FakeContainerSource(["a": "pools: {app: {backends: ['10.1.0.1:80']}}"])
         let file = try configuration(Self.file + sections + "\nnode: {host: lb-1}")
-        return MergedConfiguration(file, containers.now).effective.pools.flatMap(\.backends).map(\.name)
+        return MergedConfiguration(file, containers.now).effectiveConfiguration.pools.flatMap(\.backends).map(\.name)
     }
 
     @Test("containers with the same address on different hosts get distinct names")
@@ -33,10 +33,13 @@ import Testing
         ])
         let file = try configuration(Self.file + "docker: {listener: web}")
         let joined = MergedConfiguration(file, containers.now)
-        #expect(joined.effective.listeners[0].routeGroups.joined().count == 2)
+        #expect(joined.effectiveConfiguration.listeners[0].routeGroups.joined().count == 2)
         let other = try configuration(Self.file + "docker: {socket: /other.sock, listener: web}")
-        #expect(joined.with(other).effective == other)
-        #expect(joined.with(other).with(file).effective == joined.effective)
+        #expect(joined.with(fileConfiguration: other).effectiveConfiguration == other)
+        #expect(
+            joined.with(fileConfiguration: other).with(fileConfiguration: file).effectiveConfiguration
+                == joined.effectiveConfiguration
+        )
     }
 
     @Test("an engine failure is a warning, and its last containers are kept")
@@ -45,9 +48,9 @@ import Testing
             "a": "{listeners: {web: {routes: [{match: {host: a.test}, respond: {status: 200}}]}}}"
         ])
         let file = try configuration(Self.file + "docker: {listener: web}")
-        containers.fail("gives no answer")
+        containers.fail("did not respond")
         let joined = MergedConfiguration(file, containers.now)
-        #expect(joined.effective.listeners[0].routeGroups.joined().count == 2)
-        #expect(joined.sourceErrors.map(\.description) == ["docker: warning: gives no answer"])
+        #expect(joined.effectiveConfiguration.listeners[0].routeGroups.joined().count == 2)
+        #expect(joined.dynamicSourceErrors.map(\.description) == ["docker: warning: did not respond"])
     }
 }

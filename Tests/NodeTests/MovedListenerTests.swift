@@ -1,4 +1,5 @@
 import ApusConfiguration
+import TestSupport
 import Testing
 
 @testable import Harness
@@ -17,8 +18,11 @@ struct MovedListenerTests {
     @Test("a listener moves to all addresses and back, and its connections stay", arguments: ["0.0.0.0", "[::]"])
     func moves(wide: String) async throws {
         let backend = try Backend.responding()
-        try await serve(yaml: yaml("127.0.0.1:0", backend: backend), stopping: [backend]) { node in
-            let port = node.port
+        // The port must be free on all addresses.
+        let reservation = try RefusingPort(host: "::")
+        defer { withExtendedLifetime(reservation) {} }
+        let port = reservation.number
+        try await serve(yaml: yaml("127.0.0.1:\(port)", backend: backend), stopping: [backend]) { node in
             let first = try node.client()
             #expect(try first.get().status == 200)
             try await node.reload(yaml("\(wide):\(port)", backend: backend))

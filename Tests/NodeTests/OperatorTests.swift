@@ -36,10 +36,10 @@ struct OperatorTests {
 
     @Test("an in-flight request to a drained backend completes")
     func drainKeepsOldWork() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let slow = try Backend { connection in
             while try connection.request() != nil {
-                try gate.wait()
+                try latch.wait()
                 try connection.send(RawResponse.ok("late"))
             }
         }
@@ -49,7 +49,7 @@ struct OperatorTests {
             while slow.requests.isEmpty { await Task.yield() }
             _ = try await node.put("/v1/pools/main/backends/b0", #"{"drain": true}"#)
             #expect(try await node.admin("/v1/pools").text.contains(#""in_flight":{"cluster":1,"local":1}"#))
-            gate.open()
+            latch.open()
             #expect(try client.response().text == "late")
             #expect(try node.get().status == 503)
         }

@@ -47,13 +47,13 @@ struct PoolHealthTests {
     }
 
     /// A backend that responds to health checks with `status`, and never to other requests.
-    private func hanging(_ status: Monitor<Int>, _ gate: ThreadLatch) throws -> Backend {
+    private func hanging(_ status: Monitor<Int>, _ latch: ThreadLatch) throws -> Backend {
         try Backend { connection in
             while let request = try connection.request() {
                 if request.target == "/health" {
                     try connection.send(status.now == 200 ? RawResponse.ok() : RawResponse.status("\(status.now) No"))
                 } else {
-                    try gate.wait()
+                    try latch.wait()
                     try connection.send(RawResponse.ok("late"))
                 }
             }
@@ -62,8 +62,8 @@ struct PoolHealthTests {
 
     @Test("a hanging request is retried elsewhere once its backend is marked down, if that is safe")
     func downWhileWaiting() async throws {
-        let (health, other, gate) = (Monitor(200), Monitor(200), ThreadLatch())
-        let (near, far) = (try hanging(health, gate), try backend(other))
+        let (health, other, latch) = (Monitor(200), Monitor(200), ThreadLatch())
+        let (near, far) = (try hanging(health, latch), try backend(other))
         let list = ["{address: \"\(near.address)\", zone: a}", "{address: \"\(far.address)\", zone: b}"]
         let pool = "health_check: {path: /health, interval: 50ms, timeout: 9s, unhealthy_threshold: 1}"
         try await serve(yaml: yaml(list, pool: pool, node: ", zone: a"), stopping: [near, far]) { node in
@@ -77,16 +77,16 @@ struct PoolHealthTests {
             #expect(try get.response().text == "ok")
             #expect(try put.response().text == "ok")
             #expect(far.requests.filter { $0.target != "/health" }.map(\.target).sorted() == ["/get", "/put"])
-            gate.open()
+            latch.open()
             #expect(try post.response().text == "late")
         }
     }
 
     @Test("a hanging request that started before a reload is also retried")
     func downAfterReload() async throws {
-        let (health, other, gate) = (Monitor(200), Monitor(200), ThreadLatch())
-        let (near, far) = (try hanging(health, gate), try backend(other))
-        defer { gate.open() }
+        let (health, other, latch) = (Monitor(200), Monitor(200), ThreadLatch())
+        let (near, far) = (try hanging(health, latch), try backend(other))
+        defer { latch.open() }
         let list = ["{address: \"\(near.address)\", zone: a}", "{address: \"\(far.address)\", zone: b}"]
         let pool = "health_check: {path: /health, interval: 50ms, timeout: 9s, unhealthy_threshold: 1}"
         try await serve(yaml: yaml(list, pool: pool, node: ", zone: a"), stopping: [near, far]) { node in
@@ -105,9 +105,9 @@ struct PoolHealthTests {
 
     @Test("a request hanging while all backends are down moves when one recovers")
     func backAfterAll() async throws {
-        let (health, other, gate) = (Monitor(200), Monitor(200), ThreadLatch())
-        let (near, far) = (try hanging(health, gate), try backend(other))
-        defer { gate.open() }
+        let (health, other, latch) = (Monitor(200), Monitor(200), ThreadLatch())
+        let (near, far) = (try hanging(health, latch), try backend(other))
+        defer { latch.open() }
         let list = ["{address: \"\(near.address)\", zone: a}", "{address: \"\(far.address)\", zone: b}"]
         let pool = "health_check: {path: /health, interval: 50ms, timeout: 9s, unhealthy_threshold: 1}"
         try await serve(yaml: yaml(list, pool: pool, node: ", zone: a"), stopping: [near, far]) { node in
@@ -126,14 +126,14 @@ struct PoolHealthTests {
 
     @Test("a health check added by a reload removes no backend before its first result")
     func addedCheck() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                if request.target == "/health" { try gate.wait() }
+                if request.target == "/health" { try latch.wait() }
                 try connection.send(RawResponse.ok())
             }
         }
-        defer { gate.open() }
+        defer { latch.open() }
         let list = ["\"\(backend.address)\""]
         try await serve(yaml: yaml(list, pool: "keepalive: 3"), stopping: [backend]) { node in
             #expect(try node.get().status == 200)

@@ -6,6 +6,6 @@ import Testing
     @Test func expensiveStatisticsAreSampledLessOften() {
         let costs: [Duration] = [.zero, .milliseconds(10), .milliseconds(150), .seconds(9)]
         let ages: [Duration] = [.milliseconds(900), .milliseconds(900), .seconds(3), .seconds(5)]
-        #expect(costs.map { StatisticsSampler.maxSampleAge(cost: $0) } == ages)
+        #expect(costs.map { StatisticsSampler.maxSampleAge(samplingCost: $0) } == ages)
     }
 }

@@ -136,10 +136,10 @@ struct UpstreamFailureTests {
     }
 
     private func overTheLimit(queue: String) async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                if request.target == "/held" { try gate.wait() }
+                if request.target == "/held" { try latch.wait() }
                 try connection.send(RawResponse.ok())
             }
         }
@@ -157,7 +157,7 @@ struct UpstreamFailureTests {
                 "connection_limit_reached",
                 hasBody: false
             )
-            gate.open()
+            latch.open()
             #expect(try held.response().status == 200)
             #expect(try other.get("/4").status == 200)
             #expect(backend.requests.map(\.target) == ["/held", "/4"])

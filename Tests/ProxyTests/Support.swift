@@ -13,11 +13,11 @@ extension Sample {
             eventLoop: eventLoop,
             seed: 1,
             accessLog: nil,
-            errorResponses: ErrorResponseWriter(nodeName: "lb-1")
+            errorResponseWriter: ErrorResponseWriter(nodeName: "lb-1")
         )
     }
 
-    static func listener(routes: [Route] = [Route(match: Route.Match(), pool: 0)]) throws -> LoopListener {
+    static func listener(routes: [Route] = [Route(match: Route.Match(), pool: 0)]) throws -> PerLoopListenerState {
         let listener = Listener(
             name: "web",
             address: .ip("127.0.0.1", port: 0),
@@ -25,7 +25,7 @@ extension Sample {
             limits: .defaults,
             timeouts: .defaults
         )
-        return LoopListener(try ListenerSettings(listener, fallbackHost: "127.0.0.1:80", tls: nil))
+        return PerLoopListenerState(try ListenerSettings(listener, fallbackHost: "127.0.0.1:80", tls: nil))
     }
 
     static func backend(_ name: String, _ address: Endpoint, maxConnections: Int? = nil) -> Pool.Backend {
@@ -35,7 +35,7 @@ extension Sample {
     static func pool(_ backends: [Pool.Backend], queueLimit: Int = 4) -> Pool {
         var pool = Pool(name: "api")
         pool.backends = backends
-        pool.queue.limit = queueLimit
+        pool.queue.maxQueuedRequests = queueLimit
         return pool
     }
 }

@@ -24,13 +24,13 @@ private struct FaultScenario {
     private(set) var violations: Set<String> = []
     private var stage: RolloutSimulation
     /// The number of commits that led to each revision; concurrent rollbacks can create the same revision twice.
-    private var depths: [Revision?: Set<Int>] = [nil: [0]]
-    private var rejected: Set<Revision?> = []
+    private var depths: [ConfigurationRevision?: Set<Int>] = [nil: [0]]
+    private var rejected: Set<ConfigurationRevision?> = []
     /// Each node's stable revision at the last check, since its last restart.
-    private var lastStable: [String: Revision] = [:]
+    private var lastStable: [String: ConfigurationRevision] = [:]
     /// The bundle whose rollout an operator is following at each node.
     private var followed: [String: String] = [:]
-    private var reportedAsFailed: Set<Revision?> = []
+    private var reportedAsFailed: Set<ConfigurationRevision?> = []
 
     init(seed: UInt64) throws {
         stage = RolloutSimulation(zones: ["x", "x", "y", "y"], traffic: .init(rate: 0), seed: seed)
@@ -106,8 +106,11 @@ private struct FaultScenario {
         let before = history(name)
         guard let hasChanged = try? stage.rollBack(at: name) else { return }
         let after = history(name)
-        if hasChanged, before.current?.state != .running {
-            require(after.stableRevision?.hash != before.stableRevision?.hash, "a rollback did not take effect")
+        if hasChanged, before.latestAttempt?.state != .running {
+            require(
+                after.stableRevision?.bundleHash != before.stableRevision?.bundleHash,
+                "a rollback did not take effect"
+            )
         }
         _ = try? stage.rollBack(at: name)
         require(history(name) == after, "a repeated rollback changed something")
@@ -123,9 +126,9 @@ private struct FaultScenario {
         for name in Self.members {
             guard let node = stage.nodes[name] else { continue }
             let stable = node.machine.history.stableRevision
-            require(stable != nil && stable?.hash != "foreign", "a joining host overruled the cluster")
+            require(stable != nil && stable?.bundleHash != "foreign", "a joining host overruled the cluster")
             require(
-                depths[stable] != nil && stage.harms[stable?.hash ?? ""] == nil,
+                depths[stable] != nil && stage.harms[stable?.bundleHash ?? ""] == nil,
                 "an uncommitted revision is stable"
             )
             if let former = lastStable[name], former != stable, !rejected.contains(former) {
@@ -137,7 +140,7 @@ private struct FaultScenario {
             lastStable[name] = stable
             // The command reports the result once the node has stored it.
             guard let hash = followed[name],
-                let rollout = node.disk.history.rollouts.last(where: { $0.revision.hash == hash }),
+                let rollout = node.disk.history.rollouts.last(where: { $0.revision.bundleHash == hash }),
                 rollout.state != .running
             else { continue }
             followed[name] = nil

@@ -24,7 +24,7 @@ import Testing
         stage.harms["bad"] = .isInvalid(host: "c")
         try stage.begin("bad")
         stage.settle()
-        #expect(stage.current?.reasons == ["c: site.yaml:3: error"] && stage.hosts(thatServed: "bad").isEmpty)
+        #expect(stage.current?.failureReasons == ["c: site.yaml:3: error"] && stage.hosts(thatServed: "bad").isEmpty)
     }
 
     @Test("a harmful revision reaches only the canary, which rolls back")
@@ -42,7 +42,7 @@ import Testing
             try stage.begin("bad")
             stage.settle()
             #expect(
-                stage.current?.state == .rejected && stage.current?.reasons.first?.contains(words) == true,
+                stage.current?.state == .rejected && stage.current?.failureReasons.first?.contains(words) == true,
                 "\(harm)"
             )
             #expect(stage.hosts(thatServed: "bad").count == 1 && stage.served == ["good"] && stage.seconds - begun < 70)
@@ -67,10 +67,10 @@ import Testing
         stage.run { $0.current?.startedStepCount == 2 }
         let canary = try #require(stage.current?.hosts.first)
         for _ in 0..<30 {
-            stage.nodes[canary]?.status.current.outcomes.failures += 20
+            stage.nodes[canary]?.status.currentMetrics.outcomes.failures += 20
             stage.tick()
         }
-        #expect(stage.current?.reasons.first?.hasPrefix("\(canary): ") == true && stage.served == [""])
+        #expect(stage.current?.failureReasons.first?.hasPrefix("\(canary): ") == true && stage.served == [""])
     }
 
     @Test("a rollout with too few requests is abandoned")
@@ -79,13 +79,13 @@ import Testing
         try stage.begin("unknown")
         stage.settle()
         #expect(stage.current?.state == .abandoned && stage.served == [""])
-        #expect(stage.current?.reasons.first?.contains("too few to judge") == true)
+        #expect(stage.current?.failureReasons.first?.contains("too few for canary analysis") == true)
     }
 
     @Test("a host without a rollout section is skipped, and a concurrent rollout is rejected")
     func others() throws {
         var stage = RolloutSimulation()
-        stage.nodes["a"]?.status.isParticipating = false
+        stage.nodes["a"]?.status.hasRolloutsEnabled = false
         try stage.begin("good", watch: 5)
         #expect(throws: RolloutStateMachine.Rejection.self) { try stage.begin("other", at: "b") }
         stage.settle()
@@ -102,6 +102,9 @@ import Testing
         }
         let history = try #require(stage.nodes["b"]).machine.history
         #expect(history.rollouts.map(\.revision.number) == [16, 15, 14, 13, 12, 11, 10, 9, 8, 7, 1])
-        #expect(Packer.value(RolloutHistory.self, in: Packer.bytes(history)) == history && stage.served == ["good"])
+        #expect(
+            BinaryPacker.decode(RolloutHistory.self, in: BinaryPacker.encode(history)) == history
+                && stage.served == ["good"]
+        )
     }
 }

@@ -69,7 +69,7 @@ import Testing
         stage.nodes["c"]?.side = 0
         stage.settle()
         // Release 52edda9d serves the base of the latest attempt.
-        #expect(stage.served == ["large"] && stage.current?.baseRevision?.hash == "large")
+        #expect(stage.served == ["large"] && stage.current?.baseRevision?.bundleHash == "large")
     }
 
     @Test("a joining host never overrules the cluster, even with an older and longer history")
@@ -102,7 +102,7 @@ import Testing
         stage.run { $0.current?.startedStepCount == 2 }
         let last = try #require(stage.current?.hosts.last { $0 != "a" })
         stage.nodes[last]?.side = 1
-        _ = stage.nodes[last]?.machine.abort(by: "ops", clock: 1)
+        _ = stage.nodes[last]?.machine.abort(by: "ops", unixMilliseconds: 1)
         stage.settle()
         #expect(stage.served == ["new", ""])
         stage.nodes[last]?.side = 0
@@ -138,7 +138,7 @@ import Testing
             }
             stage.settle()
             let served = Set(names.map { stage.nodes[$0]?.status.servedRevision })
-            #expect(served.count == 1 && stage.harms[served.first??.hash ?? ""] == nil, "seed \(seed): \(served)")
+            #expect(served.count == 1 && stage.harms[served.first??.bundleHash ?? ""] == nil, "seed \(seed): \(served)")
             #expect(stage.nodes["e"]?.servedHashes == [])
         }
     }

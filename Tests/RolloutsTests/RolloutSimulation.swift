@@ -59,19 +59,19 @@ struct RolloutSimulation {
     var faultRate = 0.0
     /// The hosts that each configuration has crashed, by hash.
     private(set) var crashedHosts: [String: Set<String>] = [:]
-    var random: SeededGenerator
+    var random: SeededRandomGenerator
     private(set) var seconds: UInt64 = 0
 
     /// Creates hosts `a`, `b` and so on in the given zones, warmed up with a minute of traffic.
     init(zones: [String] = ["", "", ""], traffic: Traffic = Traffic(), seed: UInt64 = 1) {
-        (self.traffic, random) = (traffic, SeededGenerator(seed: seed))
+        (self.traffic, random) = (traffic, SeededRandomGenerator(seed: seed))
         for (name, zone) in zip("abcdefghijklmnop".map(String.init), zones) {
             let skew = UInt64.random(in: 0...7_200_000, using: &random)
             var node = Node(machine: RolloutStateMachine(host: name, history: RolloutHistory(), now: skew), skew: skew)
             (node.status.host, node.status.zone) = (name, zone)
-            (node.status.isParticipating, node.status.isReady, node.status.hasListeners) = (true, true, true)
+            (node.status.hasRolloutsEnabled, node.status.isReady, node.status.hasListeners) = (true, true, true)
             for _ in 0..<60 { request(at: &node) }
-            node.status.baseline = node.status.current
+            node.status.baselineMetrics = node.status.currentMetrics
             nodes[name] = node
         }
     }
@@ -83,12 +83,14 @@ struct RolloutSimulation {
     /// An empty string means the local file.
     var served: Set<String> {
         Set(
-            nodes.values.filter { $0.isAlive && $0.status.isParticipating }.map { $0.status.servedRevision?.hash ?? "" }
+            nodes.values.filter { $0.isAlive && $0.status.hasRolloutsEnabled }.map {
+                $0.status.servedRevision?.bundleHash ?? ""
+            }
         )
     }
 
     /// The first live node's current rollout.
-    var current: Rollout? { names.compactMap { nodes[$0] }.first(where: \.isAlive)?.machine.history.current }
+    var current: Rollout? { names.compactMap { nodes[$0] }.first(where: \.isAlive)?.machine.history.latestAttempt }
 
     func hosts(thatServed hash: String) -> [String] { names.filter { nodes[$0]?.servedHashes.contains(hash) == true } }
 
@@ -109,10 +111,10 @@ struct RolloutSimulation {
         isAnnounced: Bool = true
     ) throws {
         var draft = makeDraft(at: name)
-        (draft.revision.hash, draft.options.observationTime) = (hash, watch * 1_000)
-        draft.options.minRequests = traffic.rate == 0 ? 0 : min(500, Int(watch) * 10)
+        (draft.revision.bundleHash, draft.options.observationMilliseconds) = (hash, watch * 1_000)
+        draft.options.minCanaryRequests = traffic.rate == 0 ? 0 : min(500, Int(watch) * 10)
         let (statuses, now) = (sync(name), now(at: name))
-        try nodes[name]?.machine.begin(draft, statuses, flags: flags, now: now)
+        try nodes[name]?.machine.beginRollout(draft, statuses, flags: flags, now: now)
         if isAnnounced { sync(name) }
     }
 
@@ -129,27 +131,27 @@ struct RolloutSimulation {
     mutating func rollBack(to number: Int? = nil, at name: String = "a") throws -> Bool {
         let (draft, statuses, now) = (makeDraft(at: name), sync(name), now(at: name))
         defer { sync(name) }
-        return try nodes[name]?.machine.rollBack(to: number, draft, statuses, now: now) == true
+        return try nodes[name]?.machine.rollBack(toRevision: number, draft, statuses, now: now) == true
     }
 
     private mutating func makeDraft(at name: String) -> Rollout {
         var draft = Rollout()
-        (draft.id, draft.origin, draft.times.began) = (random.next(), name, now(at: name))
-        (draft.options.observationTime, draft.options.minRequests) = (0, 0)
+        (draft.id, draft.originNode, draft.times.began) = (random.next(), name, now(at: name))
+        (draft.options.observationMilliseconds, draft.options.minCanaryRequests) = (0, 0)
         return draft
     }
 
     @discardableResult
-    mutating func sync(_ name: String) -> [String: RolloutNodeStatus] { ask(reached(from: name), by: name) }
+    mutating func sync(_ name: String) -> [String: RolloutNodeStatus] { query(reached(from: name), by: name) }
 
     /// Restarts a node from its disk.
     mutating func restart(_ name: String) {
         guard var node = nodes[name] else { return }
-        let stored = RolloutCheckpoint(file: node.disk.file) ?? RolloutCheckpoint()
+        let stored = RolloutCheckpoint(encodedFile: node.disk.encodedFile) ?? RolloutCheckpoint()
         node.machine = RolloutStateMachine(host: name, history: stored.history, now: now(at: name))
-        (node.isAlive, node.isStarting, node.status.servedRevision) = (true, true, stored.startupRevisions.first)
-        (node.status.processNonce, node.status.validatedRolloutID) = (node.status.processNonce + 1, 0)
-        node.status.current = NodeCondition()
+        (node.isAlive, node.isStarting, node.status.servedRevision) = (true, true, stored.revisionsToTryAtStartup.first)
+        (node.status.processNonce, node.status.lastCheckedRolloutID) = (node.status.processNonce + 1, 0)
+        node.status.currentMetrics = CanaryHealthMetrics()
         nodes[name] = node
     }
 
@@ -157,7 +159,7 @@ struct RolloutSimulation {
     mutating func settle(sourceLocation: SourceLocation = #_sourceLocation) {
         run(sourceLocation: sourceLocation) { stage in
             stage.names.allSatisfy { name in
-                guard let node = stage.nodes[name], node.isAlive, node.status.isParticipating else { return true }
+                guard let node = stage.nodes[name], node.isAlive, node.status.hasRolloutsEnabled else { return true }
                 return !node.isStarting && node.machine.runningRollout == nil
                     && node.status.servedRevision == node.machine.desiredRevision
                     && stage.reached(from: name).allSatisfy { stage.nodes[$0]?.machine.history == node.machine.history }
@@ -179,7 +181,7 @@ struct RolloutSimulation {
         for name in names {
             guard var node = nodes[name], node.isAlive else { continue }
             request(at: &node)
-            if node.status.isParticipating { follow(&node) }
+            if node.status.hasRolloutsEnabled { follow(&node) }
             nodes[name] = node
         }
         for name in names.shuffled(using: &random) where nodes[name]?.isAlive == true { exchange(at: name) }
@@ -201,16 +203,16 @@ struct RolloutSimulation {
     private mutating func follow(_ node: inout Node) {
         guard save(&node) else { return }
         node.status.servedRevision = node.machine.desiredRevision
-        if let hash = node.status.servedRevision?.hash { node.servedHashes.insert(hash) }
-        guard save(&node), let running = node.machine.rolloutToValidate, node.status.validatedRolloutID != running.id
+        if let hash = node.status.servedRevision?.bundleHash { node.servedHashes.insert(hash) }
+        guard save(&node), let running = node.machine.rolloutToValidate, node.status.lastCheckedRolloutID != running.id
         else { return }
-        (node.status.validatedRolloutID, node.status.errors) = (running.id, [])
-        if case .exhaustsMemory = harms[running.revision.hash] {
-            crashedHosts[running.revision.hash, default: []].insert(node.status.host)
+        (node.status.lastCheckedRolloutID, node.status.errors) = (running.id, [])
+        if case .exhaustsMemory = harms[running.revision.bundleHash] {
+            crashedHosts[running.revision.bundleHash, default: []].insert(node.status.host)
             node.isAlive = false
         }
         if node.isDiskFull { node.status.errors = ["error: the disk is full"] }
-        if case .isInvalid(node.status.host) = harms[running.revision.hash] {
+        if case .isInvalid(node.status.host) = harms[running.revision.bundleHash] {
             node.status.errors = ["site.yaml:3: error"]
         }
     }
@@ -219,33 +221,33 @@ struct RolloutSimulation {
         let (all, now) = (reached(from: name), now(at: name))
         if nodes[name]?.isStarting == true {
             sync(name)
-            nodes[name]?.machine.finishStartup(clock: now)
+            nodes[name]?.machine.abandonInterruptedRollout(unixMilliseconds: now)
             nodes[name]?.isStarting = false
         }
         let living = Dictionary(uniqueKeysWithValues: all.map { ($0, $0) })
-        guard nodes[name]?.machine.shouldLead(as: name, among: living, now: now) == true else {
+        guard nodes[name]?.machine.shouldLeadRollout(asNode: name, among: living, now: now) == true else {
             nodes[name]?.machine.becomeFollower()
-            if seconds.isMultiple(of: 3), let other = all.randomElement(using: &random) { _ = ask([other], by: name) }
+            if seconds.isMultiple(of: 3), let other = all.randomElement(using: &random) { _ = query([other], by: name) }
             return
         }
-        let statuses = ask(all, by: name, isLeading: true)
-        nodes[name]?.machine.advance(statuses, living: living, now: now, clock: now)
+        let statuses = query(all, by: name, isLeading: true)
+        nodes[name]?.machine.advanceRollout(statuses, hostsByLiveNode: living, now: now, unixMilliseconds: now)
     }
 
-    private mutating func ask(_ others: [String], by name: String, isLeading: Bool = false) -> [String:
+    private mutating func query(_ others: [String], by name: String, isLeading: Bool = false) -> [String:
         RolloutNodeStatus]
     {
         var statuses = [name: nodes[name]?.status]
         for other in others where other != name {
             guard let own = nodes[name]?.machine.history, let theirs = nodes[other]?.machine.history else { continue }
             let times = (own: now(at: name), other: now(at: other))
-            nodes[other]?.machine.merge(own, isLeading: isLeading && name < other, now: times.other)
+            nodes[other]?.machine.tryMergeHistory(own, isFromLeader: isLeading && name < other, now: times.other)
             let validated = nodes[name]?.machine.validatedStepCount ?? 0
-            nodes[other]?.machine.recordValidation(of: own.current?.id, stepCount: validated)
+            nodes[other]?.machine.recordValidation(ofRollout: own.latestAttempt?.id, stepCount: validated)
             if drawFault() { continue }
-            if nodes[name]?.machine.merge(theirs, now: times.own) == false {
+            if nodes[name]?.machine.tryMergeHistory(theirs, now: times.own) == false {
                 let members = reached(from: name).compactMap { nodes[$0] }.map { ($0.status.host, $0.machine.history) }
-                nodes[name]?.machine.chooseHistory(among: members, silentHostCount: 0)
+                nodes[name]?.machine.adoptMostCommonHistory(among: members, unresponsiveHostCount: 0)
             }
             statuses[other] = nodes[other]?.status
         }
@@ -258,25 +260,27 @@ struct RolloutSimulation {
     private mutating func request(at node: inout Node) {
         guard traffic.rate > 0 else { return }
         var (rate, failing, refused, slow) = (traffic.rate, traffic.failing, 0.01, 0.02)
-        node.status.current.backendsDown = 0
-        switch harms[node.status.servedRevision?.hash ?? ""] {
+        node.status.currentMetrics.backendsDown = 0
+        switch harms[node.status.servedRevision?.bundleHash ?? ""] {
         case .fails(let share): failing += share
         case .refuses(let share): refused += share
         case .slows(let share): slow += share
         case .getsNoRequests: rate = 0
-        case .losesBackend: node.status.current.backendsDown = 1
-        case .redirects: node.status.current.outcomes.redirects += Int(rate)
+        case .losesBackend: node.status.currentMetrics.backendsDown = 1
+        case .redirects: node.status.currentMetrics.outcomes.redirects += Int(rate)
         case .isInvalid, .exhaustsMemory, nil: break
         }
         if Double.random(in: 0..<1, using: &random) < traffic.hiccups { failing += 0.33 }
         let (failures, rejections) = (poisson(rate * failing), poisson(rate * refused))
         let (late, quick) = (poisson(rate * slow), poisson(rate * max(0, 1 - failing - refused - slow)))
-        node.status.current.outcomes.requests += failures + rejections + late + quick
-        node.status.current.outcomes.responses = node.status.current.outcomes.requests
-        node.status.current.outcomes.failures += failures
-        node.status.current.outcomes.rejections += rejections
-        node.status.current.outcomes.durations[1] += failures + rejections + quick
-        node.status.current.outcomes.durations[node.status.current.outcomes.durations.count - 3] += late
+        node.status.currentMetrics.outcomes.requests += failures + rejections + late + quick
+        node.status.currentMetrics.outcomes.responses = node.status.currentMetrics.outcomes.requests
+        node.status.currentMetrics.outcomes.failures += failures
+        node.status.currentMetrics.outcomes.clientErrors += rejections
+        node.status.currentMetrics.outcomes.durationBucketCounts[1] += failures + rejections + quick
+        node.status.currentMetrics.outcomes.durationBucketCounts[
+            node.status.currentMetrics.outcomes.durationBucketCounts.count - 3
+        ] += late
     }
 
     /// Draws a Poisson sample by inverse transform, for means up to a few hundred.

@@ -4,7 +4,7 @@ import Testing
 @Suite struct UnifiedDiffTests {
     private func lines(_ old: String, _ new: String) -> [String] {
         func bytes(_ letters: String) -> [UInt8] { letters.utf8.flatMap { [$0, 10] } }
-        return UnifiedDiff.lines(from: bytes(old), to: bytes(new))
+        return UnifiedDiff.hunkLines(from: bytes(old), to: bytes(new))
     }
 
     @Test("hunks match diff -u")

@@ -11,7 +11,7 @@ import Testing
     private func key(_ number: Int) -> SharedTableKey { SharedTableKey(high: 0, low: UInt64(number), kind: 1) }
 
     private func entry(time: UInt64 = 1, end: UInt64 = 100) -> SharedTableEntry {
-        SharedTableEntry(time: time, end: end, expiry: 1_000)
+        SharedTableEntry(writtenAt: time, validUntil: end, retainedUntil: 1_000)
     }
 
     private func records(of table: SharedTable) -> [SharedTableKey: SharedTableEntry] {
@@ -25,7 +25,9 @@ import Testing
     private func copy(from source: SharedTable, to target: SharedTable, _ cursor: inout SharedTableCursor) throws -> Int
     {
         for count in 1... {
-            let page = try #require(Packer.value(SharedTablePage.self, in: Packer.bytes(source.page(after: cursor))))
+            let page = try #require(
+                BinaryPacker.decode(SharedTablePage.self, in: BinaryPacker.encode(source.page(after: cursor)))
+            )
             target.merge(page.records, now: 0)
             cursor = page.cursor
             if !page.hasMore { return count }
@@ -40,7 +42,7 @@ import Testing
         slow.merge(fast.takeUnsentRecords(), now: 0)
         slow.update(key(1)) { _ in entry(time: 2, end: 2) }
         fast.merge(slow.takeUnsentRecords(), now: 0)
-        #expect(fast[key(1)]?.end == 2)
+        #expect(fast[key(1)]?.validUntil == 2)
     }
 
     @Test(
@@ -48,13 +50,13 @@ import Testing
         arguments: 1...20 as ClosedRange<UInt64>
     )
     func ring(seed: UInt64) throws {
-        var random = FastGenerator(seed: seed)
+        var random = FastRandomGenerator(seed: seed)
         let tables = (1...4).map { table(seed: $0) }
         var cursors = tables.map { _ in SharedTableCursor() }
         for _ in 0..<300 {
             let own = tables[Int.random(in: 0..<4, using: &random)]
-            let made = entry(time: .random(in: 1...5, using: &random), end: .random(in: 1...99, using: &random))
-            own.update(key(.random(in: 0..<40, using: &random))) { _ in made }
+            let newEntry = entry(time: .random(in: 1...5, using: &random), end: .random(in: 1...99, using: &random))
+            own.update(key(.random(in: 0..<40, using: &random))) { _ in newEntry }
             let news = own.takeUnsentRecords()
             for other in tables where Bool.random(using: &random) { other.merge(news, now: 0) }
         }
@@ -101,10 +103,10 @@ import Testing
 
     @Test("merging is commutative, associative and idempotent, also through tables")
     func mergeLaws() {
-        var random = FastGenerator(seed: 1)
+        var random = FastRandomGenerator(seed: 1)
         func small() -> UInt64 { .random(in: 1...3, using: &random) }
         func randomEntry() -> SharedTableEntry {
-            var entry = SharedTableEntry(time: small(), end: small(), expiry: small())
+            var entry = SharedTableEntry(writtenAt: small(), validUntil: small(), retainedUntil: small())
             (entry.isManual, entry.inlineValue, entry.content) = (small() == 1, UInt32(small() / 2), [UInt8(small())])
             return entry
         }
@@ -132,11 +134,13 @@ import Testing
         for offset in bytes.indices where !(13...14).contains(offset) {
             var (damaged, target) = (bytes, table())
             damaged[offset] ^= 4
-            let isIntact = target.read(file: damaged, now: 0)
+            let isIntact = target.mergeEntries(fromFile: damaged, now: 0)
             #expect(records(of: target).count >= (isIntact ? 4 : 3))
             #expect(records(of: target).allSatisfy { source[$0.key] == $0.value })
         }
-        #expect(!table().read(file: bytes + [0, 0, 0, 0], now: 0) && !table().read(file: [], now: 0))
+        #expect(
+            !table().mergeEntries(fromFile: bytes + [0, 0, 0, 0], now: 0) && !table().mergeEntries(fromFile: [], now: 0)
+        )
     }
 
     @Test("a file round-trips all entries, and corruption is detected")
@@ -146,9 +150,10 @@ import Testing
         (full.content, full.inlineValue, full.isManual) = ([0, 255], 7, true)
         for number in 0..<100 { source.update(key(number)) { _ in full } }
         let (bytes, target) = (source.serializedFile, table(seed: 2))
-        #expect(target.read(file: bytes, now: 0) && records(of: target) == records(of: source))
+        #expect(target.mergeEntries(fromFile: bytes, now: 0) && records(of: target) == records(of: source))
         #expect(
-            !table().read(file: bytes.dropLast(), now: 0) && !table().read(file: Array("apus entries 2\n".utf8), now: 0)
+            !table().mergeEntries(fromFile: bytes.dropLast(), now: 0)
+                && !table().mergeEntries(fromFile: Array("apus entries 2\n".utf8), now: 0)
         )
     }
 }

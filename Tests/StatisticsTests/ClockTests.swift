@@ -7,11 +7,15 @@ import Testing
 struct ClockTests {
     /// Returns a history up to `now` whose request rate rises by one with each step.
     private func history(until now: UInt64) -> TrafficHistory {
-        let subjects = TrafficSubjectList([TrafficSubject(.node)])
+        let subjects = TrafficStatsKeyList([TrafficStatsKey(.node)])
         var history = TrafficHistory()
-        let last = TrafficHistory.lastCompleteStep(at: now)
-        for place in 0..<20 {
-            history.add([TrafficStats(requestsPerSecond: Double(place))], of: subjects, step: last - 19 + UInt64(place))
+        let last = TrafficHistory.lastCompleteTimeStep(at: now)
+        for index in 0..<20 {
+            history.add(
+                [TrafficStats(requestsPerSecond: Double(index))],
+                forKeys: subjects,
+                timeStep: last - 19 + UInt64(index)
+            )
         }
         return history
     }
@@ -24,24 +28,29 @@ struct ClockTests {
         // Both clocks at the time of the query, one second after a local step was recorded.
         let own: UInt64 = 1_700_000_002_500
         let member = UInt64(Int64(own) + ahead)
-        let question = StatisticsQuery(
+        let request = StatisticsQuery(
             .timeSeries,
-            after: TrafficHistory.lastCompleteStep(at: own) - 10,
-            requesterTime: own
+            afterStep: TrafficHistory.lastCompleteTimeStep(at: own) - 10,
+            requesterUnixMilliseconds: own
         )
-        let read = try #require(Packer.value(StatisticsQuery.self, in: Packer.bytes(question)))
-        let shift = read.stepsAhead(of: member)
+        let read = try #require(BinaryPacker.decode(StatisticsQuery.self, in: BinaryPacker.encode(request)))
+        let shift = read.requesterClockOffsetInSteps(now: member)
         let points =
-            self.history(until: member).timeSeries(of: nil, after: read.after, shift: shift).list.first?.points ?? []
+            self.history(until: member).timeSeries(
+                of: nil,
+                afterTimeStep: read.lastKnownTimeStep,
+                clockOffsetInSteps: shift
+            ).allSeries.first?.points
+            ?? []
         // No completed local step is missing, and each is aligned to within one step.
-        let last = try #require(points.last { $0.step <= TrafficHistory.lastCompleteStep(at: own) })
-        #expect(last.step == TrafficHistory.lastCompleteStep(at: own))
+        let last = try #require(points.last { $0.stepNumber <= TrafficHistory.lastCompleteTimeStep(at: own) })
+        #expect(last.stepNumber == TrafficHistory.lastCompleteTimeStep(at: own))
         #expect((9...11).contains(points.count))
-        #expect(last.counters.requestsPerSecond >= 18)
+        #expect(last.trafficPerMinute.requestsPerSecond >= 18)
     }
 
     @Test("an earlier release sends no clock and gets unshifted steps")
     func earlier() {
-        #expect(StatisticsQuery(.timeSeries, after: 7).stepsAhead(of: 1_700_000_000_000) == 0)
+        #expect(StatisticsQuery(.timeSeries, afterStep: 7).requesterClockOffsetInSteps(now: 1_700_000_000_000) == 0)
     }
 }

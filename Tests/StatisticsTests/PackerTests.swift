@@ -6,26 +6,26 @@ import Testing
 @Suite("Binary packing")
 struct PackerTests {
     /// What an earlier release would write: without the last of its values.
-    private struct Short: Packable {
+    private struct Short: BinaryPackable {
         var name = ""
 
-        mutating func pack(_ packer: inout Packer) { packer.string(&name) }
+        mutating func pack(_ packer: inout BinaryPacker) { packer.packString(&name) }
     }
 
-    private struct Long: Packable, Equatable {
+    private struct Long: BinaryPackable, Equatable {
         var name = ""
         var size = 7
         var note: String? = "default"
 
-        mutating func pack(_ packer: inout Packer) {
-            packer.string(&name)
-            packer.number(&size)
-            packer.string(&note)
+        mutating func pack(_ packer: inout BinaryPacker) {
+            packer.packString(&name)
+            packer.packInteger(&size)
+            packer.packString(&note)
         }
     }
 
     /// An override in wire format.
-    private struct Sent: Packable {
+    private struct Sent: BinaryPackable {
         var origin = ""
         var seconds: UInt64 = 0
 
@@ -33,19 +33,19 @@ struct PackerTests {
 
         init(origin: String, seconds: UInt64) { (self.origin, self.seconds) = (origin, seconds) }
 
-        mutating func pack(_ packer: inout Packer) {
-            packer.string(&origin)
-            packer.number(&seconds)
+        mutating func pack(_ packer: inout BinaryPacker) {
+            packer.packString(&origin)
+            packer.packInteger(&seconds)
         }
     }
 
-    private struct Several<Element: Packable>: Packable {
+    private struct Several<Element: BinaryPackable>: BinaryPackable {
         var all: [Element] = []
         var end = ""
 
-        mutating func pack(_ packer: inout Packer) {
-            packer.list(&all)
-            packer.string(&end)
+        mutating func pack(_ packer: inout BinaryPacker) {
+            packer.packList(&all)
+            packer.packString(&end)
         }
     }
 
@@ -55,51 +55,51 @@ struct PackerTests {
             all: [Long(name: "ä<b>", size: .max, note: nil), Long(name: "", size: 0, note: "x")],
             end: "z"
         )
-        let read = try #require(Packer.value(Several<Long>.self, in: Packer.bytes(values)))
+        let read = try #require(BinaryPacker.decode(Several<Long>.self, in: BinaryPacker.encode(values)))
         #expect(read.all == values.all && read.end == "z")
     }
 
     @Test("a later release reads what an earlier one wrote, and the other way round")
     func releases() throws {
-        let old = Packer.bytes(Several(all: [Short(name: "a"), Short(name: "b")], end: "z"))
-        let new = try #require(Packer.value(Several<Long>.self, in: old))
+        let old = BinaryPacker.encode(Several(all: [Short(name: "a"), Short(name: "b")], end: "z"))
+        let new = try #require(BinaryPacker.decode(Several<Long>.self, in: old))
         #expect(new.all == [Long(name: "a"), Long(name: "b")] && new.end == "z")
-        let later = Packer.bytes(Several(all: [Long(name: "a", size: 300), Long(name: "b")], end: "z"))
-        let earlier = try #require(Packer.value(Several<Short>.self, in: later))
+        let later = BinaryPacker.encode(Several(all: [Long(name: "a", size: 300), Long(name: "b")], end: "z"))
+        let earlier = try #require(BinaryPacker.decode(Several<Short>.self, in: later))
         #expect(earlier.all.map(\.name) == ["a", "b"] && earlier.end == "z")
     }
 
     @Test("arbitrary bytes decode or fail without a crash")
     func nonsense() {
-        let good = Packer.bytes(Sample.report(backends: 3))
+        let good = BinaryPacker.encode(Sample.report(backends: 3))
         var random = SystemRandomNumberGenerator()
-        for length in good.indices { _ = Packer.value(NodeReport.self, in: Array(good.prefix(length))) }
+        for length in good.indices { _ = BinaryPacker.decode(NodeReport.self, in: Array(good.prefix(length))) }
         for _ in 0..<20_000 {
             var bytes = good
             for _ in 0..<Int.random(in: 1...4, using: &random) {
                 bytes[Int.random(in: bytes.indices, using: &random)] = UInt8.random(in: 0...255, using: &random)
             }
-            _ = Packer.value(NodeReport.self, in: bytes)
+            _ = BinaryPacker.decode(NodeReport.self, in: bytes)
         }
-        #expect(Packer.value(Several<Long>.self, in: [0xFF, 0xFF, 0xFF, 0x7F]) == nil)
-        #expect(Packer.value(Short.self, in: [5, 65]) == nil)
+        #expect(BinaryPacker.decode(Several<Long>.self, in: [0xFF, 0xFF, 0xFF, 0x7F]) == nil)
+        #expect(BinaryPacker.decode(Short.self, in: [5, 65]) == nil)
     }
 
     @Test("a huge expiry round-trips without a crash")
     func hugeTime() throws {
-        let bytes = Packer.bytes(Sent(origin: "lb-1", seconds: .max))
-        let read = try #require(Packer.value(BackendReport.ActiveOverride<Int>.self, in: bytes))
-        #expect(Packer.bytes(read) == bytes)
+        let bytes = BinaryPacker.encode(Sent(origin: "lb-1", seconds: .max))
+        let read = try #require(BinaryPacker.decode(BackendReport.ActiveOverride<Int>.self, in: bytes))
+        #expect(BinaryPacker.encode(read) == bytes)
         var backend = BackendReport()
-        backend.down = .init(reason: "x", seconds: .infinity)
+        backend.downStatus = .init(reason: "x", elapsedSeconds: .infinity)
         #expect(backend.downSeconds == .max)
     }
 
     @Test("a thousand backends take less than 80 KB")
     func size() throws {
-        let bytes = Packer.bytes(Sample.report(backends: 1_000))
+        let bytes = BinaryPacker.encode(Sample.report(backends: 1_000))
         #expect(bytes.count < 80_000)
-        let read = try #require(Packer.value(NodeReport.self, in: bytes))
+        let read = try #require(BinaryPacker.decode(NodeReport.self, in: bytes))
         #expect(read.pools.first?.backends.count == 1_000)
         #expect(read.pools.first?.backends.last?.traffic == Sample.traffic(999))
     }
@@ -112,7 +112,7 @@ enum Sample {
             requests: UInt64(number * 60),
             failures: UInt64(number % 7),
             inFlight: number % 5,
-            durations: [0, 0, UInt64(number * 50), UInt64(number * 10)]
+            durationBucketCounts: [0, 0, UInt64(number * 50), UInt64(number * 10)]
         )
     }
 
@@ -136,7 +136,7 @@ enum Sample {
         report.pools = [pool]
         var message = LoggedMessage()
         message.text = "backend is down"
-        report.messages = [message]
+        report.recentLogMessages = [message]
         return report
     }
 }

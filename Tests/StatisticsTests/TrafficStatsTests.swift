@@ -7,10 +7,10 @@ import Testing
 struct TrafficStatsTests {
     @Test("rates are computed from two totals at any interval")
     func rates() {
-        let before = TrafficStats(requests: 1_000, failures: 10, inFlight: 9, durations: [100, 0, 5])
-        let after = TrafficStats(requests: 1_100, failures: 11, inFlight: 3, durations: [150, 0, 55])
-        let minute = after.perMinute(since: before, seconds: 10)
-        #expect(minute == TrafficStats(requests: 600, failures: 6, inFlight: 3, durations: [300, 0, 300]))
+        let before = TrafficStats(requests: 1_000, failures: 10, inFlight: 9, durationBucketCounts: [100, 0, 5])
+        let after = TrafficStats(requests: 1_100, failures: 11, inFlight: 3, durationBucketCounts: [150, 0, 55])
+        let minute = after.ratesPerMinute(since: before, seconds: 10)
+        #expect(minute == TrafficStats(requests: 600, failures: 6, inFlight: 3, durationBucketCounts: [300, 0, 300]))
         #expect(minute.requestsPerSecond == 10 && minute.failuresPerSecond == 0.1)
     }
 
@@ -18,7 +18,9 @@ struct TrafficStatsTests {
     func wrap() {
         let before = TrafficStats(requests: 1 << 32 - 10, failures: 500, inFlight: 0)
         let after = TrafficStats(requests: 1 << 32 + 50, failures: 3, inFlight: 0)
-        #expect(after.perMinute(since: before, seconds: 60) == TrafficStats(requests: 60, failures: 3, inFlight: 0))
+        #expect(
+            after.ratesPerMinute(since: before, seconds: 60) == TrafficStats(requests: 60, failures: 3, inFlight: 0)
+        )
     }
 
     @Test(
@@ -29,7 +31,9 @@ struct TrafficStatsTests {
     )
     func quantile(durations: [UInt64], part: Double, seconds: Double) throws {
         let found = try #require(
-            TrafficStats(requests: 0, failures: 0, inFlight: 0, durations: durations).duration(of: part)
+            TrafficStats(requests: 0, failures: 0, inFlight: 0, durationBucketCounts: durations).durationSeconds(
+                atQuantile: part
+            )
         )
         #expect(abs(found - seconds) < 0.000_001)
     }
@@ -37,25 +41,34 @@ struct TrafficStatsTests {
     @Test("quantiles are capped at the last bound and nil without requests")
     func ends() {
         var durations = [UInt64](repeating: 0, count: TrafficStats.durationBucketBounds.count + 1)
-        #expect(TrafficStats(requests: 5, failures: 0, inFlight: 0, durations: durations).duration(of: 0.5) == nil)
+        #expect(
+            TrafficStats(requests: 5, failures: 0, inFlight: 0, durationBucketCounts: durations).durationSeconds(
+                atQuantile: 0.5
+            )
+                == nil
+        )
         durations[TrafficStats.durationBucketBounds.count] = 1
-        #expect(TrafficStats(requests: 0, failures: 0, inFlight: 0, durations: durations).duration(of: 0.5) == 60)
+        #expect(
+            TrafficStats(requests: 0, failures: 0, inFlight: 0, durationBucketCounts: durations).durationSeconds(
+                atQuantile: 0.5
+            ) == 60
+        )
     }
 }
 
 @Suite("Traffic rates and history")
 struct TrafficHistoryTests {
-    private func list(_ backends: [String]) -> TrafficSubjectList {
-        TrafficSubjectList(
-            [.node, TrafficSubject(.pool, "web")] + backends.map { TrafficSubject(.backend, "web", $0) } + [
-                TrafficSubject(.listener, "in")
+    private func list(_ backends: [String]) -> TrafficStatsKeyList {
+        TrafficStatsKeyList(
+            [.node, TrafficStatsKey(.pool, "web")] + backends.map { TrafficStatsKey(.backend, "web", $0) } + [
+                TrafficStatsKey(.listener, "in")
             ]
         )
     }
 
-    private func reading(_ second: Int, _ subjects: TrafficSubjectList, _ counts: [Int]) -> CounterSample {
-        let tallies = counts.map { TrafficStats(requests: UInt64($0), failures: 0, inFlight: 1) }
-        return CounterSample(time: .seconds(second), subjects: subjects, counts: PackedTrafficStats(tallies))
+    private func reading(_ second: Int, _ subjects: TrafficStatsKeyList, _ counts: [Int]) -> TrafficCounterSample {
+        let stats = counts.map { TrafficStats(requests: UInt64($0), failures: 0, inFlight: 1) }
+        return TrafficCounterSample(time: .seconds(second), subjects: subjects, counts: PackedTrafficStats(stats))
     }
 
     @Test("present rates are those of the last five seconds, also when backends change")
@@ -74,30 +87,30 @@ struct TrafficHistoryTests {
     }
 
     @Test("an incrementally counted report gets each subject's rate")
-    func pieces() {
+    func incrementalReport() {
         func report(times: UInt64) -> NodeReport {
-            func tally(_ count: UInt64) -> TrafficStats {
+            func stats(_ count: UInt64) -> TrafficStats {
                 TrafficStats(requests: count * times, failures: 0, inFlight: 0)
             }
             var report = NodeReport(pools: [PoolReport(), PoolReport()])
-            (report.traffic, report.listeners) = (tally(1), [ListenerReport()])
-            report.listeners[0].traffic = tally(2)
+            (report.traffic, report.listeners) = (stats(1), [ListenerReport()])
+            report.listeners[0].traffic = stats(2)
             for (index, count) in [UInt64(3), 5].enumerated() {
-                (report.pools[index].name, report.pools[index].traffic) = ("\(index)", tally(count))
+                (report.pools[index].name, report.pools[index].traffic) = ("\(index)", stats(count))
                 report.pools[index].backends = [BackendReport()]
-                report.pools[index].backends[0].traffic = tally(count + 1)
+                report.pools[index].backends[0].traffic = stats(count + 1)
             }
             return report
         }
         var readings = TrafficRateMeter()
         for step in 1...2 {
-            var (counted, rest) = (CounterSampleBuilder(), report(times: UInt64(step)))
+            var (counted, rest) = (TrafficCounterSampleBuilder(), report(times: UInt64(step)))
             while !rest.pools.isEmpty { counted.add([rest.pools.removeFirst()]) }
             counted.add(rest)
             readings.add(counted, at: .seconds(5 * step))
         }
         var rates = report(times: 2)
-        readings.applyRates(into: &rates)
+        readings.applyRates(to: &rates)
         #expect(rates == report(times: 12))
     }
 
@@ -108,32 +121,34 @@ struct TrafficHistoryTests {
         for step in 1...200 {
             history.add(
                 (0..<5).map { TrafficStats(requests: UInt64(step * 10 + $0), failures: 0, inFlight: 0) },
-                of: subjects,
-                step: UInt64(step)
+                forKeys: subjects,
+                timeStep: UInt64(step)
             )
         }
-        let all = history.timeSeries(of: nil, after: 0)
-        #expect(all.list.map(\.pool) == [nil, "web"])
-        #expect(all.list[0].points.map(\.step) == Array(21...200))
-        #expect(all.list[1].points.last?.counters.requests == 2_001)
-        let backend = history.timeSeries(of: TrafficSubject(.backend, "web", "b"), after: 198)
-        #expect(backend.list.map(\.backend) == ["b"])
-        #expect(backend.list[0].points.map(\.counters.requests) == [1_993, 2_003])
-        #expect(history.timeSeries(of: TrafficSubject(.backend, "web", "x"), after: 0).list.isEmpty)
-        #expect(try #require(Packer.value(TimeSeriesSet.self, in: Packer.bytes(all))) == all)
+        let all = history.timeSeries(of: nil, afterTimeStep: 0)
+        #expect(all.allSeries.map(\.pool) == [nil, "web"])
+        #expect(all.allSeries[0].points.map(\.stepNumber) == Array(21...200))
+        #expect(all.allSeries[1].points.last?.trafficPerMinute.requests == 2_001)
+        let backend = history.timeSeries(of: TrafficStatsKey(.backend, "web", "b"), afterTimeStep: 198)
+        #expect(backend.allSeries.map(\.backend) == ["b"])
+        #expect(backend.allSeries[0].points.map(\.trafficPerMinute.requests) == [1_993, 2_003])
+        #expect(history.timeSeries(of: TrafficStatsKey(.backend, "web", "x"), afterTimeStep: 0).allSeries.isEmpty)
+        #expect(try #require(BinaryPacker.decode(TimeSeriesSet.self, in: BinaryPacker.encode(all))) == all)
     }
 
     @Test("steps are numbered by the wall clock, even at the epoch")
     func steps() {
-        #expect([0, 4_999, 5_000, 10_000, 14_999].map { TrafficHistory.lastCompleteStep(at: $0) } == [0, 0, 0, 1, 1])
+        #expect(
+            [0, 4_999, 5_000, 10_000, 14_999].map { TrafficHistory.lastCompleteTimeStep(at: $0) } == [0, 0, 0, 1, 1]
+        )
     }
 
     @Test("setting the clock back replaces the later steps")
     func clock() {
         var history = TrafficHistory()
         let subjects = list([])
-        for step in [5, 6, 7, 6, 7] as [UInt64] { history.add([TrafficStats()], of: subjects, step: step) }
-        #expect(history.timeSeries(of: nil, after: 0).list[0].points.map(\.step) == [5, 6, 7])
+        for step in [5, 6, 7, 6, 7] as [UInt64] { history.add([TrafficStats()], forKeys: subjects, timeStep: step) }
+        #expect(history.timeSeries(of: nil, afterTimeStep: 0).allSeries[0].points.map(\.stepNumber) == [5, 6, 7])
     }
 
     @Test("a backend's time series continues while others are added and removed")
@@ -141,28 +156,28 @@ struct TrafficHistoryTests {
         var history = TrafficHistory()
         for step in 1...5 {
             let names = (step..<step + 3).map { "\($0)" }
-            let tallies = (0..<5).map { TrafficStats(requests: UInt64(step * 10 + $0), failures: 0, inFlight: 0) }
-            history.add(tallies, of: list(names), step: UInt64(step))
+            let stats = (0..<5).map { TrafficStats(requests: UInt64(step * 10 + $0), failures: 0, inFlight: 0) }
+            history.add(stats, forKeys: list(names), timeStep: UInt64(step))
         }
         // The clock goes back to a step with other backends.
         history.add(
             (0..<5).map { TrafficStats(requests: UInt64($0), failures: 0, inFlight: 0) },
-            of: list(["3"]),
-            step: 4
+            forKeys: list(["3"]),
+            timeStep: 4
         )
-        let course = history.timeSeries(of: TrafficSubject(.backend, "web", "3"), after: 0).list.first
-        #expect(course?.points.map(\.step) == [1, 2, 3])
-        #expect(course?.points.map(\.counters.requests) == [14, 23, 32])
-        #expect(history.timeSeries(of: nil, after: 0).list.map(\.points.count) == [4, 4])
+        let series = history.timeSeries(of: TrafficStatsKey(.backend, "web", "3"), afterTimeStep: 0).allSeries.first
+        #expect(series?.points.map(\.stepNumber) == [1, 2, 3])
+        #expect(series?.points.map(\.trafficPerMinute.requests) == [14, 23, 32])
+        #expect(history.timeSeries(of: nil, afterTimeStep: 0).allSeries.map(\.points.count) == [4, 4])
     }
 
     @Test("a thousand backends take less than 4 MB for a quarter of an hour")
     func size() {
         var history = TrafficHistory()
         let subjects = list((0..<1_000).map { "10.0.0.\($0):8000" })
-        let tallies = subjects.hashes.indices.map { Sample.traffic($0) }
-        for step in 1...180 { history.add(tallies, of: subjects, step: UInt64(step)) }
-        #expect(history.byteCount < 3_000_000)
+        let stats = subjects.keyHashes.indices.map { Sample.traffic($0) }
+        for step in 1...180 { history.add(stats, forKeys: subjects, timeStep: UInt64(step)) }
+        #expect(history.memoryUsageBytes < 3_000_000)
     }
 
     @Test("backends without traffic take no room in steps, however often others come and go")
@@ -170,23 +185,23 @@ struct TrafficHistoryTests {
         var history = TrafficHistory()
         for step in 1...400 {
             let subjects = list((step..<step + 1_000).map { "\($0)" })
-            history.add(subjects.hashes.map { _ in TrafficStats() }, of: subjects, step: UInt64(step))
+            history.add(subjects.keyHashes.map { _ in TrafficStats() }, forKeys: subjects, timeStep: UInt64(step))
         }
-        #expect(history.byteCount < 40_000)
-        let course = history.timeSeries(of: TrafficSubject(.backend, "web", "300"), after: 0).list.first
-        #expect(course?.points == (221...300).map { .init(step: $0, counters: TrafficStats()) })
+        #expect(history.memoryUsageBytes < 40_000)
+        let series = history.timeSeries(of: TrafficStatsKey(.backend, "web", "300"), afterTimeStep: 0).allSeries.first
+        #expect(series?.points == (221...300).map { .init(stepNumber: $0, trafficPerMinute: TrafficStats()) })
     }
 
     @Test("a re-added backend has one time series with a gap, even after the clock is set back")
     func gap() {
         var history = TrafficHistory()
         func add(_ step: UInt64, _ names: [String]) {
-            let tallies = names.map { TrafficStats(requests: $0 == "a" ? step : 99, failures: 0, inFlight: 0) }
-            history.add([TrafficStats(), TrafficStats()] + tallies, of: list(names), step: step)
+            let stats = names.map { TrafficStats(requests: $0 == "a" ? step : 99, failures: 0, inFlight: 0) }
+            history.add([TrafficStats(), TrafficStats()] + stats, forKeys: list(names), timeStep: step)
         }
         func requests() -> [[UInt32]] {
-            let courses = history.timeSeries(of: TrafficSubject(.backend, "web", "a"), after: 0)
-            return courses.list.map { $0.points.map(\.counters.requests) }
+            let seriesSet = history.timeSeries(of: TrafficStatsKey(.backend, "web", "a"), afterTimeStep: 0)
+            return seriesSet.allSeries.map { $0.points.map(\.trafficPerMinute.requests) }
         }
         add(1, ["a", "b"])
         add(2, ["b"])
@@ -200,21 +215,21 @@ struct TrafficHistoryTests {
 
     @Test("the time series of several nodes are summed step by step")
     func sum() {
-        func courses(_ pool: String, _ steps: [UInt64]) -> TimeSeriesSet {
-            var course = TrafficTimeSeries(TrafficSubject(.pool, pool))
-            course.points = steps.map {
-                .init(step: $0, counters: TrafficStats(requests: $0, failures: 0, inFlight: 0))
+        func seriesSet(_ pool: String, _ steps: [UInt64]) -> TimeSeriesSet {
+            var series = TrafficTimeSeries(TrafficStatsKey(.pool, pool))
+            series.points = steps.map {
+                .init(stepNumber: $0, trafficPerMinute: TrafficStats(requests: $0, failures: 0, inFlight: 0))
             }
-            var courses = TimeSeriesSet()
-            courses.list = [course]
-            return courses
+            var seriesSet = TimeSeriesSet()
+            seriesSet.allSeries = [series]
+            return seriesSet
         }
-        var sum = courses("web", [1, 2, 4])
-        sum.add(courses("web", [2, 3]))
-        sum.add(courses("api", [9]))
-        #expect(sum.list.map(\.pool) == ["web", "api"])
-        #expect(sum.list[0].points.map(\.step) == [1, 2, 3, 4])
-        #expect(sum.list[0].points.map(\.counters.requests) == [1, 4, 3, 4])
+        var sum = seriesSet("web", [1, 2, 4])
+        sum.add(seriesSet("web", [2, 3]))
+        sum.add(seriesSet("api", [9]))
+        #expect(sum.allSeries.map(\.pool) == ["web", "api"])
+        #expect(sum.allSeries[0].points.map(\.stepNumber) == [1, 2, 3, 4])
+        #expect(sum.allSeries[0].points.map(\.trafficPerMinute.requests) == [1, 4, 3, 4])
     }
 }
 
@@ -223,43 +238,52 @@ struct ReportSumTests {
     @Test("traffic is summed, and members with a differing backend state are listed")
     func sum() throws {
         var sum = Sample.report(backends: 3)
-        sum.beginClusterTotal(as: "lb-1")
+        sum.beginClusterTotal(firstMember: "lb-1")
         var other = Sample.report(backends: 4)
         other.pools[0].backends[1].state = .down
-        other.pools[0].backends[1].down = .init(reason: "connection refused", seconds: 5)
-        (sum.pools[0].backends[1].lastSuccess, other.pools[0].backends[1].lastSuccess) = (5, 7)
+        other.pools[0].backends[1].downStatus = .init(reason: "connection refused", elapsedSeconds: 5)
+        (sum.pools[0].backends[1].lastSuccessUnixSeconds, other.pools[0].backends[1].lastSuccessUnixSeconds) = (5, 7)
         other.pools[0].backends.swapAt(0, 2)
-        other.messages.append(other.messages[0])
-        other.messages[1].text = "started"
-        sum.add(other, of: "lb-2")
+        other.recentLogMessages.append(other.recentLogMessages[0])
+        other.recentLogMessages[1].text = "started"
+        sum.add(other, fromMember: "lb-2")
         #expect(sum.traffic == Sample.traffic(100) + Sample.traffic(100))
         let backends = try #require(sum.pools.first?.backends)
         #expect(backends.map(\.name) == (0..<4).map { "10.0.0.\($0):8000" })
         #expect(backends[2].traffic == Sample.traffic(2) + Sample.traffic(2))
         #expect(backends[2].inFlight.local == 2 && backends[2].traffic.inFlight == 4)
         #expect(backends[1].differingStates == [.init(member: "lb-2", state: .down, reason: "connection refused")])
-        #expect(backends.map(\.lastSuccess) == [nil, 7, nil, nil])
+        #expect(backends.map(\.lastSuccessUnixSeconds) == [nil, 7, nil, nil])
         #expect(sum.pools[0].backendCountsByState == ["up": 4])
-        #expect(sum.messages.map(\.member) == ["lb-1", "lb-2"] && sum.messages.map(\.otherMembers) == [["lb-2"], nil])
+        #expect(
+            sum.recentLogMessages.map(\.member) == ["lb-1", "lb-2"]
+                && sum.recentLogMessages.map(\.otherMembers) == [["lb-2"], nil]
+        )
     }
 
     @Test("extreme values are summed without a crash")
     func extremes() throws {
         var numbers = Sample.report(backends: 1)
-        numbers.pools[0].waiting = .max
+        numbers.pools[0].queuedRequestCount = .max
         var sum = numbers
-        sum.add(try #require(Packer.value(NodeReport.self, in: Packer.bytes(numbers))), of: "lb-2")
+        sum.add(
+            try #require(BinaryPacker.decode(NodeReport.self, in: BinaryPacker.encode(numbers))),
+            fromMember: "lb-2"
+        )
         #expect(sum.pools.count == 1)
-        var course = TrafficTimeSeries(TrafficSubject(.pool, "web"))
-        course.points = [.init(step: .max, counters: TrafficStats()), .init(step: .max - 1, counters: TrafficStats())]
-        var courses = TimeSeriesSet()
-        courses.list = [course]
-        _ = TimeSeriesDocument(courses)
+        var series = TrafficTimeSeries(TrafficStatsKey(.pool, "web"))
+        series.points = [
+            .init(stepNumber: .max, trafficPerMinute: TrafficStats()),
+            .init(stepNumber: .max - 1, trafficPerMinute: TrafficStats()),
+        ]
+        var seriesSet = TimeSeriesSet()
+        seriesSet.allSeries = [series]
+        _ = TimeSeriesDocument(seriesSet)
     }
 }
 
-extension TrafficSubjectList {
-    convenience init(_ all: [TrafficSubject]) {
+extension TrafficStatsKeyList {
+    convenience init(_ all: [TrafficStatsKey]) {
         let heads = all.filter { [.node, .pool].contains($0.kind) }
         self.init(
             hashes: all.map(\.hashValue),

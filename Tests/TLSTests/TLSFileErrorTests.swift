@@ -5,7 +5,9 @@ import Testing
 
 @Suite struct TLSFileErrorTests {
     @Test func descriptor_exhaustion_has_a_specific_remedy() {
-        #expect(TLSFileError.unreadable("a", EMFILE).message.hasSuffix("more open files (LimitNOFILE= of its unit)"))
-        #expect(TLSFileError.unreadable("a", ENOENT).message.hasSuffix("check the path"))
+        #expect(
+            TLSFileError.unreadable("a", errno: EMFILE).message.hasSuffix("files (LimitNOFILE= in its systemd unit)")
+        )
+        #expect(TLSFileError.unreadable("a", errno: ENOENT).message.hasSuffix("check the path"))
     }
 }

@@ -41,7 +41,7 @@ enum CodeRules {
     static let impure = [
         "Date()", "Date.now", "print(", "debugPrint(", "dump(", "readLine(", "ContinuousClock", "SuspendingClock",
         "Task.sleep", "SystemRandomNumberGenerator", "clock_gettime(", "getenv(", "CommandLine", "UUID()",
-        "WallClock", "NamedFile", "FileStamp", "DetachedThread",
+        "WallClock", "NamedFile", "FileChangeStamp", "DetachedThread",
     ]
 
     /// Whether a line draws from the system's random source: a random function without `using:`.

@@ -4,8 +4,8 @@ import Testing
 /// Synthesized keys follow the property names, so a rename would silently change a stored or transmitted format.
 @Suite("Coding keys")
 struct CodingKeysTests {
-    /// The protocols that make the compiler synthesize keys; `JSONRecord` provides its own implementation.
-    private static let protocols = ["Codable", "Decodable", "Encodable", "APIObject", "GatewayAPIStatus"]
+    /// The protocols that make the compiler synthesize keys; `JSONFieldCodable` provides its own implementation.
+    private static let protocols = ["Codable", "Decodable", "Encodable", "KubernetesObject", "GatewayAPIStatus"]
 
     @Test("every Codable struct or class declares CodingKeys or implements its coding")
     func keysAreExplicit() {

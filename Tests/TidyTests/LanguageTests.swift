@@ -17,9 +17,9 @@ struct LanguageTests {
     @Test("no file names a place of the machine it was written on")
     func noPathOfABuildMachine() {
         // In two parts, so that this file passes its own test.
-        let places = ["/" + "work/", "/" + "root/", "/" + "tmp/scratch", "/" + "opt/swift", "/" + "home/"]
-        let files = tree.all.filter { file in places.contains { Words.mayContain($0, in: file.text) } }
-        #expect(lines(of: files) { line in places.contains { line.contains($0) } } == [])
+        let buildPaths = ["/" + "work/", "/" + "root/", "/" + "tmp/scratch", "/" + "opt/swift", "/" + "home/"]
+        let files = tree.all.filter { file in buildPaths.contains { Words.mayContain($0, in: file.text) } }
+        #expect(lines(of: files) { line in buildPaths.contains { line.contains($0) } } == [])
     }
 
     @Test("nothing is left to be done in a comment")

@@ -77,7 +77,9 @@ struct LayoutTests {
     @Test("every test target is for a module")
     func testsMirrorSources() {
         let modules = Set(tree.all.filter { $0.path.hasPrefix("Sources/") }.map(\.target))
-        let others: Set<String> = ["TidyTests", "ProtocolTests", "Simulation", "Support", "Harness", "Fuzz"]
+        let others: Set<String> = [
+            "TidyTests", "ProtocolTests", "Simulation", "Support", "TestTraits", "Harness", "Fuzz",
+        ]
         let strays = Set(tree.tests.map(\.target)).subtracting(others).filter { target in
             !(target.hasSuffix("Tests") && modules.contains(String(target.dropLast("Tests".count))))
         }

@@ -13,7 +13,7 @@ struct ScannerTests {
         )
         #expect(text.code[0].split(separator: " ").joined(separator: " ") == "let a =")
         #expect(text.code[1].split(separator: " ").joined(separator: " ") == "let b = 1")
-        #expect(text.code[2].split(separator: " ").joined(separator: " ") == "let c = f( )!) + g())")
+        #expect(text.code[2].split(separator: " ").joined(separator: " ") == "let c = (f( )!) + (g())")
         #expect(zip(text.lines, text.code).allSatisfy { $0.utf8.count == $1.utf8.count })
     }
 
@@ -108,10 +108,11 @@ struct ScannerTests {
         arguments: [
             "@main struct A {}", "extension A: B {}", "extension A { init(b: Int) {} }",
             "extension A { static func == (a: A, b: A) -> Bool { true } }", "func + (a: A, b: A) -> A { a }",
+            #"extension A { static let b = "\(c)"; init() {} }"#,
         ]
     )
     func unnamed(code: String) {
-        #expect(DeadFiles.declarations(in: Token.tokens(of: [code])).isUsedImplicitly)
+        #expect(DeadFiles.declarations(in: Token.tokens(of: SwiftText(code).code)).isUsedImplicitly)
     }
 
     @Test("imports are read with attributes, access and kind")

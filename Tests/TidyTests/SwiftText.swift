@@ -93,7 +93,8 @@ private struct Scrubber {
                 return
             }
             if starts("\\" + marks + "(") {
-                blank(2 + hashes)
+                blank(1 + hashes)
+                keep()
                 code(endsAtParenthesis: true)
             } else if starts("\\" + marks) {
                 blank(2 + hashes)

@@ -37,25 +37,25 @@ import Testing
         }
     }
 
-    private static let parent = TraceContext(trace: .init(high: 1, low: 2), span: 3, flags: 1)
+    private static let parent = TraceContext(traceID: .init(high: 1, low: 2), spanID: 3, flags: 1)
 
     /// Records a span and returns its decoded message.
     private func span(of parent: TraceContext?, _ fill: (inout SpanRecord) -> Void) -> Message {
-        let context = SpanSampler(share: SpanSampler.rateScale).makeContext(
+        let context = SpanSampler(ratePerMillion: SpanSampler.rateDenominator).makeContext(
             parent: parent,
-            forced: nil,
-            random: (4, 5, 6)
+            forcedSampling: nil,
+            randomIDs: (4, 5, 6)
         )
         var record = Array("a=b".utf8).withUnsafeBytes { state in
             SpanRecord(context, parent: parent, state: parent == nil ? nil : state)
         }
-        record.paths = "/a"
+        record.routePathPatterns = "/a"
         fill(&record)
         var batch = SpanBatch()
-        record.end(as: "GET", times: (1_000, 2_000), hasFailed: true, into: &batch)
-        record.end(as: "GET", times: (1_000, 3_000), hasFailed: true, into: &batch)
-        #expect(batch.count == 1 && !record.isRecorded)
-        return Message(Message(batch.bytes).all(2).first ?? [])
+        record.end(httpMethod: "GET", times: (1_000, 2_000), hasFailed: true, into: &batch)
+        record.end(httpMethod: "GET", times: (1_000, 3_000), hasFailed: true, into: &batch)
+        #expect(batch.spanCount == 1 && !record.isRecording)
+        return Message(Message(batch.encodedSpans).all(2).first ?? [])
     }
 
     @Test func a_span_has_its_ids_times_and_status() {
@@ -71,10 +71,10 @@ import Testing
 
     @Test func attributes_and_events_are_valid_text() {
         let span = self.span(of: nil) { span in
-            span.add("a", "b")
-            span.add("number", 503)
-            [UInt8]([0x61, 0xFF, 0x62]).withUnsafeBytes { span.add("wrong", $0) }
-            span.add("long", String(repeating: "é", count: 10_000))
+            span.addAttribute("a", "b")
+            span.addAttribute("number", 503)
+            [UInt8]([0x61, 0xFF, 0x62]).withUnsafeBytes { span.addAttribute("wrong", $0) }
+            span.addAttribute("long", String(repeating: "é", count: 10_000))
             span.add(event: "retry", at: 1_500, [("backend", "b1")])
         }
         let attributes = span.attributes(9)
@@ -94,26 +94,26 @@ import Testing
     }
 
     @Test func an_unsampled_span_records_nothing() {
-        let context = SpanSampler(share: 0).makeContext(parent: nil, forced: nil, random: (4, 5, 6))
+        let context = SpanSampler(ratePerMillion: 0).makeContext(parent: nil, forcedSampling: nil, randomIDs: (4, 5, 6))
         var record = SpanRecord(context, parent: nil)
-        record.add("a", "b")
-        record.add("a", 1)
+        record.addAttribute("a", "b")
+        record.addAttribute("a", 1)
         record.add(event: "retry", at: 1, [])
         var batch = SpanBatch()
-        record.end(as: "GET", times: (1, 2), hasFailed: false, into: &batch)
+        record.end(httpMethod: "GET", times: (1, 2), hasFailed: false, into: &batch)
         #expect(batch == SpanBatch())
     }
 
     @Test func an_export_request_has_the_resource_and_all_spans() {
         var batch = SpanBatch()
         for number in 1...300 {
-            let context = SpanSampler(share: SpanSampler.rateScale).makeContext(
+            let context = SpanSampler(ratePerMillion: SpanSampler.rateDenominator).makeContext(
                 parent: nil,
-                forced: nil,
-                random: (UInt64(number), 5, 6)
+                forcedSampling: nil,
+                randomIDs: (UInt64(number), 5, 6)
             )
             var record = SpanRecord(context, parent: nil)
-            record.end(as: "GET", times: (1, 2), hasFailed: false, into: &batch)
+            record.end(httpMethod: "GET", times: (1, 2), hasFailed: false, into: &batch)
         }
         let source = OTLPRequestEncoder([("service.name", "apus"), ("zone", "a")], version: "1.2")
         let message = Message(source.encodeRequest(with: [batch, batch]))

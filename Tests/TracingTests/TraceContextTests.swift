@@ -44,33 +44,37 @@ import Testing
     @Test func a_sampler_meets_its_rate() {
         var random = FuzzInputGenerator(seed: 1)
         func share(_ millionths: Int) -> Double {
-            let sampler = SpanSampler(share: millionths)
+            let sampler = SpanSampler(ratePerMillion: millionths)
             let sampled = (0..<20_000).count { _ in
-                sampler.makeContext(parent: nil, forced: nil, random: (random.next(), random.next(), random.next()))
-                    .isSampled
+                sampler.makeContext(
+                    parent: nil,
+                    forcedSampling: nil,
+                    randomIDs: (random.next(), random.next(), random.next())
+                )
+                .isSampled
             }
             return Double(sampled) / 20_000
         }
-        #expect(share(0) == 0 && share(SpanSampler.rateScale) == 1)
+        #expect(share(0) == 0 && share(SpanSampler.rateDenominator) == 1)
         #expect(abs(share(100_000) - 0.1) < 0.01)
     }
 
     @Test func rates_of_zero_and_one_are_exact() {
-        let all = SpanSampler(share: SpanSampler.rateScale)
-        #expect(all.makeContext(parent: nil, forced: nil, random: (1, 0, 0)).isSampled)
-        let none = SpanSampler(share: 0)
-        #expect(!none.makeContext(parent: nil, forced: nil, random: (1, 0, .max)).isSampled)
+        let all = SpanSampler(ratePerMillion: SpanSampler.rateDenominator)
+        #expect(all.makeContext(parent: nil, forcedSampling: nil, randomIDs: (1, 0, 0)).isSampled)
+        let none = SpanSampler(ratePerMillion: 0)
+        #expect(!none.makeContext(parent: nil, forcedSampling: nil, randomIDs: (1, 0, .max)).isSampled)
     }
 
     @Test func a_forced_decision_beats_the_parent_which_beats_the_rate() throws {
         let parent = try #require(self.read(Self.valid))
-        let none = SpanSampler(share: 0)
-        let span = none.makeContext(parent: parent, forced: nil, random: (7, 8, 9))
-        #expect(span.isSampled && span.trace == parent.trace && span.spanIDHex == "0000000000000007")
-        #expect(!none.makeContext(parent: parent, forced: false, random: (7, 8, 9)).isSampled)
-        #expect(none.makeContext(parent: nil, forced: true, random: (7, 8, 9)).isSampled)
+        let none = SpanSampler(ratePerMillion: 0)
+        let span = none.makeContext(parent: parent, forcedSampling: nil, randomIDs: (7, 8, 9))
+        #expect(span.isSampled && span.traceID == parent.traceID && span.spanIDHex == "0000000000000007")
+        #expect(!none.makeContext(parent: parent, forcedSampling: false, randomIDs: (7, 8, 9)).isSampled)
+        #expect(none.makeContext(parent: nil, forcedSampling: true, randomIDs: (7, 8, 9)).isSampled)
         // Zero is not a valid ID.
-        let zero = none.makeContext(parent: nil, forced: nil, random: (0, 0, 0))
+        let zero = none.makeContext(parent: nil, forcedSampling: nil, randomIDs: (0, 0, 0))
         #expect(self.read(self.written(zero)) == zero)
     }
 }

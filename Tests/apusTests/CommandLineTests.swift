@@ -1,10 +1,11 @@
 import ApusConfiguration
 import ArgumentParser
+import TestTraits
 import Testing
 
 @testable import apus
 
-@Suite("Command line parsing")
+@Suite("Command line parsing", DedicatedThreadsTrait.cpuBound)
 struct CommandLineTests {
     @Test(
         "POOL/BACKEND is parsed",
@@ -14,14 +15,14 @@ struct CommandLineTests {
         ]
     )
     func target(text: String, pool: String, backend: String) throws {
-        let target = try #require(BackendTarget(argument: text))
+        let target = try #require(PoolAndBackendArgument(argument: text))
         #expect(target.pool == pool && target.backend == backend)
         #expect(target.description == text)
     }
 
     @Test("an incomplete POOL/BACKEND is rejected", arguments: ["", "api", "/one", "api/"])
     func noTarget(text: String) {
-        #expect(BackendTarget(argument: text) == nil)
+        #expect(PoolAndBackendArgument(argument: text) == nil)
     }
 
     @Test(
@@ -81,7 +82,7 @@ struct CommandLineTests {
         ]
     )
     func check(written: [String], meant: [String]) {
-        #expect(CheckCommand.translateCompatibilityArguments(from: written) == meant)
+        #expect(CheckCommand.translateNginxAndHAProxyFlags(in: written) == meant)
     }
 
     @Test(
@@ -91,7 +92,7 @@ struct CommandLineTests {
         ]
     )
     func other(written: [String]) {
-        #expect(CheckCommand.translateCompatibilityArguments(from: written) == written)
+        #expect(CheckCommand.translateNginxAndHAProxyFlags(in: written) == written)
     }
 
     @Test(

@@ -1,42 +1,43 @@
 import ApusConfiguration
 import Glibc
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Demo
 @testable import apus
 
 /// Fuzzes the demo's line protocols and the parsing of systemd unit files.
-@Suite("Line parser fuzz tests")
+@Suite("Line parser fuzz tests", DedicatedThreadsTrait.cpuBound)
 struct LineParsingFuzzTests {
     @Test("demo lines round-trip, and mutated lines do not crash")
     func demo() async throws {
         try await checkProperty(1_000) { maker in
             var report = DemoBackendReport()
-            (report.requests, report.failures) = (maker.below(1 << 40), maker.below(9))
-            report.samples = (0..<maker.below(4)).map { .init(tick: $0, inFlight: maker.below(99)) }
-            try #require(DemoBackendReport(line: report.line) == report)
-            var load = LoadResults()
-            (load.noResponseCount, load.p99, load.responsesByNode) = (
+            (report.requestCount, report.droppedRequestCount) = (maker.below(1 << 40), maker.below(9))
+            report.inFlightSamples = (0..<maker.below(4)).map { .init(tick: $0, inFlight: maker.below(99)) }
+            try #require(DemoBackendReport(encodedLine: report.encodedLine) == report)
+            var load = LoadGeneratorResults()
+            (load.noResponseCount, load.p99Microseconds, load.responsesByNode) = (
                 maker.below(9), maker.below(1 << 40), [maker.below(9)]
             )
-            try #require(LoadResults(line: load.line) == load)
+            try #require(LoadGeneratorResults(encodedLine: load.encodedLine) == load)
             let orders = [
                 LoadGeneratorCommand.ports([1 + maker.below(65_535)]), .kill(maker.below(9)), .restarted(1, port: 80),
                 .rate(9),
                 .startWindow, .end,
             ]
             let order = maker.element(orders)
-            try #require(LoadGeneratorCommand(line: order.line) == order)
-            for line in [report.line, load.line, order.line] {
+            try #require(LoadGeneratorCommand(encodedLine: order.encodedLine) == order)
+            for line in [report.encodedLine, load.encodedLine, order.encodedLine] {
                 let changed = maker.mutated(line, pieces: [" ", ":", "-", "0", "99999999999999999999", "{", "\""])
-                if let read = DemoBackendReport(line: changed) {
-                    try #require(DemoBackendReport(line: read.line) == read)
+                if let read = DemoBackendReport(encodedLine: changed) {
+                    try #require(DemoBackendReport(encodedLine: read.encodedLine) == read)
                 }
-                if let read = LoadGeneratorCommand(line: changed) {
-                    try #require(LoadGeneratorCommand(line: read.line) == read)
+                if let read = LoadGeneratorCommand(encodedLine: changed) {
+                    try #require(LoadGeneratorCommand(encodedLine: read.encodedLine) == read)
                 }
-                _ = LoadResults(line: changed)
+                _ = LoadGeneratorResults(encodedLine: changed)
             }
         }
     }
@@ -58,7 +59,7 @@ struct LineParsingFuzzTests {
             let file = try #require(fopen(path, "w"))
             fputs(maker.mutated(unit, pieces: pieces).filter { $0 != "\0" }, file)
             fclose(file)
-            for endpoint in SocketUnits(in: [directory]).sockets.values.joined() {
+            for endpoint in SystemdSocketUnits(in: [directory]).streamAddressesBySocketName.values.joined() {
                 guard case .ip(_, let port) = endpoint else { continue }
                 try #require((0...65_535).contains(port), "\(endpoint)")
             }

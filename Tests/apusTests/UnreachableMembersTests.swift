@@ -20,11 +20,11 @@ extension MemberReport {
             host: "host",
             version: "1",
             ready: true,
-            epoch: 1,
+            startUnixMilliseconds: 1,
             inFlight: 0,
-            ageSeconds: age,
+            secondsSinceLastReport: age,
             secondsSinceDeparture: gone,
-            tcpOnly: isTCPOnly,
+            isReachableOnlyOverTCP: isTCPOnly,
             isLocal: isOwn
         )
     }
@@ -35,7 +35,7 @@ extension StatusReport {
     static func fixture(cutOff: Bool? = false, uptime: Double = 5_000, hasCluster: Bool = true) -> StatusReport {
         StatusReport(
             name: "a",
-            instance: nil,
+            instanceNumber: nil,
             version: "1",
             draining: false,
             readiness: ReadinessReport(checks: [:]),
@@ -43,7 +43,13 @@ extension StatusReport {
             inFlight: 0,
             memberCount: 1,
             cluster: hasCluster
-                ? ClusterStatus(name: "c", keyID: nil, insecure: true, joined: true, isIsolated: cutOff) : nil,
+                ? ClusterStatus(
+                    name: "c",
+                    keyID: nil,
+                    isEncryptionDisabled: true,
+                    hasJoined: true,
+                    isCutOffFromRemoteSeeds: cutOff
+                ) : nil,
             listeners: []
         )
     }
@@ -59,7 +65,10 @@ struct UnreachableMembersTests {
             UnreachableMembers([own, .fixture("b"), .fixture("c", .left, gone: 3)], .fixture()),
             UnreachableMembers([own], .fixture(hasCluster: false)), UnreachableMembers([own], .fixture(cutOff: nil)),
         ] {
-            #expect(unreachable.warnings == [] && unreachable.drainFailureReason == nil && unreachable.suspected == [])
+            #expect(
+                unreachable.warnings == [] && unreachable.drainFailureReason == nil
+                    && unreachable.suspectedMemberNames == []
+            )
         }
     }
 
@@ -121,11 +130,11 @@ struct UnreachableMembersTests {
     @Test("a member silent since the override is suspected")
     func silent() {
         let members = [own, .fixture("b", age: 1.5), .fixture("c", age: 0.1), .fixture("d", age: 3, isTCPOnly: true)]
-        #expect(UnreachableMembers(members, .fixture(), since: 1).suspected == ["b"])
-        #expect(UnreachableMembers(members, .fixture(), since: 2).suspected == [])
-        #expect(UnreachableMembers(members, .fixture()).suspected == [])
+        #expect(UnreachableMembers(members, .fixture(), since: 1).suspectedMemberNames == ["b"])
+        #expect(UnreachableMembers(members, .fixture(), since: 2).suspectedMemberNames == [])
+        #expect(UnreachableMembers(members, .fixture()).suspectedMemberNames == [])
         // In a large cluster, load reports are relayed indirectly.
         let crowd = (0..<70).map { MemberReport.fixture("m\($0)", age: 20) }
-        #expect(UnreachableMembers(members + crowd, .fixture(), since: 1).suspected == [])
+        #expect(UnreachableMembers(members + crowd, .fixture(), since: 1).suspectedMemberNames == [])
     }
 }

@@ -5,11 +5,11 @@ import Benchmark
 /// Benchmarks encoding, encrypting and decrypting a load report for 50 backends.
 func benchmarkGossip() {
     let counts = (0..<50).map { LoadReport.BackendCount(key: BackendKey(rawValue: $0 &* 0x9E37_79B9), inFlight: 7) }
-    let part = LoadMessage(sequence: 1_000, report: LoadReport(counts: counts, inFlight: 350))
+    let part = LoadReportMessage(sequence: 1_000, report: LoadReport(backendCounts: counts, inFlight: 350))
     Benchmark("gossip-encode-a-report") { benchmark in
         for _ in benchmark.scaledIterations {
-            var writer = PayloadWriter(limit: 1_100)
-            guard writer.load(part) else { throw UnexpectedResult() }
+            var writer = PayloadWriter(maxBytes: 1_100)
+            guard writer.writeLoadReport(part) else { throw UnexpectedResult() }
             blackHole(writer.bytes)
         }
     }
@@ -32,15 +32,27 @@ func benchmarkGossip() {
 }
 
 /// Two members with the same key, and the payload that one sends.
-private func samplePackets(_ part: LoadMessage) throws -> (PacketSealer, PacketOpener, payload: [UInt8]) {
-    var writer = PayloadWriter(limit: 1_100)
-    guard writer.load(part), let key = ClusterKey(bytes: Array(0..<32)), let ring = KeyRing([key]) else {
+private func samplePackets(_ part: LoadReportMessage) throws -> (
+    GossipPacketEncryptor, GossipPacketDecryptor, payload: [UInt8]
+) {
+    var writer = PayloadWriter(maxBytes: 1_100)
+    guard writer.writeLoadReport(part), let key = ClusterKey(bytes: Array(0..<32)), let ring = KeyRing([key]) else {
         throw UnexpectedResult()
     }
     let (sender, receiver) = (MemberIdentity(name: "lb-1", epoch: 1_000), MemberIdentity(name: "lb-2", epoch: 2_000))
     return (
-        PacketSealer(localIdentity: sender, cluster: "blue", security: .sealed(ring), maxTransfer: 65_536),
-        PacketOpener(localIdentity: receiver, cluster: "blue", security: .sealed(ring), maxTransfer: 65_536),
+        GossipPacketEncryptor(
+            localIdentity: sender,
+            cluster: "blue",
+            security: .sealed(ring),
+            maxTransferBytes: 65_536
+        ),
+        GossipPacketDecryptor(
+            localIdentity: receiver,
+            cluster: "blue",
+            security: .sealed(ring),
+            maxTransferBytes: 65_536
+        ),
         writer.bytes
     )
 }

@@ -6,28 +6,32 @@ import Benchmark
 func benchmarkPicks() {
     for count in [10, 100, 1000] {
         let backends = (0..<count).map { number in
-            PickTable.Backend(name: "backend-\(number)", weight: 1, isUsable: true, load: BackendLoad())
+            BackendSelectionTable.Backend(name: "backend-\(number)", weight: 1, isUsable: true, load: BackendLoad())
         }
-        var generator = FastGenerator(seed: 1)
-        for backend in backends { for _ in 0..<3 + generator.below(3) { backend.load.increment() } }
+        var generator = FastRandomGenerator(seed: 1)
+        for backend in backends { for _ in 0..<3 + generator.nextIntBelow(3) { backend.load.incrementInFlight() } }
         for algorithm in BalancingAlgorithm.allCases {
-            let table = PickTable(algorithm: algorithm, backends: backends)
+            let table = BackendSelectionTable(algorithm: algorithm, backends: backends)
             benchmarkPick("pick-\(algorithm)-\(count)-backends", from: table)
         }
-        let coordinator = PoolCoordinator(node: "lb-1", backends: backends)
-        let table = PickTable(algorithm: .leastConnections, backends: backends, loadTargets: coordinator.loadTargets)
+        let coordinator = PoolLoadCoordinator(node: "lb-1", backends: backends)
+        let table = BackendSelectionTable(
+            algorithm: .leastConnections,
+            backends: backends,
+            targetTrafficShares: coordinator.targetTrafficShares
+        )
         benchmarkPick("pick-leastConnections-in-a-cluster-\(count)-backends", from: table)
     }
 }
 
-private func benchmarkPick(_ name: String, from table: PickTable) {
+private func benchmarkPick(_ name: String, from table: BackendSelectionTable) {
     Benchmark(name) { benchmark in
-        var generator = FastGenerator(seed: 1)
+        var generator = FastRandomGenerator(seed: 1)
         for _ in benchmark.scaledIterations {
             guard case .backend(let index) = table.acquire(key: generator.next(), random: &generator) else {
                 throw UnexpectedResult()
             }
-            table.release(index)
+            table.release(backendAt: index)
         }
     }
 }

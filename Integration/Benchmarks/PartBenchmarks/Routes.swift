@@ -31,8 +31,12 @@ func benchmarkMaps() {
     for (name, pattern) in [("by-beginning", "^/old-%/"), ("anywhere", "old-%/")] {
         let lines = (0..<1_000).map { "\(pattern.replacing("%", with: "\($0)")) 1\n" }.joined()
         Benchmark("map-of-1000-expressions-\(name)") { benchmark in
-            let index = try MapIndex(try MapFileParser.entries(of: Array(lines.utf8)), .regex, ignoresCase: false)
-            let budget = MatchBudget()
+            let index = try VariableMapLookupIndex(
+                try VariableMapFileParser.entries(of: Array(lines.utf8)),
+                .regex,
+                ignoresCase: false
+            )
+            let budget = RuleMatchingCPUBudget()
             Array("/api/v2/customers/1234567/orders".utf8).withUnsafeBytes { path in
                 benchmark.startMeasurement()
                 for _ in benchmark.scaledIterations {

@@ -6,18 +6,18 @@ package struct CORSRules: Sendable, Equatable {
     /// The CORS response headers.
     ///
     /// They are stripped from backend responses when the proxy handles CORS.
-    package static let headerNames = [
+    package static let responseHeaderNames = [
         "access-control-allow-origin", "access-control-allow-credentials", "access-control-expose-headers",
         "access-control-allow-methods", "access-control-allow-headers", "access-control-max-age",
     ]
 
     /// The allowed origins; nil allows all.
-    private let allowedOrigins: [OriginPattern]?
+    private let allowedOrigins: [CORSOriginPattern]?
     private let allowedMethods: [String]
     private let allowedHeaders: [String]
     private let exposedHeaders: [String]
     private let allowsCredentials: Bool
-    private let maxAge: Int?
+    private let maxAgeSeconds: Int?
 
     /// Creates a CORS policy.
     ///
@@ -27,25 +27,25 @@ package struct CORSRules: Sendable, Equatable {
     ///   - allowedHeaders: The allowed request headers; empty allows all.
     ///   - exposedHeaders: The response headers that scripts may read beyond the safelisted ones.
     ///   - allowsCredentials: Whether browsers may send credentials. Ignored if all origins are allowed.
-    ///   - maxAge: The preflight cache time in seconds; nil uses the browser's default.
+    ///   - maxAgeSeconds: The preflight cache time in seconds; nil uses the browser's default.
     package init(
-        allowedOrigins: [OriginPattern]?,
+        allowedOrigins: [CORSOriginPattern]?,
         allowedMethods: [String] = [],
         allowedHeaders: [String] = [],
         exposedHeaders: [String] = [],
         allowsCredentials: Bool = false,
-        maxAge: Int? = nil
+        maxAgeSeconds: Int? = nil
     ) {
         self.allowedOrigins = allowedOrigins
         self.allowedMethods = allowedMethods
         self.allowedHeaders = allowedHeaders
         self.exposedHeaders = exposedHeaders
         self.allowsCredentials = allowsCredentials && allowedOrigins != nil
-        self.maxAge = maxAge
+        self.maxAgeSeconds = maxAgeSeconds
     }
 
     /// The CORS headers for a response to a request with this optional `Origin`.
-    package func responseHeaders(to origin: [UInt8]?) -> [Line] {
+    package func responseHeaders(forOrigin origin: [UInt8]?) -> [Line] {
         var lines = allowOriginHeaders(for: origin)
         let isAllowed = !lines.isEmpty
         if allowedOrigins != nil { lines.append(("Vary", "Origin")) }
@@ -62,7 +62,11 @@ package struct CORSRules: Sendable, Equatable {
     ///   - method: Its `Access-Control-Request-Method`.
     ///   - names: Its `Access-Control-Request-Headers`, if any.
     /// - Returns: The headers. If they do not allow the request, the browser does not send it.
-    package func preflightHeaders(from origin: [UInt8], for method: [UInt8], with names: [UInt8]?) -> [Line] {
+    package func preflightHeaders(
+        forOrigin origin: [UInt8],
+        requestedMethod method: [UInt8],
+        requestedHeaders names: [UInt8]?
+    ) -> [Line] {
         var lines = allowOriginHeaders(for: origin)
         if !lines.isEmpty {
             let wanted = String(decoding: method, as: UTF8.self)
@@ -77,7 +81,7 @@ package struct CORSRules: Sendable, Equatable {
             } else if let names {
                 lines.append(("Access-Control-Allow-Headers", String(decoding: names, as: UTF8.self)))
             }
-            if let maxAge { lines.append(("Access-Control-Max-Age", "\(maxAge)")) }
+            if let maxAgeSeconds { lines.append(("Access-Control-Max-Age", "\(maxAgeSeconds)")) }
         }
         lines.append(("Vary", "Origin, Access-Control-Request-Method, Access-Control-Request-Headers"))
         return lines

@@ -1,9 +1,10 @@
 package import Base
 
 extension JSONValue {
-    /// The elements of a claim with several values; nil for any other claim.
+    /// The values of a multi-valued claim; nil for any other claim.
     ///
-    /// An object of objects counts as the list of its keys, which is how Zitadel reports roles.
+    /// A JSON object whose values are all objects yields its keys, because the Zitadel identity provider reports roles
+    /// in that form.
     var claimElements: [JSONValue]? {
         switch self {
         case .list(let values): values
@@ -25,8 +26,13 @@ extension JSONValue {
                     string.unicodeScalars.map { $0.value < 0x20 || (0x7F...0x9F).contains($0.value) ? " " : $0 }
                 )
             )
-        case .list, .object: claimElements?.compactMap(\.headerValue).joined(separator: ",")
+        case .list, .object: claimElements?.compactMap(\.headerListItem).joined(separator: ",")
         }
+    }
+
+    /// The value as an item of a header list, with commas escaped so that a group `a,admins` is not read as two.
+    var headerListItem: String? {
+        headerValue.map { String(decoding: Array($0.utf8).replacing(",".utf8, with: "%2C".utf8), as: UTF8.self) }
     }
 
     /// Whether the claim or one of its elements equals a value from the configuration.
@@ -35,7 +41,7 @@ extension JSONValue {
         case .null: false
         case .bool: serialized == expected
         case .number(let literal):
-            // `2.0` equals `2`, and `1.50` equals `1.5`.
+            // Also compare numbers in canonical form, so that `2.0` matches `2` and `1.50` matches `1.5`.
             literal == expected || (integer?.description ?? number?.description) == expected
         // Compare bytes: Swift's string equality would conflate canonically equivalent names.
         case .string(let string): !expected.isEmpty && string.utf8.elementsEqual(expected.utf8)

@@ -6,13 +6,13 @@ import HTTPWire
 package struct JWKSet: Sendable, Equatable {
     /// An error in a JWKS document.
     package struct ParseError: Error, Equatable {
-        /// The problem and its remedy.
+        /// A description of the JWKS error and how to fix it.
         package let message: String
     }
 
     /// A public key for verifying JWT signatures, with its key ID and algorithm.
     struct Key: Sendable, Equatable {
-        let key: VerifyingKey
+        let key: SignatureVerificationKey
         /// The key ID (`kid`), if any.
         let keyID: String?
         /// The only algorithm allowed with this key; nil allows all that suit its type.
@@ -53,20 +53,22 @@ package struct JWKSet: Sendable, Equatable {
         return Key(key: key, keyID: object["kid"]?.string, algorithm: known)
     }
 
-    private static func parseJWK(_ object: [String: JSONValue]) -> VerifyingKey? {
-        func bytes(_ name: String) -> [UInt8]? {
+    private static func parseJWK(_ object: [String: JSONValue]) -> SignatureVerificationKey? {
+        func decodedMember(_ name: String) -> [UInt8]? {
             object[name]?.string.flatMap { Base64.decode(Array($0.utf8), as: .url) }
         }
         switch object["kty"]?.string {
         case "RSA":
-            guard let modulus = bytes("n"), let exponent = bytes("e") else { return nil }
+            guard let modulus = decodedMember("n"), let exponent = decodedMember("e") else { return nil }
             return .rsa(modulus: modulus, exponent: exponent)
         case "EC":
-            guard let curve = object["crv"]?.string.flatMap(VerifyingKey.Curve.init), let x = bytes("x"),
-                let y = bytes("y"), x.count == curve.coordinateSize, y.count == curve.coordinateSize
+            guard let curve = object["crv"]?.string.flatMap(SignatureVerificationKey.Curve.init),
+                let x = decodedMember("x"),
+                let y = decodedMember("y"), x.count == curve.coordinateSize, y.count == curve.coordinateSize
             else { return nil }
             return .curve(curve, point: x + y)
-        case "OKP" where object["crv"]?.string == "Ed25519": return bytes("x").map(VerifyingKey.ed25519)
+        case "OKP" where object["crv"]?.string == "Ed25519":
+            return decodedMember("x").map(SignatureVerificationKey.ed25519)
         default: return nil
         }
     }

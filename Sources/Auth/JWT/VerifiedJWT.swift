@@ -18,7 +18,7 @@ package enum JWTError: Error, Sendable, Equatable, CaseIterable {
     case wrongIssuer
     case wrongAudience
 
-    /// A description for logs.
+    /// A description of why the token was rejected, for logs.
     package var message: String {
         switch self {
         case .malformed: "the token is not a valid JWT"
@@ -36,16 +36,16 @@ package enum JWTError: Error, Sendable, Equatable, CaseIterable {
 /// The claims that a token must have.
 package struct JWTValidationRules: Sendable, Equatable {
     /// Accepted issuers (`iss`); empty for all.
-    package var issuers: [String]
+    package var acceptedIssuers: [String]
     /// Accepted audiences (`aud`), of which a token must name one; empty for all.
-    package var audiences: [String]
+    package var acceptedAudiences: [String]
     /// The allowed clock skew in seconds.
-    package var leeway: Int
+    package var leewaySeconds: Int
 
-    package init(issuers: [String] = [], audiences: [String] = [], leeway: Int = 0) {
-        self.issuers = issuers
-        self.audiences = audiences
-        self.leeway = leeway
+    package init(issuers: [String] = [], audiences: [String] = [], leewaySeconds: Int = 0) {
+        self.acceptedIssuers = issuers
+        self.acceptedAudiences = audiences
+        self.leewaySeconds = leewaySeconds
     }
 }
 
@@ -54,9 +54,9 @@ package struct VerifiedJWT: Sendable, Equatable {
     /// The limit on JSON values in the JWT header, which is decoded before the signature is verified.
     private static let maxJSONValuesInHeader = 128
 
-    package let claims: Claims
-    /// The expiry time in Unix seconds, if any.
-    package let expiry: Double?
+    package let claims: JWTClaims
+    /// The token's expiry time (`exp`) in Unix seconds, if any.
+    package let expiresAtUnixSeconds: Double?
 
     /// Verifies a token.
     ///
@@ -69,7 +69,7 @@ package struct VerifiedJWT: Sendable, Equatable {
     package init(_ text: [UInt8], keys: JWKSet, rules: JWTValidationRules, now: Int) throws(JWTError) {
         let parts = text.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
         guard parts.count == 3, let headerJSON = Base64.decode(Array(parts[0]), as: .url),
-            JSONLimits.isWithinLimits(headerJSON, valueLimit: Self.maxJSONValuesInHeader),
+            JSONLimits.isWithinLimits(headerJSON, maxValues: Self.maxJSONValuesInHeader),
             let head = JSONValue.decodeObject(headerJSON),
             let payload = Base64.decode(Array(parts[1]), as: .url),
             let signature = Base64.decode(Array(parts[2]), as: .url),
@@ -83,32 +83,34 @@ package struct VerifiedJWT: Sendable, Equatable {
         let signed = Array(text.prefix(parts[0].count + 1 + parts[1].count))
         let isSigned = candidates.contains { candidate in
             (candidate.algorithm == nil || candidate.algorithm == algorithm)
-                && candidate.key.isValid(signature, of: signed, by: algorithm)
+                && candidate.key.isValidSignature(signature, of: signed, using: algorithm)
         }
         guard isSigned else { throw .invalidSignature }
         guard let claims = JSONValue.decodeObject(payload) else { throw .malformed }
-        self.claims = Claims(claims)
-        expiry = claims["exp"]?.number
-        try validateClaims(rules, now: Double(now))
+        self.claims = JWTClaims(claims)
+        expiresAtUnixSeconds = claims["exp"]?.number
+        try validateClaims(against: rules, now: Double(now))
     }
 
     /// Validates the token's lifetime, issuer and audience.
-    package func validateClaims(_ rules: JWTValidationRules, now: Double) throws(JWTError) {
-        let leeway = Double(rules.leeway)
+    package func validateClaims(against rules: JWTValidationRules, now: Double) throws(JWTError) {
+        let leeway = Double(rules.leewaySeconds)
         // A non-numeric expiry counts as expired.
         if let value = claims["exp"], value.number.map({ $0 + leeway <= now }) ?? true { throw .expired }
         if let value = claims["nbf"], value.number.map({ $0 - leeway > now }) ?? true { throw .notYetValid }
-        if !rules.issuers.isEmpty, !rules.issuers.contains(claims["iss"]?.string ?? "") { throw .wrongIssuer }
-        if !rules.audiences.isEmpty {
-            let audiences = claims["aud"]?.strings ?? []
-            guard rules.audiences.contains(where: { audiences.contains($0) }) else { throw .wrongAudience }
+        if !rules.acceptedIssuers.isEmpty, !rules.acceptedIssuers.contains(claims["iss"]?.string ?? "") {
+            throw .wrongIssuer
+        }
+        if !rules.acceptedAudiences.isEmpty {
+            let audiences = claims["aud"]?.asStringList ?? []
+            guard rules.acceptedAudiences.contains(where: { audiences.contains($0) }) else { throw .wrongAudience }
         }
     }
 
-    package func claim(_ path: String) -> JSONValue? { claims[path] }
+    package func claim(atPath path: String) -> JSONValue? { claims[path] }
 
     /// The bearer token in an Authorization header value; nil for another scheme.
     package static func bearerToken(authorization value: some Collection<UInt8>) -> [UInt8]? {
-        AuthorizationScheme.credentials(of: value, scheme: "bearer")
+        AuthorizationScheme.credentials(inHeader: value, scheme: "bearer")
     }
 }

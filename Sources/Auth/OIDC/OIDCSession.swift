@@ -8,11 +8,13 @@ package struct OIDCTokenResponse: Sendable, Equatable {
     package let accessToken: String?
     let refreshToken: String?
     /// The `expires_in` value in seconds, if present.
-    let expiresIn: Double?
+    let expiresInSeconds: Double?
 
     /// Parses a token endpoint response.
-    package init(status: Int, body: [UInt8], isRefresh: Bool) throws(OIDCError) {
-        if let failure = OAuthErrorResponse(status: status, body: body) { throw failure.error(isRefresh: isRefresh) }
+    package init(status: Int, body: [UInt8], isTokenRefresh: Bool) throws(OIDCError) {
+        if let failure = OAuthErrorResponse(status: status, body: body) {
+            throw failure.oidcError(isTokenRefresh: isTokenRefresh)
+        }
         guard let response = JSONValue.decodeObject(body), response["error"] ?? .null == .null else {
             throw .unavailable("the provider returned an invalid token response")
         }
@@ -26,7 +28,7 @@ package struct OIDCTokenResponse: Sendable, Equatable {
         (idToken, accessToken, refreshToken) = (
             token("id_token"), isBearer ? token("access_token") : nil, token("refresh_token")
         )
-        expiresIn = response["expires_in"].flatMap { $0.number ?? $0.string.flatMap(Double.init) }.flatMap {
+        expiresInSeconds = response["expires_in"].flatMap { $0.number ?? $0.string.flatMap(Double.init) }.flatMap {
             $0 > 0 ? $0 : nil
         }
     }
@@ -40,14 +42,14 @@ package struct OIDCTokenResponse: Sendable, Equatable {
     ///   - now: The Unix time in seconds.
     /// - Returns: The token's claims.
     /// - Throws: The reason the token is rejected.
-    package func verifiedClaims(keys: JWKSet, client: Route.OIDC.Client, for session: OIDCSession, now: Int)
+    package func verifiedIDTokenClaims(keys: JWKSet, client: Route.OIDC.Client, for session: OIDCSession, now: Int)
         throws(OIDCError)
-        -> Claims
+        -> JWTClaims
     {
-        guard let idToken else { throw .rejected("the provider has sent no ID token") }
-        let claims: Claims
+        guard let idToken else { throw .rejected("the OIDC provider sent no ID token") }
+        let claims: JWTClaims
         do throws(JWTError) {
-            let rules = JWTValidationRules(issuers: [client.issuer], audiences: [client.id], leeway: 60)
+            let rules = JWTValidationRules(issuers: [client.issuer], audiences: [client.id], leewaySeconds: 60)
             claims = try VerifiedJWT(Array(idToken.utf8), keys: keys, rules: rules, now: now).claims
         } catch {
             // An unknown signing key may be temporary: a provider can sign with a new key before all its servers
@@ -59,10 +61,10 @@ package struct OIDCTokenResponse: Sendable, Equatable {
             throw .rejected("the ID token lacks a sub, exp or iat claim")
         }
         guard issued <= Double(now + 60) else { throw .rejected(JWTError.notYetValid.message) }
-        guard claims["azp"].map({ $0.string == client.id }) ?? (claims["aud"]?.strings.count == 1) else {
+        guard claims["azp"].map({ $0.string == client.id }) ?? (claims["aud"]?.asStringList.count == 1) else {
             throw .rejected("the token was issued to another client")
         }
-        // A refreshed ID token may omit the nonce (section 12.2).
+        // A refreshed ID token may omit the nonce (OpenID Connect Core 1.0, section 12.2).
         let nonce = claims["nonce"]?.string ?? ""
         guard nonce == session.nonce || nonce.isEmpty && session.revision > 0 else {
             throw .rejected("the ID token's nonce does not match this login")
@@ -73,55 +75,59 @@ package struct OIDCTokenResponse: Sendable, Equatable {
     /// Returns the access token's claims if it is a JWT that the provider issued to this client.
     ///
     /// By default, Keycloak lists roles only there.
-    package func accessTokenClaims(keys: JWKSet, client: Route.OIDC.Client, now: Int) -> Claims? {
-        let rules = JWTValidationRules(issuers: [client.issuer], leeway: 60)
+    package func accessTokenClaims(keys: JWKSet, client: Route.OIDC.Client, now: Int) -> JWTClaims? {
+        let rules = JWTValidationRules(issuers: [client.issuer], leewaySeconds: 60)
         guard let accessToken,
             let claims = try? VerifiedJWT(Array(accessToken.utf8), keys: keys, rules: rules, now: now).claims
         else { return nil }
         let recipient = ["azp", "client_id", "aud"].compactMap { claims[$0] }.first
-        guard recipient?.strings.contains(client.id) == true else { return nil }
-        // These claims describe the grant, and would only enlarge the cookie.
-        return claims.removing(["client_id", "scope", "scp", "allowed-origins"])
+        guard recipient?.asStringList.contains(client.id) == true else { return nil }
+        // Drop claims that describe the OAuth grant rather than the user, since they would only enlarge the session
+        // cookie.
+        return claims.removingClaims(named: ["client_id", "scope", "scp", "allowed-origins"])
     }
 }
 
 /// A logged-in user's session.
 ///
 /// Times are Unix milliseconds.
-package struct OIDCSession: Packable, Sendable {
-    /// The maximum cookie value size.
+package struct OIDCSession: BinaryPackable, Sendable {
+    /// The maximum size of the session cookie's value, in bytes.
     ///
     /// Browsers allow 4,096 bytes including the name.
-    package static let maxCookieSize = 3_800
-    /// The maximum size of a session stored in the cluster.
-    private static let maxSize = 256 << 10
+    package static let maxCookieValueBytes = 3_800
+    /// The maximum size in bytes of an OIDC session stored in the cluster.
+    private static let maxStoredSessionBytes = 256 << 10
     /// The claims that describe the token rather than the user.
-    private static let tokenClaims = ["aud", "azp", "exp", "iat", "nbf", "nonce", "at_hash", "c_hash", "jti", "typ"]
+    private static let tokenMetadataClaimNames = [
+        "aud", "azp", "exp", "iat", "nbf", "nonce", "at_hash", "c_hash", "jti", "typ",
+    ]
 
     package private(set) var id: (high: UInt64, low: UInt64) = (0, 0)
     /// A counter that is incremented each time the session's tokens are refreshed.
     package private(set) var revision: UInt32 = 0
     package private(set) var expiresAt: UInt64 = 0
-    /// When to refresh the tokens: a request after `due` starts a refresh, and one after `late` also waits for it.
-    package private(set) var refreshTimes: (due: UInt64, late: UInt64) = (.max, .max)
+    /// The token refresh deadlines in Unix milliseconds: a request after `due` starts a refresh, and one after `late`
+    /// also waits for it.
+    package private(set) var tokenRefreshDeadlines: (due: UInt64, late: UInt64) = (.max, .max)
     /// The claims as JSON; empty in a cookie that only references a session stored in the cluster.
-    package private(set) var claims: [UInt8] = []
+    package private(set) var claimsJSON: [UInt8] = []
     package private(set) var refreshToken = ""
     package private(set) var idToken = ""
-    /// The names of the claims that each source last reported, so that a refresh notices when one is withdrawn.
+    /// The claim names in the last UserInfo response and access token, so that a token refresh can detect removed claims.
     ///
-    /// The lists are empty in cookies, and in sessions written by releases that lack them.
-    private var claimNames: (userInfo: [String], accessToken: [String]) = ([], [])
+    /// Both lists are empty if the session was read from a cookie or stored by an older release.
+    private var claimNamesBySource: (userInfo: [String], accessToken: [String]) = ([], [])
 
     package init() {}
 
-    /// A session without tokens yet.
+    /// Creates the session for a login attempt, before any tokens have been received.
     package init(_ attempt: OIDCLoginAttempt, expiresAt: UInt64) {
         (id, self.expiresAt) = (attempt.sessionID, expiresAt)
     }
 
     /// The `nonce` of the login that created the session.
-    package var nonce: String { Base64.text(of: SHA256.hash(Array("\(id.high) \(id.low)".utf8)), as: .url) }
+    package var nonce: String { Base64.encodedString(of: SHA256.hash(Array("\(id.high) \(id.low)".utf8)), as: .url) }
 
     /// Updates the session with new tokens and claims.
     package mutating func apply(_ tokens: OIDCTokenResponse, claims sources: OIDCClaimSources, now: UInt64)
@@ -131,61 +137,68 @@ package struct OIDCSession: Packable, Sendable {
         try updateClaims(from: sources)
         (revision, refreshToken) = (revision + 1, tokens.refreshToken ?? refreshToken)
         if sources.idToken != nil { idToken = tokens.idToken ?? idToken }
-        guard claims.count + idToken.utf8.count <= Self.maxSize else {
-            throw .rejected("claims and ID token exceed \(Self.maxSize >> 10) KiB")
+        guard claimsJSON.count + idToken.utf8.count <= Self.maxStoredSessionBytes else {
+            throw .rejected("claims and ID token exceed \(Self.maxStoredSessionBytes >> 10) KiB")
         }
-        let seconds = [tokens.expiresIn, expiry].compactMap(\.self).min() ?? 300
+        let seconds = [tokens.expiresInSeconds, expiry].compactMap(\.self).min() ?? 300
         let lifetime = UInt64(min(max(seconds, 2), 86_400) * 1_000)
-        if !refreshToken.isEmpty { refreshTimes = (now + lifetime * 3 / 4, now + lifetime) }
+        if !refreshToken.isEmpty { tokenRefreshDeadlines = (now + lifetime * 3 / 4, now + lifetime) }
     }
 
-    /// Replaces the claims, keeping previous ones only if their source has not reported again.
+    /// Updates the session's claims from a new ID token or UserInfo response, keeping those whose source was not
+    /// refreshed.
     private mutating func updateClaims(from sources: OIDCClaimSources) throws(OIDCError) {
-        var retained = Claims(json: claims) ?? Claims([:])
+        var retained = JWTClaims(json: claimsJSON) ?? JWTClaims([:])
         let subject = retained["sub"] ?? sources.idToken?["sub"]
         if let new = sources.idToken {
             guard new["sub"] == subject else { throw .rejected("the token's subject does not match the session") }
-            let names = Set(claimNames.userInfo)
-            retained.values = retained.values.filter {
+            let names = Set(claimNamesBySource.userInfo)
+            retained.valuesByName = retained.valuesByName.filter {
                 sources.isUserInfoUnavailable && (names.isEmpty || names.contains($0.key))
             }
         }
-        var current = sources.idToken ?? Claims([:])
+        var current = sources.idToken ?? JWTClaims([:])
         if let new = sources.userInfo {
-            guard new["sub"] == subject else { throw .rejected("UserInfo sub differs from the ID token") }
-            (current, retained) = (current.adding(new), retained.removing(claimNames.userInfo))
-            claimNames.userInfo = Array(new.values.keys)
+            guard new["sub"] == subject else {
+                throw .rejected("the UserInfo response and the ID token have different subjects")
+            }
+            (current, retained) = (
+                current.addingMissingClaims(new), retained.removingClaims(named: claimNamesBySource.userInfo)
+            )
+            claimNamesBySource.userInfo = Array(new.valuesByName.keys)
         }
-        if let new = sources.accessToken?.removing(Self.tokenClaims), new["sub"] == subject {
-            (current, retained) = (current.adding(new), retained.removing(claimNames.accessToken))
-            claimNames.accessToken = Array(new.values.keys)
+        if let new = sources.accessToken?.removingClaims(named: Self.tokenMetadataClaimNames), new["sub"] == subject {
+            (current, retained) = (
+                current.addingMissingClaims(new), retained.removingClaims(named: claimNamesBySource.accessToken)
+            )
+            claimNamesBySource.accessToken = Array(new.valuesByName.keys)
         }
-        claims = current.adding(retained).removing(Self.tokenClaims).json
+        claimsJSON = current.addingMissingClaims(retained).removingClaims(named: Self.tokenMetadataClaimNames).json
     }
 
-    /// The forms in which the session can be stored in a cookie, largest first.
+    /// The two forms in which the session can be stored in a cookie, largest first.
     ///
-    /// One omits the ID token, which only logout needs; the last is just a reference to the session stored in the
-    /// cluster.
-    package var cookieVariants: [Self] {
+    /// The first omits the ID token, which only logout needs. The second is just a reference to the session stored in
+    /// the cluster.
+    package var cookieVariantsLargestFirst: [Self] {
         var shorter = self
-        (shorter.idToken, shorter.claimNames) = ("", ([], []))
+        (shorter.idToken, shorter.claimNamesBySource) = ("", ([], []))
         var reference = shorter
-        (reference.refreshToken, reference.claims) = ("", [])
+        (reference.refreshToken, reference.claimsJSON) = ("", [])
         return [shorter, reference]
     }
 
-    package mutating func pack(_ packer: inout Packer) {
-        packer.number(&id.high)
-        packer.number(&id.low)
-        packer.number(&revision)
-        packer.number(&expiresAt)
-        packer.number(&refreshTimes.due)
-        packer.number(&refreshTimes.late)
-        packer.data(&claims)
-        packer.string(&refreshToken)
-        packer.string(&idToken)
-        packer.strings(&claimNames.userInfo)
-        packer.strings(&claimNames.accessToken)
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packInteger(&id.high)
+        packer.packInteger(&id.low)
+        packer.packInteger(&revision)
+        packer.packInteger(&expiresAt)
+        packer.packInteger(&tokenRefreshDeadlines.due)
+        packer.packInteger(&tokenRefreshDeadlines.late)
+        packer.packBytes(&claimsJSON)
+        packer.packString(&refreshToken)
+        packer.packString(&idToken)
+        packer.packStrings(&claimNamesBySource.userInfo)
+        packer.packStrings(&claimNamesBySource.accessToken)
     }
 }

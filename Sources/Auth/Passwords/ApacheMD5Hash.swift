@@ -8,18 +8,18 @@ enum ApacheMD5Hash {
     static let hashPrefix = "$apr1$"
     static let alphabet = Array("./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz".utf8)
 
-    /// Whether `text` has a salt and a complete hash.
-    static func isWellFormed(_ text: String) -> Bool {
-        let parts = text.utf8.dropFirst(hashPrefix.utf8.count).split(
+    /// Whether `encodedHash` has a salt and a complete hash.
+    static func isWellFormed(_ encodedHash: String) -> Bool {
+        let parts = encodedHash.utf8.dropFirst(hashPrefix.utf8.count).split(
             separator: UInt8(ascii: "$"),
             omittingEmptySubsequences: false
         )
         return parts.count == 2 && (1...8).contains(parts[0].count) && parts[1].count == 22
     }
 
-    /// Hashes a password, reusing the salt of the existing `$apr1$` hash in `text`.
-    static func make(_ password: [UInt8], as text: String) -> [UInt8] {
-        let salt = Array(text.utf8.dropFirst(hashPrefix.utf8.count).prefix { $0 != UInt8(ascii: "$") })
+    /// Hashes a password, reusing the salt of the existing `$apr1$` hash in `existingHash`.
+    static func makeHash(_ password: [UInt8], usingSaltOf existingHash: String) -> [UInt8] {
+        let salt = Array(existingHash.utf8.dropFirst(hashPrefix.utf8.count).prefix { $0 != UInt8(ascii: "$") })
         let inner = MD5.hash(password + salt + password)
         var start = password + Array(hashPrefix.utf8) + salt
         for index in password.indices { start.append(inner[index % inner.count]) }

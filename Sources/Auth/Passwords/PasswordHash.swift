@@ -16,20 +16,20 @@ package struct PasswordHash: Sendable, Hashable {
         case plain
     }
 
-    package let text: String
+    package let encodedHash: String
     private let kind: Kind
 
     /// Parses a hash; nil if it is invalid or truncated.
     package init?(_ text: String) {
         guard text.utf8.allSatisfy({ $0 > 0x20 && $0 != 0x7F }), let kind = Self.kind(of: text) else { return nil }
-        self.text = text
+        self.encodedHash = text
         self.kind = kind
     }
 
-    private static func kind(of text: String) -> Kind? {
-        if text.hasPrefix("{PLAIN}") { return .plain }
-        for (scheme, isSalted) in [("{SHA}", false), ("{SSHA}", true)] where text.hasPrefix(scheme) {
-            guard let bytes = Base64.decode(Array(text.utf8.dropFirst(scheme.utf8.count))),
+    private static func kind(of encodedHash: String) -> Kind? {
+        if encodedHash.hasPrefix("{PLAIN}") { return .plain }
+        for (scheme, isSalted) in [("{SHA}", false), ("{SSHA}", true)] where encodedHash.hasPrefix(scheme) {
+            guard let bytes = Base64.decode(Array(encodedHash.utf8.dropFirst(scheme.utf8.count))),
                 isSalted ? bytes.count > SHA1.byteCount : bytes.count == SHA1.byteCount
             else { return nil }
             return .ldapSHA(
@@ -37,8 +37,10 @@ package struct PasswordHash: Sendable, Hashable {
                 salt: Array(bytes.dropFirst(SHA1.byteCount))
             )
         }
-        if text.hasPrefix(ApacheMD5Hash.hashPrefix) { return ApacheMD5Hash.isWellFormed(text) ? .apache : nil }
-        return isCompleteCryptHash(text) ? .crypt : nil
+        if encodedHash.hasPrefix(ApacheMD5Hash.hashPrefix) {
+            return ApacheMD5Hash.isWellFormed(encodedHash) ? .apache : nil
+        }
+        return isCompleteCryptHash(encodedHash) ? .crypt : nil
     }
 
     /// Whether `text` is a complete crypt(3) hash.
@@ -63,18 +65,22 @@ package struct PasswordHash: Sendable, Hashable {
         // C functions would truncate the password at a NUL.
         guard !password.contains(0) else { return false }
         switch kind {
-        case .crypt: return constantTimeEqual(Self.cryptHash(password, setting: text), Array(text.utf8))
-        case .apache: return constantTimeEqual(ApacheMD5Hash.make(password, as: text), Array(text.utf8))
+        case .crypt: return constantTimeEqual(Self.cryptHash(password, setting: encodedHash), Array(encodedHash.utf8))
+        case .apache:
+            return constantTimeEqual(
+                ApacheMD5Hash.makeHash(password, usingSaltOf: encodedHash),
+                Array(encodedHash.utf8)
+            )
         case .ldapSHA(let digest, let salt): return constantTimeEqual(SHA1.hash(password + salt), digest)
         case .plain:
             return constantTimeEqual(
                 SHA256.hash(password),
-                SHA256.hash(Array(text.utf8.dropFirst("{PLAIN}".utf8.count)))
+                SHA256.hash(Array(encodedHash.utf8.dropFirst("{PLAIN}".utf8.count)))
             )
         }
     }
 
-    /// The number of random bytes that a new hash needs.
+    /// The size in bytes of the random salt for a new password hash.
     package static let saltSize = 16
 
     /// Creates a bcrypt hash, like `htpasswd -B`.
@@ -82,12 +88,12 @@ package struct PasswordHash: Sendable, Hashable {
     /// - Parameters:
     ///   - password: At most 72 bytes; bcrypt ignores the rest.
     ///   - cost: The work factor. Each increment doubles the time.
-    ///   - random: ``saltSize`` random bytes.
+    ///   - salt: ``saltSize`` random bytes.
     /// - Returns: Nil if the cost is not in 4...31.
-    package static func make(_ password: [UInt8], cost: Int, random: [UInt8]) -> PasswordHash? {
-        guard (4...31).contains(cost), random.count == saltSize else { return nil }
+    package static func makeBcrypt(_ password: [UInt8], cost: Int, salt: [UInt8]) -> PasswordHash? {
+        guard (4...31).contains(cost), salt.count == saltSize else { return nil }
         var setting = [CChar](repeating: 0, count: 192)
-        let bytes = random.map { CChar(truncatingIfNeeded: $0) }
+        let bytes = salt.map { CChar(truncatingIfNeeded: $0) }
         guard crypt_gensalt_rn("$2y$", UInt(cost), bytes, CInt(bytes.count), &setting, CInt(setting.count)) != nil
         else { return nil }
         let text = String(decoding: setting.prefix { $0 != 0 }.map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)
@@ -103,7 +109,7 @@ package struct PasswordHash: Sendable, Hashable {
         return hash.prefix(Int(length)).map { UInt8(truncatingIfNeeded: $0) }
     }
 
-    package static func == (left: PasswordHash, right: PasswordHash) -> Bool { left.text == right.text }
+    package static func == (left: PasswordHash, right: PasswordHash) -> Bool { left.encodedHash == right.encodedHash }
 
-    package func hash(into hasher: inout Hasher) { hasher.combine(text) }
+    package func hash(into hasher: inout Hasher) { hasher.combine(encodedHash) }
 }

@@ -4,9 +4,9 @@ import Base
 package struct PasswordTable: Sendable, Equatable {
     /// An error in a password file.
     package struct ParseError: Error, Equatable {
-        /// The 1-based line number.
+        /// The 1-based line number of the error in the password file.
         package let line: Int
-        /// The problem and its remedy.
+        /// A description of the password file error and how to fix it.
         ///
         /// Contains no secrets.
         package let message: String
@@ -20,7 +20,7 @@ package struct PasswordTable: Sendable, Equatable {
         case unknownUser
     }
 
-    private var hashes: [String: PasswordHash] = [:]
+    private var hashesByUser: [String: PasswordHash] = [:]
     /// A dummy hash that is verified for unknown users, so that timing does not reveal which users exist.
     private var decoyHash: PasswordHash?
 
@@ -30,7 +30,10 @@ package struct PasswordTable: Sendable, Equatable {
     ///
     /// A second `:` ends the hash, and `#` starts a comment.
     package init(file bytes: [UInt8]) throws(ParseError) {
-        let lines = TextFile.normalized(bytes).split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
+        let lines = TextFileNormalizer.normalized(bytes).split(
+            separator: UInt8(ascii: "\n"),
+            omittingEmptySubsequences: false
+        )
         for (number, line) in lines.enumerated() {
             guard let first = line.first(where: { $0 != UInt8(ascii: " ") }), first != UInt8(ascii: "#") else {
                 continue
@@ -47,37 +50,37 @@ package struct PasswordTable: Sendable, Equatable {
                         + "regenerate it with apus passwd or htpasswd -B"
                 )
             }
-            add(name, hash)
+            add(user: name, hash: hash)
         }
     }
 
     /// Adds a user.
     ///
     /// An existing user keeps their password.
-    package mutating func add(_ name: String, _ hash: PasswordHash) {
-        if hashes[name] == nil { hashes[name] = hash }
+    package mutating func add(user: String, hash: PasswordHash) {
+        if hashesByUser[user] == nil { hashesByUser[user] = hash }
         decoyHash = decoyHash ?? hash
     }
 
     /// Merges two tables.
     ///
     /// For duplicate users, this table wins.
-    package func joined(with others: PasswordTable) -> PasswordTable {
+    package func merged(with others: PasswordTable) -> PasswordTable {
         var all = self
-        for (name, hash) in others.hashes { all.add(name, hash) }
+        for (name, hash) in others.hashesByUser { all.add(user: name, hash: hash) }
         return all
     }
 
-    package var count: Int { hashes.count }
+    package var userCount: Int { hashesByUser.count }
 
     /// The user's hash, if the user exists.
-    package func hash(of name: String) -> PasswordHash? { hashes[name] }
+    package func hash(ofUser name: String) -> PasswordHash? { hashesByUser[name] }
 
     /// Checks a password.
     ///
     /// This can be slow, depending on the hash algorithm.
     package func check(_ credentials: BasicCredentials) -> CheckResult {
-        guard let hash = hashes[credentials.user] else {
+        guard let hash = hashesByUser[credentials.user] else {
             _ = decoyHash?.matches(credentials.password)
             return .unknownUser
         }
@@ -94,7 +97,8 @@ package struct BasicCredentials: Sendable, Equatable {
 
     /// Parses an Authorization header value; nil if it is invalid or uses another scheme.
     package init?(authorization value: some Collection<UInt8>) {
-        guard let text = AuthorizationScheme.credentials(of: value, scheme: "basic"), let bytes = Base64.decode(text),
+        guard let text = AuthorizationScheme.credentials(inHeader: value, scheme: "basic"),
+            let bytes = Base64.decode(text),
             let colon = bytes.firstIndex(of: UInt8(ascii: ":"))
         else { return nil }
         user = String(decoding: bytes[..<colon], as: UTF8.self)
@@ -110,7 +114,7 @@ package struct BasicCredentials: Sendable, Equatable {
 /// The authentication scheme at the start of an Authorization header value (RFC 9110 section 11.4).
 enum AuthorizationScheme {
     /// The credentials after the lowercase `scheme`; nil if the value uses another scheme.
-    static func credentials(of value: some Collection<UInt8>, scheme: String) -> [UInt8]? {
+    static func credentials(inHeader value: some Collection<UInt8>, scheme: String) -> [UInt8]? {
         let name = value.prefix(scheme.utf8.count)
         guard name.map({ $0 | 0x20 }) == Array(scheme.utf8) else { return nil }
         let rest = value.dropFirst(name.count)

@@ -46,8 +46,8 @@ struct GRPCHealthCodec {
     }
 
     /// Consumes response bytes and returns the outcome, or nil if more are needed.
-    mutating func read(_ arrived: ByteBuffer) -> Outcome? {
-        self.buffer.writeImmutableBuffer(arrived)
+    mutating func read(_ responseBytes: ByteBuffer) -> Outcome? {
+        self.buffer.writeImmutableBuffer(responseBytes)
         guard self.buffer.readableBytes <= Self.limits.headerSize + Self.maxMessageSize else {
             return .failed(Self.invalidResponseReason)
         }
@@ -64,7 +64,7 @@ struct GRPCHealthCodec {
                     start += length
                     guard parser.response.status >= 200 else { continue }
                     guard parser.response.status == 200 else {
-                        return .failed("status \(parser.response.status) for a gRPC call")
+                        return .failed("gRPC: unexpected HTTP status \(parser.response.status)")
                     }
                     for index in 0..<parser.headerCount {
                         let field = parser.header(index)
@@ -91,12 +91,12 @@ struct GRPCHealthCodec {
     private mutating func readBody(_ bytes: UnsafeRawBufferPointer, _ framing: ResponseFraming) -> Outcome? {
         guard framing == .chunked else { return self.finalOutcome }
         var (rest, decoder) = (bytes, ChunkedDecoder())
-        decoder.trailers = .http2Output
+        decoder.trailerRules = .forSendingOverHTTP2
         self.message.clear()
         while true {
             let isTrailer = decoder.isInTrailers
             var count = 0
-            switch decoder.next(rest) {
+            switch decoder.decodeNext(rest) {
             case .data(let size):
                 self.message.writeBytes(rest[..<size])
                 count = size
@@ -122,7 +122,7 @@ struct GRPCHealthCodec {
 
     /// The outcome of the complete response.
     private var finalOutcome: Outcome {
-        guard let status = self.status else { return .failed("gRPC: no status") }
+        guard let status = self.status else { return .failed("gRPC: response has no grpc-status") }
         guard status == "0" else { return .failed("gRPC: status \(status)\(self.reason)") }
         guard self.message.readableBytes <= Self.maxMessageSize else { return .failed(Self.invalidResponseReason) }
         switch self.servingStatus {
@@ -134,10 +134,10 @@ struct GRPCHealthCodec {
         }
     }
 
-    /// The last value of protobuf field 1, 0 if it is absent, or nil if the message is malformed.
+    /// The `status` (protobuf field 1) of the gRPC health response; 0 if it is absent, or nil if the message is malformed.
     private var servingStatus: UInt64? {
         var bytes = self.message
-        // A missing message means the same as an empty one.
+        // Treat an empty gRPC response body like an empty protobuf message, whose status defaults to 0 (UNKNOWN).
         guard bytes.readableBytes > 0 else { return 0 }
         // Exactly one uncompressed message is expected.
         guard bytes.readInteger(as: UInt8.self) == 0, let length = bytes.readInteger(as: UInt32.self),

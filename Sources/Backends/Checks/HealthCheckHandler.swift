@@ -3,7 +3,7 @@ import NIOTLS
 import TLS
 
 /// Describes why a backend's response failed a health check.
-struct HealthCheckError: Error { let text: String }
+struct HealthCheckError: Error { let message: String }
 
 /// Reads the response to one health check from a connection.
 ///
@@ -13,15 +13,15 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
 
     /// The maximum number of bytes searched for the expected text.
     private static let maxSearchedBytes = 65_536
-    /// The HTTP status reported when the expected text is found.
-    static let textMatchStatus = 200
+    /// The synthetic HTTP status that a TCP health check reports when it finds the expected text.
+    static let syntheticSuccessStatus = 200
     /// The failure reason if a stream or datagram lacks the expected bytes.
     static let mismatchReason = "unexpected response"
 
     private var expectedResponse: HealthCheckProbe.ExpectedResponse
-    /// The bytes received so far by a text check.
+    /// The bytes received so far by a TCP health check that waits for an expected string.
     private var receivedBytes = ByteBuffer()
-    private var ended: ((Int?, String?) -> Void)?
+    private var onCompletion: ((Int?, String?) -> Void)?
     private var failureReason: String?
     /// Called once when the TLS handshake completes; never called for a plaintext check.
     var onHandshakeCompleted: ((any Channel) -> Void)?
@@ -36,20 +36,20 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
         ended: @escaping (Int?, String?) -> Void
     ) {
         self.expectedResponse = expectedResponse
-        self.ended = ended
+        self.onCompletion = ended
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) { self.read(self.unwrapInboundIn(data)) }
 
-    func read(_ arrived: ByteBuffer) {
-        guard self.ended != nil else { return }
+    func read(_ responseBytes: ByteBuffer) {
+        guard self.onCompletion != nil else { return }
         switch self.expectedResponse {
         case .none, .datagram: break
-        case .text(let text): self.search(for: text, in: arrived)
+        case .text(let text): self.search(for: text, in: responseBytes)
         case .response(var response):
             // Move the response reader out of `self` to avoid copy-on-write while its buffer grows.
             self.expectedResponse = .none
-            let outcome = response.read(arrived)
+            let outcome = response.read(responseBytes)
             self.expectedResponse = .response(response)
             self.handle(outcome)
         }
@@ -58,22 +58,24 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     private func handle(_ outcome: HealthCheckResponseReader.Outcome) {
         switch outcome {
         case .incomplete: break
-        case .status(let status): self.complete(status)
+        case .status(let status): self.complete(status: status)
         case .invalid(let failureReason):
             self.failureReason = self.failureReason ?? failureReason
-            self.complete(nil)
+            self.complete(status: nil)
         }
     }
 
-    /// Searches the newly received bytes for `text`.
-    private func search(for text: [UInt8], in arrived: ByteBuffer) {
+    /// Searches the newly received bytes for `expectedBytes`.
+    private func search(for expectedBytes: [UInt8], in newBytes: ByteBuffer) {
         let before = self.receivedBytes.readableBytes
-        self.receivedBytes.writeImmutableBuffer(arrived)
-        if self.receivedBytes.withUnsafeReadableBytes({ $0.contains(text, from: before - text.count + 1) }) {
-            self.complete(Self.textMatchStatus)
+        self.receivedBytes.writeImmutableBuffer(newBytes)
+        if self.receivedBytes.withUnsafeReadableBytes({
+            $0.contains(expectedBytes, from: before - expectedBytes.count + 1)
+        }) {
+            self.complete(status: Self.syntheticSuccessStatus)
         } else if self.receivedBytes.readableBytes > Self.maxSearchedBytes {
             self.failureReason = Self.mismatchReason
-            self.complete(nil)
+            self.complete(status: nil)
         }
     }
 
@@ -85,26 +87,27 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        self.failureReason = self.failureReason ?? BackendTLSError(error)?.text ?? (error as? HealthCheckError)?.text
+        self.failureReason =
+            self.failureReason ?? BackendTLSError(error)?.logMessage ?? (error as? HealthCheckError)?.message
         context.close(promise: nil)
     }
 
     func channelInactive(context: ChannelHandlerContext) { self.connectionEnded() }
 
     func connectionEnded() {
-        guard self.ended != nil else { return }
+        guard self.onCompletion != nil else { return }
         switch self.expectedResponse {
         case .response(let response) where self.failureReason == nil: self.handle(response.outcomeAtEndOfInput())
         case .text where self.receivedBytes.readableBytes > 0:
             self.failureReason = self.failureReason ?? Self.mismatchReason
         default: break
         }
-        self.complete(nil)
+        self.complete(status: nil)
     }
 
-    private func complete(_ status: Int?) {
-        let ended = self.ended
-        self.ended = nil
+    private func complete(status: Int?) {
+        let ended = self.onCompletion
+        self.onCompletion = nil
         ended?(status, self.failureReason)
     }
 }

@@ -26,7 +26,7 @@ struct HealthCheckProbe {
     /// Builds the probe for a backend.
     ///
     /// `body` is the content that the response body must contain.
-    init(_ check: HealthCheck, to endpoint: Endpoint, expecting body: ExpectedBody?) {
+    init(_ check: HealthCheck, to endpoint: Endpoint, expecting body: HealthCheckBodyMatcher?) {
         self.isGRPC = if case .grpc = check.kind { true } else { false }
         switch check.kind {
         case .tcp:
@@ -34,7 +34,7 @@ struct HealthCheckProbe {
             self.request = nil
             self.expectedResponse = .none
         case .text(let send, let expected):
-            let status = HealthCheckHandler.textMatchStatus
+            let status = HealthCheckHandler.syntheticSuccessStatus
             self.kind = .http(expectedStatuses: [status...status])
             self.request = send.isEmpty ? nil : ByteBuffer(bytes: send)
             self.expectedResponse = .text(expected)
@@ -48,7 +48,7 @@ struct HealthCheckProbe {
             self.expectedResponse = .response(HealthCheckResponseReader())
         case .http(let request):
             self.kind = .http(expectedStatuses: request.expectedStatuses)
-            self.request = request.bytes(to: endpoint.at(port: check.port))
+            self.request = request.serialized(for: endpoint.replacing(port: check.port))
             self.expectedResponse = .response(
                 HealthCheckResponseReader(
                     isHeadRequest: request.method == "HEAD",
@@ -61,7 +61,7 @@ struct HealthCheckProbe {
 
 extension HealthCheck.Request {
     /// Serializes the request for a backend.
-    fileprivate func bytes(to endpoint: Endpoint) -> ByteBuffer {
+    fileprivate func serialized(for endpoint: Endpoint) -> ByteBuffer {
         var head = "\(self.method) \(self.path) HTTP/1.1\r\nHost: \(self.host ?? endpoint.hostHeader)\r\n"
         if !self.headers.contains(where: { $0.name.lowercased() == "user-agent" }) { head += "User-Agent: apus\r\n" }
         for line in self.headers { head += "\(line.name): \(line.value)\r\n" }

@@ -16,7 +16,7 @@ struct HealthCheckResponseReader {
     }
 
     /// The required body content and the statuses it applies to; nil accepts any body.
-    private let expected: (body: ExpectedBody, statuses: [ClosedRange<Int>])?
+    private let bodyExpectation: (body: HealthCheckBodyMatcher, statuses: [ClosedRange<Int>])?
     private var reader: BufferedResponseReader
 
     /// Creates a reader.
@@ -24,49 +24,50 @@ struct HealthCheckResponseReader {
     /// - Parameters:
     ///   - isHeadRequest: Whether the request's method is HEAD.
     ///   - body: The required body content and the statuses it applies to. Nil accepts any body.
-    init(isHeadRequest: Bool = false, body: (ExpectedBody, statuses: [ClosedRange<Int>])? = nil) {
-        self.expected = body.map { ($0.0, $0.statuses) }
+    init(isHeadRequest: Bool = false, body: (HealthCheckBodyMatcher, statuses: [ClosedRange<Int>])? = nil) {
+        self.bodyExpectation = body.map { ($0.0, $0.statuses) }
         self.reader = BufferedResponseReader(
             isHeadRequest: isHeadRequest,
-            maxBodySize: ExpectedBody.maxSize - 1,
-            keepsHeaders: false
+            maxBodySize: HealthCheckBodyMatcher.maxSearchedBytes - 1,
+            collectsHeaders: false
         )
     }
 
-    mutating func read(_ arrived: ByteBuffer) -> Outcome {
-        let before = self.reader.content.readableBytes
-        let progress = self.reader.read(arrived)
+    mutating func read(_ responseBytes: ByteBuffer) -> Outcome {
+        let before = self.reader.bodyBuffer.readableBytes
+        let progress = self.reader.read(responseBytes)
         guard let status = self.reader.status else { return progress == .failed ? .invalid(nil) : .incomplete }
-        guard let expected = self.expectedBody(at: status) else { return .status(status) }
-        if self.reader.content.withUnsafeReadableBytes({ expected.isFound(in: Self.searchedPrefix($0), from: before) })
-        {
+        guard let expected = self.expectedBody(forStatus: status) else { return .status(status) }
+        if self.reader.bodyBuffer.withUnsafeReadableBytes({
+            expected.isFound(in: Self.truncatedToSearchLimit($0), from: before)
+        }) {
             return .status(status)
         }
         switch progress {
         case .incomplete: return .incomplete
         case .failed: return .invalid(nil)
-        case .complete, .tooLong: return self.evaluate(status, expected)
+        case .complete, .tooLong: return self.matchBody(status: status, against: expected)
         }
     }
 
     func outcomeAtEndOfInput() -> Outcome {
         guard self.reader.progressAtEOF() == .complete, let status = self.reader.status,
-            let expected = self.expectedBody(at: status)
+            let expected = self.expectedBody(forStatus: status)
         else { return .invalid(nil) }
-        return self.evaluate(status, expected)
+        return self.matchBody(status: status, against: expected)
     }
 
     /// Returns the body content required for this status, if any.
-    private func expectedBody(at status: Int) -> ExpectedBody? {
-        self.expected.flatMap { $0.statuses.contains { $0.contains(status) } ? $0.body : nil }
+    private func expectedBody(forStatus status: Int) -> HealthCheckBodyMatcher? {
+        self.bodyExpectation.flatMap { $0.statuses.contains { $0.contains(status) } ? $0.body : nil }
     }
 
-    private func evaluate(_ status: Int, _ expected: ExpectedBody) -> Outcome {
-        self.reader.content.withUnsafeReadableBytes { expected.matches(Self.searchedPrefix($0)) }
+    private func matchBody(status: Int, against matcher: HealthCheckBodyMatcher) -> Outcome {
+        self.reader.bodyBuffer.withUnsafeReadableBytes { matcher.matches(Self.truncatedToSearchLimit($0)) }
             ? .status(status) : .invalid("status \(status), but not the expected body")
     }
 
-    private static func searchedPrefix(_ body: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
-        UnsafeRawBufferPointer(rebasing: body.prefix(ExpectedBody.maxSize))
+    private static func truncatedToSearchLimit(_ body: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+        UnsafeRawBufferPointer(rebasing: body.prefix(HealthCheckBodyMatcher.maxSearchedBytes))
     }
 }

@@ -5,16 +5,16 @@ import NIOCore
 /// The sockets of all health checks that use neither TLS nor HTTP/2.
 ///
 /// These are raw sockets, because a SwiftNIO channel makes 19 system calls per check. The control event loop cannot
-/// watch foreign sockets, so it polls them every few milliseconds while any are open.
+/// watch sockets that SwiftNIO does not own, so it polls them every few milliseconds while any are open.
 ///
 /// Confined to the control event loop.
 final class HealthCheckSockets: @unchecked Sendable {
-    /// The polling intervals with and without recent events.
+    /// The intervals for polling health check sockets: `busy` after recent socket events, otherwise `idle`.
     private static let pollIntervals = (busy: TimeAmount.milliseconds(1), idle: TimeAmount.milliseconds(4))
 
     private let eventLoop: any EventLoop
-    /// The socket loop, created on first use.
-    private var loop: SocketLoop?
+    /// The I/O loop that polls the health check sockets, created on first use.
+    private var socketPollingLoop: EpollEventLoop?
     /// The number of open connections.
     private var openConnectionCount = 0
     private var isPollScheduled = false
@@ -27,17 +27,17 @@ final class HealthCheckSockets: @unchecked Sendable {
     /// - Parameters:
     ///   - address: The backend's address.
     ///   - handler: Reads the response.
-    ///   - opened: Called later with the open connection or the error.
+    ///   - completion: Called later with the open connection or the error.
     /// - Returns: The connection, or nil if no file descriptor is available.
     func connect(
         to address: SocketAddress,
-        _ handler: HealthCheckHandler,
-        opened: @escaping (Result<Connection, any Error>) -> Void
+        handler: HealthCheckHandler,
+        completion: @escaping (Result<Connection, any Error>) -> Void
     ) -> Connection? {
-        guard let loop = self.loop ?? (try? SocketLoop.embedded()) else { return nil }
-        self.loop = loop
+        guard let loop = self.socketPollingLoop ?? (try? EpollEventLoop.embedded()) else { return nil }
+        self.socketPollingLoop = loop
         let connection = SocketConnection(to: address, on: loop)
-        connection.delegate = CheckConnectionDelegate(connection, handler, opened: opened) {
+        connection.delegate = HealthCheckSocketDelegate(connection, handler, onConnectResult: completion) {
             self.openConnectionCount -= 1
         }
         connection.read()
@@ -48,8 +48,8 @@ final class HealthCheckSockets: @unchecked Sendable {
 
     /// Handles pending socket events and returns whether there were any.
     @discardableResult
-    func poll() -> Bool {
-        guard let loop = self.loop, self.openConnectionCount > 0, !self.isPolling else { return false }
+    func pollSocketEvents() -> Bool {
+        guard let loop = self.socketPollingLoop, self.openConnectionCount > 0, !self.isPolling else { return false }
         self.isPolling = true
         defer { self.isPolling = false }
         return loop.pollOnce()
@@ -58,7 +58,7 @@ final class HealthCheckSockets: @unchecked Sendable {
     private func schedulePoll(after delay: TimeAmount) {
         self.isPollScheduled = true
         self.eventLoop.scheduleTask(in: delay) {
-            let isBusy = self.poll()
+            let isBusy = self.pollSocketEvents()
             self.isPollScheduled = false
             if self.openConnectionCount > 0 {
                 self.schedulePoll(after: isBusy ? Self.pollIntervals.busy : Self.pollIntervals.idle)
@@ -68,32 +68,32 @@ final class HealthCheckSockets: @unchecked Sendable {
 }
 
 /// Forwards connection events to the health check's handler.
-private final class CheckConnectionDelegate: ConnectionDelegate {
+private final class HealthCheckSocketDelegate: ConnectionDelegate {
     private let connection: Connection
     private let handler: HealthCheckHandler
-    private var opened: ((Result<Connection, any Error>) -> Void)?
-    private let ended: () -> Void
+    private var onConnectResult: ((Result<Connection, any Error>) -> Void)?
+    private let onClose: () -> Void
 
     init(
         _ connection: Connection,
         _ handler: HealthCheckHandler,
-        opened: @escaping (Result<Connection, any Error>) -> Void,
-        ended: @escaping () -> Void
+        onConnectResult: @escaping (Result<Connection, any Error>) -> Void,
+        onClose: @escaping () -> Void
     ) {
         self.connection = connection
         self.handler = handler
-        self.opened = opened
-        self.ended = ended
+        self.onConnectResult = onConnectResult
+        self.onClose = onClose
     }
 
-    func connected() { self.opened.take()?(.success(self.connection)) }
+    func connected() { self.onConnectResult.take()?(.success(self.connection)) }
     func received(_ bytes: ByteBuffer) { self.handler.read(bytes) }
-    func readEnded() { self.connection.read() }
+    func readCompleted() { self.connection.read() }
     func inputEnded() { self.connection.close() }
 
     func connectionEnded(_ error: (any Error)?) {
-        self.ended()
-        if let opened = self.opened.take() {
+        self.onClose()
+        if let opened = self.onConnectResult.take() {
             // ECONNRESET means that the connection was established and then reset before the sockets were polled.
             guard let error = error as? IOError, error.errnoCode == ECONNRESET else {
                 return opened(.failure(error ?? ChannelError.eof))

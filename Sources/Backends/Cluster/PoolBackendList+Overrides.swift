@@ -4,7 +4,8 @@ import Gossip
 extension PoolBackendList {
     /// Returns the overrides for each backend of a pool, or nil if there are none.
     ///
-    /// An override that names a backend takes precedence over one that names its configuration entry.
+    /// An override for an individual backend takes precedence over one for the configuration entry that it was expanded
+    /// from.
     func overridesByBackend(_ overrides: [BackendOverride]?) -> [BackendOverrides]? {
         var byBackend: [String: BackendOverrides] = [:]
         for backendOverride in overrides ?? [] {
@@ -17,9 +18,9 @@ extension PoolBackendList {
             }
         }
         guard !byBackend.isEmpty else { return nil }
-        return self.configured.map { backend in
+        return self.configuredBackends.map { backend in
             let own = byBackend[backend.name] ?? BackendOverrides()
-            let entry = backend.entry.flatMap { byBackend[$0] }
+            let entry = backend.parentEntryName.flatMap { byBackend[$0] }
             return BackendOverrides(weight: own.weight ?? entry?.weight, drain: own.drain ?? entry?.drain)
         }
     }

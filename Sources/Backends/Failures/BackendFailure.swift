@@ -8,7 +8,7 @@ package import Routing
 
 /// The kinds of backend failure that passive health checks distinguish.
 package enum BackendFailure: Hashable, Sendable {
-    /// A connection failed to open or broke, which a single request cannot cause.
+    /// A connection failed to open or broke, which is attributed to the backend rather than to the request.
     case connection(LocalResponseReason)
     /// The response timed out or stalled.
     case timeout
@@ -52,16 +52,18 @@ package struct PassiveHealthRules: Sendable {
     /// The number of consecutive failures at which the control plane is notified.
     package let consecutiveFailureThreshold: Int
     private let failureStatuses: [ClosedRange<Int>]
-    /// The window in which failures that a request can provoke count only once per client and path.
-    package let deduplicationWindow: Duration
+    /// The period in which repeated failures for the same client and path count as one toward ejecting a backend.
+    ///
+    /// This applies only to failures that the request itself may have caused.
+    package let repeatedFailureWindow: Duration
 
     init(_ health: PassiveHealth) {
         self.consecutiveFailureThreshold = health.consecutiveFailures
-        self.failureStatuses = health.statuses
-        self.deduplicationWindow = health.window
+        self.failureStatuses = health.failureStatuses
+        self.repeatedFailureWindow = health.deduplicationWindow
     }
 
-    /// Whether a failure counts.
+    /// Whether a failure counts toward passive ejection.
     ///
     /// An invalid response counts as 502, the status that the client receives.
     package func countsTowardEjection(_ failure: BackendFailure) -> Bool {
@@ -74,12 +76,12 @@ package struct PassiveHealthRules: Sendable {
 }
 
 /// A hash of client and path, used to recognize repeated failures of the same request.
-package enum RequestFingerprint {
+package enum ClientAndPathHash {
     /// Computes a request's fingerprint.
     ///
     /// `head` is the request head sent to the backend. If it is nil, only the client is hashed.
-    package static func make(client: IPAddress?, head: ByteBuffer?) -> UInt64 {
-        let client = HashKeySource.clientKey(client?.clientNetwork)
+    package static func make(clientAddress client: IPAddress?, requestHead head: ByteBuffer?) -> UInt64 {
+        let client = HashKeySource.clientAddressHashKey(client?.clientNetwork)
         guard let head else { return client }
         return head.withUnsafeReadableBytes { bytes in
             // Extract the path from a request line such as `GET /path?query HTTP/1.1`.

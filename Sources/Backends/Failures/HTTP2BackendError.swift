@@ -5,7 +5,7 @@ package enum HTTP2BackendError: Error {
     /// The backend reset the stream before responding, but kept the connection.
     case reset
     case malformed(InvalidResponseError)
-    /// The backend does not support tunneling other protocols over streams.
+    /// The backend does not support extended CONNECT (RFC 8441), which tunnels protocols such as WebSocket over HTTP/2.
     case tunnelingUnsupported
     /// The backend did not negotiate HTTP/2.
     case notNegotiated

@@ -2,8 +2,8 @@ import NIOCore
 
 /// The addresses of one backend, in the order in which a new connection tries them.
 ///
-/// An address that failed comes after those that did not, and the one that failed last comes last. So connections begin with
-/// an address that works, although the name's first one may refuse: Debian's `localhost` is `::1` and then `127.0.0.1`.
+/// An address moves to the end when a connection to it fails, so working addresses are tried first. For example,
+/// `localhost` may resolve to `::1` and then `127.0.0.1`, while the backend listens only on the latter.
 struct BackendAddresses {
     /// The addresses in order of preference; empty while the host name does not resolve.
     private(set) var addressesByPreference: [SocketAddress]
@@ -12,7 +12,7 @@ struct BackendAddresses {
     /// Addresses to which connections may have been opened.
     private var usedAddresses: [SocketAddress] = []
 
-    /// Takes the addresses in resolver order.
+    /// Creates the list from addresses in the order that the DNS resolver returned them.
     init(_ addresses: [SocketAddress]) {
         self.addressesByPreference = Self.unique(addresses)
     }
@@ -20,7 +20,7 @@ struct BackendAddresses {
     /// Replaces the addresses.
     ///
     /// - Returns: Whether an address in use was removed.
-    mutating func replaceAddresses(to addresses: [SocketAddress]) -> Bool {
+    mutating func replaceAddresses(with addresses: [SocketAddress]) -> Bool {
         self.failedAddresses.removeAll { !addresses.contains($0) }
         self.addressesByPreference =
             Self.unique(addresses).filter { !self.failedAddresses.contains($0) } + self.failedAddresses

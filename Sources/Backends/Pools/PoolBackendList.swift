@@ -9,36 +9,37 @@ package final class PoolBackendList: Sendable {
     private static let maxBackendsForLinearSearch = 8
 
     /// The backends from the configuration or from service discovery.
-    package let configured: [Pool.Backend]
+    package let configuredBackends: [Pool.Backend]
     /// The shared state of each backend.
-    package let backends: [SharedBackend]
+    package let backends: [SharedBackendState]
     /// The hash that identifies each backend in gossip.
     let gossipIDs: [BackendKey]
-    /// Increases by one with each new list of the pool.
+    /// The list's version number, incremented each time the pool's backend list is replaced.
     package let generation: Int
     /// Each backend's index in the previous list, or nil if it is new.
-    package let previousIndices: [Int?]
+    package let indicesInPreviousList: [Int?]
     /// The backend indices by gossip identifier; empty if the list is short enough to search linearly.
-    private let indices: [BackendKey: Int]
+    private let indicesByGossipID: [BackendKey: Int]
     /// Whether backends may be missing: the list is empty or a host name does not resolve.
-    package let isIncomplete: Bool
+    package let mayBeMissingBackends: Bool
     /// Maps sticky cookies to backends; nil without sticky sessions.
-    package let stickyTable: StickyTable?
-    /// Whether load balancing uses cluster-wide counts (``PoolCoordinator``).
+    package let stickyTable: StickyCookieTable?
+    /// Whether load balancing uses the in-flight request counts of all cluster members rather than only this node's.
     package let usesClusterWideLoad: Bool
-    /// Whether a backend that fails fast would attract requests, so that its weight must follow its success rate.
-    let weighsBySuccessRate: Bool
+    /// Whether weights are scaled by success rate, because the algorithm would otherwise favor a backend that fails
+    /// fast.
+    let scalesWeightsBySuccessRate: Bool
     /// Whether the pool or any backend has a `max_connections`, so that a request may have to wait.
     package let hasConnectionLimits: Bool
     /// Whether passive health checks may eject a backend.
-    let canEject: Bool
-    /// The failures to report to the control plane, which ejects or checks the backend; nil if it can do neither.
-    package let failureRules: PassiveHealthRules?
+    let canEjectBackends: Bool
+    /// The rules for which request failures lead to ejecting or health-checking a backend; nil if the pool can do neither.
+    package let passiveHealthRules: PassiveHealthRules?
 
     /// Creates a backend list.
     ///
     /// - Parameters:
-    ///   - configured: The backends.
+    ///   - configuredBackends: The backends.
     ///   - pool: The pool's settings; its `backends` are ignored.
     ///   - previous: The previous list, whose backends keep their counters if name and address are unchanged.
     ///   - leaving: Removed backends with requests in flight, which keep their counters too if they are added again.
@@ -46,48 +47,50 @@ package final class PoolBackendList: Sendable {
     ///   - stickyKeys: The keys that sign sticky cookies.
     ///   - connectFailures: Called when a backend is unreachable.
     init(
-        _ configured: [Pool.Backend],
+        _ configuredBackends: [Pool.Backend],
         of pool: Pool,
         previous: PoolBackendList?,
-        leaving: [SharedBackend] = [],
+        leaving: [SharedBackendState] = [],
         isClustered: Bool,
         stickyKeys: KeyRing?,
         connectFailures: @escaping ConnectFailureHandler
     ) {
-        self.configured = configured
-        let hasConnectionLimits = configured.contains { $0.maxConnections != nil }
-        self.weighsBySuccessRate = isClustered && (pool.balancesByLoad || hasConnectionLimits)
+        self.configuredBackends = configuredBackends
+        let hasConnectionLimits = configuredBackends.contains { $0.maxConnections != nil }
+        self.scalesWeightsBySuccessRate = isClustered && (pool.balancesByLoad || hasConnectionLimits)
         self.usesClusterWideLoad =
             isClustered && (pool.balancesByLoad || hasConnectionLimits || pool.maxConnections != nil)
         self.hasConnectionLimits = hasConnectionLimits || pool.maxConnections != nil
         // A pool's only backend is never ejected.
-        let canEject = configured.count > 1 && (pool.passiveHealth?.maxEjectedPercent ?? 0) > 0
-        self.canEject = canEject
+        let canEject = configuredBackends.count > 1 && (pool.passiveHealth?.maxEjectedPercent ?? 0) > 0
+        self.canEjectBackends = canEject
         let isOfUse = canEject || pool.healthCheck != nil
-        self.failureRules = isOfUse ? PassiveHealthRules(pool.passiveHealth ?? .defaults) : nil
-        let former = configured.indices(in: previous?.configured ?? []).enumerated().map { index, former -> Int? in
-            former.flatMap { previous?.backends[$0].endpoint == configured[index].address ? $0 : nil }
+        self.passiveHealthRules = isOfUse ? PassiveHealthRules(pool.passiveHealth ?? .defaults) : nil
+        let former = configuredBackends.indices(in: previous?.configuredBackends ?? []).enumerated().map {
+            index,
+            former -> Int? in
+            former.flatMap { previous?.backends[$0].endpoint == configuredBackends[index].address ? $0 : nil }
         }
         self.generation = (previous?.generation ?? 0) + 1
-        self.previousIndices = former
+        self.indicesInPreviousList = former
         let left = Dictionary(grouping: leaving, by: \.name)
-        self.backends = configured.enumerated().map { index, backend in
+        self.backends = configuredBackends.enumerated().map { index, backend in
             if let previous, let index = former[index] { return previous.backends[index] }
             return left[backend.name]?.first { $0.endpoint == backend.address }
-                ?? SharedBackend(backend, pool: pool.name, onConnectFailure: connectFailures)
+                ?? SharedBackendState(backend, poolName: pool.name, onConnectFailure: connectFailures)
         }
         let keys = self.backends.map(\.gossipID)
         self.gossipIDs = keys
-        self.indices =
+        self.indicesByGossipID =
             keys.count <= Self.maxBackendsForLinearSearch
             ? [:] : Dictionary(zip(keys, keys.indices)) { first, _ in first }
-        self.isIncomplete = configured.isEmpty || configured.contains(where: \.isUnresolved)
+        self.mayBeMissingBackends = configuredBackends.isEmpty || configuredBackends.contains(where: \.isUnresolved)
         self.stickyTable = stickyKeys.flatMap { ring in
-            pool.sticky.map {
-                StickyTable(
+            pool.stickySessions.map {
+                StickyCookieTable(
                     $0,
                     pool: pool.name,
-                    backendIndexByTag: configured,
+                    backendIndexByTag: configuredBackends,
                     keyRing: ring,
                     isClustered: isClustered,
                     previous: previous?.stickyTable
@@ -96,28 +99,28 @@ package final class PoolBackendList: Sendable {
         }
     }
 
-    /// Returns the indices in `before` of the backends that were removed.
-    func removedIndices(from before: PoolBackendList) -> [Int] {
-        var isGone = before.backends.map { _ in true }
-        for case let index? in self.previousIndices { isGone[index] = false }
+    /// Returns the indices in `previousList` of the backends that were removed.
+    func removedIndices(from previousList: PoolBackendList) -> [Int] {
+        var isGone = previousList.backends.map { _ in true }
+        for case let index? in self.indicesInPreviousList { isGone[index] = false }
         return isGone.indices.filter { isGone[$0] }
     }
 
     /// Returns each backend's index in `other`, or nil where it is absent.
-    func indices(in other: PoolBackendList) -> [Int?] { self.backends.map { other.index(of: $0) } }
+    func backendIndices(in other: PoolBackendList) -> [Int?] { self.backends.map { other.index(of: $0) } }
 
     /// The index of a backend; nil when it is not in the list.
-    func index(of backend: SharedBackend) -> Int? {
+    func index(of backend: SharedBackendState) -> Int? {
         self.index(of: backend.gossipID).flatMap { self.backends[$0] === backend ? $0 : nil }
     }
 
     /// Returns the index of the backend with this gossip key, if any.
     func index(of key: BackendKey) -> Int? {
-        self.indices.isEmpty ? self.gossipIDs.firstIndex(of: key) : self.indices[key]
+        self.indicesByGossipID.isEmpty ? self.gossipIDs.firstIndex(of: key) : self.indicesByGossipID[key]
     }
 }
 
 extension Pool.Backend {
     /// Whether the backend's host name has no address.
-    var isUnresolved: Bool { if case .host = self.address { self.resolved.isEmpty } else { false } }
+    var isUnresolved: Bool { if case .host = self.address { self.resolvedAddresses.isEmpty } else { false } }
 }

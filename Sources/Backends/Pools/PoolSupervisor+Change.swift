@@ -5,8 +5,8 @@ import Health
 /// A backend that was removed from its pool but still has requests or TCP streams.
 package struct RemovedBackend: Sendable {
     /// The backend's last configuration.
-    package let configured: Pool.Backend
-    package let shared: SharedBackend
+    package let configuration: Pool.Backend
+    package let sharedState: SharedBackendState
     let removedAt: Duration
     /// When the remaining TCP streams are closed, or nil to let them finish.
     let drainDeadline: Duration?
@@ -19,29 +19,34 @@ package struct RemovedBackend: Sendable {
 /// gets no new ones. It is no longer checked, since a stopping server fails health checks long before it finishes its
 /// requests.
 extension PoolSupervisor {
-    /// How long an event loop may still send traffic to a backend after its removal.
-    private static let propagationDelay = Duration.seconds(1)
+    /// The time allowed for a backend's removal to reach all event loops, which may send it traffic until then.
+    private static let removalPropagationDelay = Duration.seconds(1)
 
     /// Replaces the pool's backends.
     ///
     /// `overrides` returns the operator overrides for the new list, or nil if there are none.
-    func replaceBackends(to backends: [Pool.Backend], overrides: (PoolBackendList) -> [BackendOverrides]?) {
+    func replaceBackends(with backends: [Pool.Backend], overrides: (PoolBackendList) -> [BackendOverrides]?) {
         let before = self.backendList
         let now = self.now()
-        let backendList = self.shared.replaceBackends(to: backends, leaving: self.removedBackends.map(\.shared))
+        let backendList = self.sharedPool.replaceBackends(
+            with: backends,
+            removedBackends: self.removedBackends.map(\.sharedState)
+        )
         let gone = backendList.removedIndices(from: before)
-        self.trackRemovedBackends(gone, of: before, present: backendList, now: now)
+        self.trackRemovedBackends(at: gone, in: before, newList: backendList, now: now)
         // Backends discovered before startup do not count as newly added.
-        self.setBackendList(backendList, gone: gone, joinedAt: self.isRunning ? now : nil)
+        self.setBackendList(backendList, removedIndices: gone, joinedAt: self.isRunning ? now : nil)
         _ = self.storeOverrides(overrides(backendList))
-        for (index, former) in backendList.previousIndices.enumerated() {
-            if let former, before.configured[former].resolved == backends[index].resolved { continue }
+        for (index, former) in backendList.indicesInPreviousList.enumerated() {
+            if let former, before.configuredBackends[former].resolvedAddresses == backends[index].resolvedAddresses {
+                continue
+            }
             let backend = backendList.backends[index]
-            if backend.setAddresses(of: backends[index]) { self.loopCallbacks.addressesChanged(backend) }
+            if backend.setAddresses(of: backends[index]) { self.loopCallbacks.onAddressesChanged(backend) }
         }
-        let new = backendList.previousIndices.indices.filter { backendList.previousIndices[$0] == nil }
-        self.assignHealthChecks(of: new)
-        self.update()
+        let new = backendList.indicesInPreviousList.indices.filter { backendList.indicesInPreviousList[$0] == nil }
+        self.assignHealthChecks(ofBackends: new)
+        self.publishSnapshot()
         self.updateConnectionLimitShare()
         // With no backend up, check at once instead of spreading the first checks over a second.
         if !self.isAnyBackendUp {
@@ -53,20 +58,25 @@ extension PoolSupervisor {
 
     /// Tracks newly removed backends, and forgets those that are idle or were added again.
     private func trackRemovedBackends(
-        _ gone: [Int],
-        of before: PoolBackendList,
-        present: PoolBackendList,
+        at removedIndices: [Int],
+        in oldList: PoolBackendList,
+        newList: PoolBackendList,
         now: Duration
     ) {
         self.removedBackends.removeAll { leaving in
-            present.index(of: leaving.shared) != nil
-                || leaving.shared.load.inFlight == 0 && now - leaving.removedAt >= Self.propagationDelay
+            newList.index(of: leaving.sharedState) != nil
+                || leaving.sharedState.load.inFlight == 0 && now - leaving.removedAt >= Self.removalPropagationDelay
         }
-        let drainDeadline = self.shared.pool.drainDeadline.map { now + $0 }
-        for index in gone {
-            let (configured, shared) = (before.configured[index], before.backends[index])
+        let drainDeadline = self.sharedPool.configuration.drainDeadline.map { now + $0 }
+        for index in removedIndices {
+            let (configured, shared) = (oldList.configuredBackends[index], oldList.backends[index])
             self.removedBackends.append(
-                RemovedBackend(configured: configured, shared: shared, removedAt: now, drainDeadline: drainDeadline)
+                RemovedBackend(
+                    configuration: configured,
+                    sharedState: shared,
+                    removedAt: now,
+                    drainDeadline: drainDeadline
+                )
             )
         }
     }
@@ -77,13 +87,13 @@ extension PoolSupervisor {
     }
 
     /// Closes the TCP streams of removed backends whose drain deadline has passed.
-    func closeExpiredStreams(now: Duration) {
+    func closeStreamsPastDrainDeadline(now: Duration) {
         for index in self.removedBackends.indices {
             guard !self.removedBackends[index].areStreamsClosed,
                 let drainDeadline = self.removedBackends[index].drainDeadline, drainDeadline <= now
             else { continue }
             self.removedBackends[index].areStreamsClosed = true
-            self.loopCallbacks.endStreams(self.removedBackends[index].shared)
+            self.loopCallbacks.closeTCPStreams(self.removedBackends[index].sharedState)
         }
     }
 }

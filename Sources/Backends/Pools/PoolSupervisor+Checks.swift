@@ -7,64 +7,72 @@ import Logging
 extension PoolSupervisor {
     /// Recomputes which backends this node checks, and starts or stops checkers accordingly.
     func assignHealthChecks() {
-        guard self.isRunning, self.shared.pool.healthCheck != nil else { return }
-        if self.assignHealthChecks(of: self.backends.indices) { self.update() } else { self.scheduleNextEvent() }
+        guard self.isRunning, self.sharedPool.configuration.healthCheck != nil else { return }
+        if self.assignHealthChecks(ofBackends: self.backends.indices) {
+            self.publishSnapshot()
+        } else {
+            self.scheduleNextEvent()
+        }
     }
 
     /// Recomputes whether this node health-checks the given backends, and returns whether any health state changed.
     @discardableResult
-    func assignHealthChecks(of backends: some Collection<Int>) -> Bool {
-        guard self.isRunning, self.shared.pool.healthCheck != nil, !backends.isEmpty else { return false }
-        let assignment = CheckerAssignment(members: self.healthCheckingMembers)
+    func assignHealthChecks(ofBackends backendIndices: some Collection<Int>) -> Bool {
+        guard self.isRunning, self.sharedPool.configuration.healthCheck != nil, !backendIndices.isEmpty else {
+            return false
+        }
+        let assignment = HealthCheckerAssignment(members: self.healthCheckingMembers)
         var isChanged = false
-        for index in backends {
+        for index in backendIndices {
             let key = self.backendList.gossipIDs[index].rawValue
-            let checkers = assignment.checkers(of: key, count: CheckerAssignment.candidateCount)
-            let isNew = self.updateHealthState(index) {
-                $0.setCandidates(to: checkers, without: self.faultyMembers, now: $1)
+            let checkers = assignment.checkerNames(forBackend: key, count: HealthCheckerAssignment.candidatesPerBackend)
+            let isNew = self.updateHealthState(ofBackend: index) {
+                $0.setCheckerCandidates(to: checkers, excludingFaulty: self.faultyMembers, now: $1)
             }
             if isNew { isChanged = true }
-            // After a reload, the health state may say that checks are running although this supervisor has no checker
-            // yet.
-            if self.backends[index].healthState?.isCheckingLocally == true { self.beginChecks(of: index) }
+            // Restart this node's health checks after a reload, which carries over a backend's health state but not its running checker.
+            if self.backends[index].healthState?.isCheckingLocally == true { self.startHealthChecks(ofBackend: index) }
         }
         return isChanged
     }
 
-    /// Applies an event to a backend's health verdict.
+    /// Applies an event to a backend's health state.
     ///
-    /// Returns true if it changed; the caller must then call ``update()``.
+    /// Returns true if the state changed; the caller must then publish a snapshot.
     func updateHealthState(
-        _ backend: Int,
-        reason: String = "reported by other members",
-        _ event: (inout ClusterHealthState, Duration) -> ClusterHealthState.Change
+        ofBackend backendIndex: Int,
+        reason: String = "reported down by other members",
+        _ applyEvent: (inout BackendHealthConsensus, Duration) -> BackendHealthConsensus.Change
     ) -> Bool {
         let now = self.now()
-        guard let change = self.backends[backend].updateHealthState(now: now, event) else { return false }
-        self.perform(change.checkAction, backend: backend)
+        guard let change = self.backends[backendIndex].updateHealthState(now: now, applyEvent) else { return false }
+        self.perform(change.checkAction, backend: backendIndex)
         switch change.transition {
         case .unchanged: return false
         case .becameUp:
-            self.backends[backend].downCauses.clearCheckFailure()
-            self.log(backend, "backend is up", [:])
-            // Failures from before the downtime no longer count, since the backend is often a new process.
-            if self.backends[backend].ejection?.end(now: now) == true { self.ejectionEnded(backend) }
+            self.backends[backendIndex].downCauses.clearCheckFailure()
+            self.log(backendIndex: backendIndex, "backend is up", [:])
+            // End any ejection when the backend comes back up: it is often a new process, so earlier failures no longer
+            // count.
+            if self.backends[backendIndex].ejection?.endEjection(now: now) == true {
+                self.ejectionEnded(forBackend: backendIndex)
+            }
         case .becameDown:
-            self.backends[backend].downCauses.recordCheckFailure(reason, now: now)
-            self.log(backend, "backend is down", ["reason": "\(reason)"], level: .warning)
+            self.backends[backendIndex].downCauses.recordCheckFailure(reason, now: now)
+            self.log(backendIndex: backendIndex, "backend is down", ["reason": "\(reason)"], level: .warning)
         }
         return true
     }
 
     /// Starts, repeats or stops this node's checks of a backend.
-    private func perform(_ checks: ClusterHealthState.CheckAction, backend: Int) {
-        switch checks {
+    private func perform(_ action: BackendHealthConsensus.CheckAction, backend: Int) {
+        switch action {
         case .unchanged: break
-        case .startChecking: self.beginChecks(of: backend)
+        case .startChecking: self.startHealthChecks(ofBackend: backend)
         case .checkNow:
-            self.beginChecks(of: backend)
+            self.startHealthChecks(ofBackend: backend)
             self.backends[backend].checker?.checkNow()
-        case .checkSoon: self.backends[backend].checker?.checkSoon()
+        case .checkSoon: self.backends[backend].checker?.scheduleFastRecheck()
         case .stopChecking:
             self.backends[backend].checker?.stop()
             self.backends[backend].checker = nil
@@ -72,9 +80,9 @@ extension PoolSupervisor {
     }
 
     /// Makes this node health-check every backend itself while the pool has no healthy backend.
-    func checkAllBackendsIfNoneUp(isUp: Bool) {
-        for index in self.backends.indices where self.backends[index].healthState?.isPoolDown == isUp {
-            _ = self.updateHealthState(index) { $0.setPoolDown(!isUp, now: $1) }
+    func checkAllBackendsIfNoneUp(isAnyUp: Bool) {
+        for index in self.backends.indices where self.backends[index].healthState?.isPoolDown == isAnyUp {
+            _ = self.updateHealthState(ofBackend: index) { $0.setPoolDown(!isAnyUp, now: $1) }
         }
     }
 
@@ -83,36 +91,37 @@ extension PoolSupervisor {
         var isChanged = false
         for index in self.backends.indices {
             guard let next = self.backends[index].healthState?.nextEvaluationAt, next <= now else { continue }
-            if self.updateHealthState(index, { $0.tick(now: $1) }) { isChanged = true }
+            if self.updateHealthState(ofBackend: index, { $0.expireReportsAndReevaluate(now: $1) }) { isChanged = true }
         }
         return isChanged
     }
 
-    private func beginChecks(of backend: Int) {
-        guard self.isRunning, self.backends[backend].checker == nil, let check = self.shared.pool.healthCheck
+    private func startHealthChecks(ofBackend backendIndex: Int) {
+        guard self.isRunning, self.backends[backendIndex].checker == nil,
+            let check = self.sharedPool.configuration.healthCheck
         else { return }
-        let shared = self.backends[backend].shared
+        let shared = self.backends[backendIndex].sharedState
         let checker = HealthChecker(
             eventLoop: self.eventLoop,
-            scheduler: self.environment.checkScheduler.scheduler(on: self.eventLoop),
+            scheduler: self.dependencies.checkScheduler.scheduler(on: self.eventLoop),
             backend: shared,
             check: check,
-            expecting: self.shared.expectedBody,
-            sendProxy: self.shared.settings.sendProxy,
-            tls: self.shared.tls,
-            isHTTP2: self.shared.settings.isHTTP2 || self.shared.settings.negotiatesProtocol,
-            history: self.backends[backend].healthState?.state ?? .unchecked,
+            expecting: self.sharedPool.expectedBody,
+            proxyProtocolVersion: self.sharedPool.settings.proxyProtocolVersion,
+            tls: self.sharedPool.tls,
+            isHTTP2: self.sharedPool.settings.isHTTP2 || self.sharedPool.settings.negotiatesProtocol,
+            history: self.backends[backendIndex].healthState?.state ?? .unchecked,
             seed: self.random.next(),
             closeIdleConnections: { [closeKept = self.loopCallbacks.closeIdleConnections] in closeKept(shared, $0) },
-            report: { [weak self] in self?.checkCompleted(shared, $0) }
+            reportOutcome: { [weak self] in self?.checkCompleted(for: shared, outcome: $0) }
         )
-        self.backends[backend].checker = checker
+        self.backends[backendIndex].checker = checker
         checker.start()
     }
 
-    private func checkCompleted(_ shared: SharedBackend, _ conclusion: HealthCheckStateMachine.CheckOutcome) {
-        guard let backend = self.backendList.index(of: shared) else { return }
-        if conclusion.failure == nil {
+    private func checkCompleted(for backendState: SharedBackendState, outcome: HealthCheckStateMachine.CheckOutcome) {
+        guard let backend = self.backendList.index(of: backendState) else { return }
+        if outcome.failure == nil {
             self.backends[backend].checkCounts.successes &+= 1
             self.backends[backend].lastPassedCheckAt = self.now()
         } else {
@@ -120,38 +129,41 @@ extension PoolSupervisor {
         }
         guard let checker = self.backends[backend].checker else { return }
         let now = self.now()
-        self.backends[backend].checkEnded(timeout: checker.lastTimeoutPhase, now: now)
-        let reason = conclusion.failure?.message(detail: checker.failureReason)
+        self.backends[backend].healthCheckEnded(timeoutPhase: checker.lastTimeoutPhase, now: now)
+        let reason = outcome.failure?.message(detail: checker.failureReason)
         if let reason { self.backends[backend].downCauses.updateCheckFailure(reason) }
-        self.applyCheckHistory(checker.history, of: backend, reason: reason ?? "reported by other members")
-        self.updateLastResort(backend)
+        self.applyCheckHistory(checker.history, ofBackend: backend, reason: reason ?? "reported down by other members")
+        self.updateLastResortUsability(ofBackend: backend)
     }
 
     /// With no backend up, decides from recent request outcomes whether a down backend still serves as a last resort.
-    private func updateLastResort(_ backend: Int) {
-        guard self.backends[backend].state == .down, self.shared.pool.panicThreshold == nil,
-            self.backends[backend].isUsable != self.backends[backend].isUsableAsLastResort,
+    private func updateLastResortUsability(ofBackend backendIndex: Int) {
+        guard self.backends[backendIndex].state == .down, self.sharedPool.configuration.panicThresholdPercent == nil,
+            self.backends[backendIndex].isUsable != self.backends[backendIndex].isUsableAsLastResort,
             !self.isAnyBackendUp
         else { return }
         self.scheduleSnapshotUpdate(isUrgent: true)
     }
 
     /// Applies the result of this node's health checks of a backend.
-    func applyCheckHistory(_ history: CheckHistory, of backend: Int, reason: String) {
+    func applyCheckHistory(_ history: HealthCheckHistory, ofBackend backendIndex: Int, reason: String) {
         let (wasUnverifiedUp, wasUnverifiedDown) = (
-            self.backends[backend].isUpOnlyByPeers, self.backends[backend].isDownOnlyByPeers
+            self.backends[backendIndex].isReportedUpOnlyByPeers, self.backends[backendIndex].isReportedDownOnlyByPeers
         )
-        let isChanged = self.updateHealthState(backend, reason: reason) { $0.recordCheck(history, now: $1) }
-        let isBack = history.lastCheckPassed && self.endEjectionIfRecovered(of: backend)
+        let isChanged = self.updateHealthState(ofBackend: backendIndex, reason: reason) {
+            $0.recordCheck(history, now: $1)
+        }
+        let isBack = history.lastCheckPassed && self.endEjectionIfRecovered(ofBackend: backendIndex)
         let (isUnverifiedUp, isUnverifiedDown) = (
-            self.backends[backend].isUpOnlyByPeers, self.backends[backend].isDownOnlyByPeers
+            self.backends[backendIndex].isReportedUpOnlyByPeers, self.backends[backendIndex].isReportedDownOnlyByPeers
         )
-        // Whether a backend is usable also depends on whether this node's own checks confirm what other members report.
+        // Also rebuild the pool snapshot when the backend's health starts or stops resting on other members' reports
+        // alone, since that affects whether it is usable.
         if isChanged || isBack || wasUnverifiedUp != isUnverifiedUp || wasUnverifiedDown != isUnverifiedDown {
-            let isUrgent = self.backends[backend].isDown || !self.isAnyBackendUp
+            let isUrgent = self.backends[backendIndex].isDown || !self.isAnyBackendUp
             self.scheduleSnapshotUpdate(isUrgent: isUrgent)
         } else {
-            self.scheduleNextEvent(after: backend)
+            self.scheduleNextEvent(forBackend: backendIndex)
         }
     }
 }
@@ -159,14 +171,14 @@ extension PoolSupervisor {
 // MARK: Passive health checks
 
 extension PoolSupervisor {
-    /// The time between two log messages about a backend that fails and cannot be ejected.
+    /// The minimum interval between log messages about a failing backend that the pool's ejection limit keeps in service.
     private static let ejectionLimitLogInterval = Duration.seconds(60)
 
     /// Handles a backend that has reached the threshold of consecutive failures.
-    package func failureThresholdReached(backend shared: SharedBackend, _ last: BackendFailure) {
-        guard let backend = self.backendList.index(of: shared) else { return }
+    package func failureThresholdReached(backend backendState: SharedBackendState, lastFailure: BackendFailure) {
+        guard let backend = self.backendList.index(of: backendState) else { return }
         // Trigger an active check to see whether the backend fails for all requests.
-        _ = self.updateHealthState(backend) { $0.recordRequestFailures(now: $1) }
+        _ = self.updateHealthState(ofBackend: backend) { $0.recordFailureThresholdReached(now: $1) }
         guard let limits = self.ejectionLimits else { return }
         let now = self.now()
         let ejected = self.backends.count(where: \.isEjected)
@@ -174,9 +186,9 @@ extension PoolSupervisor {
         var ejection = self.backends[backend].ejection ?? PassiveEjection()
         let outcome = ejection.handleFailureThreshold(
             limits,
-            isAllowed: isAllowed,
-            cause: last.ejectionCause,
-            servedAt: self.backends[backend].healthState?.lastRequestSuccessAt,
+            mayEject: isAllowed,
+            cause: lastFailure.ejectionCause,
+            lastSuccessAt: self.backends[backend].healthState?.lastRequestSuccessAt,
             now: now
         )
         self.backends[backend].ejection = ejection
@@ -184,11 +196,11 @@ extension PoolSupervisor {
         case .ejected(let until):
             self.backends[backend].checkCounts.ejections &+= 1
             let seconds = (until - now).nanoseconds / 1_000_000_000
-            let metadata: Logger.Metadata = ["seconds": "\(seconds)", "reason": "\(last.message)"]
-            self.log(backend, "backend ejected: too many consecutive failures", metadata, level: .warning)
-            let count = self.backendList.failureRules?.consecutiveFailureThreshold ?? 0
+            let metadata: Logger.Metadata = ["seconds": "\(seconds)", "reason": "\(lastFailure.message)"]
+            self.log(backendIndex: backend, "backend ejected: too many consecutive failures", metadata, level: .warning)
+            let count = self.backendList.passiveHealthRules?.consecutiveFailureThreshold ?? 0
             self.backends[backend].downCauses.recordEjection(
-                "\(count) consecutive failures, last: \(last.message)",
+                "\(count) consecutive failures, last: \(lastFailure.message)",
                 now: now
             )
             self.scheduleSnapshotUpdate(isUrgent: true)
@@ -198,9 +210,9 @@ extension PoolSupervisor {
             }
             self.backends[backend].ejectionLimitLoggedAt = now
             self.log(
-                backend,
+                backendIndex: backend,
                 "failing backend not ejected: ejection limit reached",
-                ["reason": "\(last.message)", "remedy": "repair the backends, or raise max_ejected_percent"],
+                ["reason": "\(lastFailure.message)", "remedy": "repair the backends, or raise max_ejected_percent"],
                 level: .warning
             )
         case .alreadyEjected:
@@ -210,11 +222,13 @@ extension PoolSupervisor {
 
     /// The limits on ejections; nil where no backend may be ejected.
     private var ejectionLimits: PassiveEjection.Limits? {
-        guard self.backendList.canEject, let health = self.shared.pool.passiveHealth else { return nil }
+        guard self.backendList.canEjectBackends, let health = self.sharedPool.configuration.passiveHealth else {
+            return nil
+        }
         return PassiveEjection.Limits(
-            baseDuration: health.baseEjection,
-            maxDuration: health.maxEjection,
-            maxPercent: health.maxEjectedPercent
+            baseDuration: health.baseEjectionTime,
+            maxDuration: health.maxEjectionTime,
+            maxEjectedPercent: health.maxEjectedPercent
         )
     }
 
@@ -222,7 +236,7 @@ extension PoolSupervisor {
     func endExpiredEjections(now: Duration) -> Bool {
         var isChanged = false
         for index in self.backends.indices where self.backends[index].ejection?.endIfExpired(now: now) == true {
-            self.ejectionEnded(index)
+            self.ejectionEnded(forBackend: index)
             isChanged = true
         }
         return isChanged
@@ -231,22 +245,23 @@ extension PoolSupervisor {
     /// Ends an ejection early if a passed health check proves recovery.
     ///
     /// Returns whether it did.
-    private func endEjectionIfRecovered(of backend: Int) -> Bool {
-        guard !self.backends[backend].isDown, self.backends[backend].ejection?.checkSucceeded(now: self.now()) == true
+    private func endEjectionIfRecovered(ofBackend backendIndex: Int) -> Bool {
+        guard !self.backends[backendIndex].isDown,
+            self.backends[backendIndex].ejection?.endEjectionOnPassingCheck(now: self.now()) == true
         else {
             return false
         }
-        self.ejectionEnded(backend)
+        self.ejectionEnded(forBackend: backendIndex)
         return true
     }
 
     /// Resets a backend's failure streak after its ejection.
-    private func ejectionEnded(_ backend: Int) {
-        self.backends[backend].shared.failureStreak.recordSuccess()
-        // Resetting the failure streak must not count as a successful request.
-        _ = self.backends[backend].shared.failureStreak.takeSuccess()
-        self.backends[backend].downCauses.clearEjection()
-        self.log(backend, "backend ejection ended", [:])
+    private func ejectionEnded(forBackend backendIndex: Int) {
+        self.backends[backendIndex].sharedState.failureStreak.recordSuccess()
+        // Resetting the failure streak with `recordSuccess()` also flags a successful request. Clear that flag, since there was none.
+        _ = self.backends[backendIndex].sharedState.failureStreak.takeSucceededSinceLastCall()
+        self.backends[backendIndex].downCauses.clearEjection()
+        self.log(backendIndex: backendIndex, "backend ejection ended", [:])
     }
 }
 

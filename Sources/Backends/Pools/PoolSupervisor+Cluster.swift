@@ -9,15 +9,21 @@ extension PoolSupervisor {
     /// Updates the list of live members and their drain status.
     func apply(_ members: [ClusterView.Member]) {
         let names = Set(members.map(\.identity.name))
-        for name in self.remoteInFlight.keys where !names.contains(name) { self.remoteInFlight[name] = nil }
+        for name in self.inFlightCountsByMember.keys where !names.contains(name) {
+            self.inFlightCountsByMember[name] = nil
+        }
         self.members = members.map {
-            ClusterLoadEstimator.Member(name: $0.identity.name, acceptsWork: !$0.metadata.isDraining)
+            ClusterLoadEstimator.Member(name: $0.identity.name, acceptsNewRequests: !$0.metadata.isDraining)
         }
         let now = self.now()
-        let hasMoreRoom = self.coordinator?.setMembers(self.members) == true
-        // The last remaining node must switch to local counts now, since the periodic refresh stops.
-        if self.coordinator?.refresh(now: now) == true || hasMoreRoom { self.loopCallbacks.wakeQueuedRequests() }
-        // If all members are draining, they must still run checks for the requests in flight.
+        let hasMoreCapacity = self.loadCoordinator?.setMembers(self.members) == true
+        // Refresh the traffic shares now. The periodic refresh stops when this is the only node left, so balancing
+        // would otherwise keep using the departed members' load.
+        if self.loadCoordinator?.refreshTargetShares(now: now) == true || hasMoreCapacity {
+            self.loopCallbacks.wakeQueuedRequests()
+        }
+        // If every member is draining, they all keep running health checks, which the in-flight requests still depend
+        // on.
         let able = members.filter { !$0.metadata.isDraining }
         let checking = (able.isEmpty ? members : able).map(\.identity.name)
         guard checking != self.healthCheckingMembers else { return }
@@ -29,77 +35,91 @@ extension PoolSupervisor {
     /// Copies members' load reports from the previous supervisor after a reload.
     ///
     /// Otherwise limits would be wrong for up to a second, until the members report again.
-    func copyLoadReports(to former: PoolSupervisor) {
-        let indices = self.backendList.indices(in: former.backendList)
-        self.connectionLimitShare = former.connectionLimitShare
+    func copyLoadReports(from previousSupervisor: PoolSupervisor) {
+        let indices = self.backendList.backendIndices(in: previousSupervisor.backendList)
+        self.connectionLimitShare = previousSupervisor.connectionLimitShare
         let now = self.now()
-        if let coordinator = former.coordinator {
-            self.coordinator?.inheritState(from: coordinator, indices: indices, members: self.members, now: now)
+        if let coordinator = previousSupervisor.loadCoordinator {
+            self.loadCoordinator?.inheritState(
+                from: coordinator,
+                previousIndices: indices,
+                members: self.members,
+                now: now
+            )
         }
-        for (member, counts) in former.remoteInFlight {
-            let known = indices.enumerated().compactMap { index, former in
-                former.map { ClusterLoadEstimator.Report.Count(backend: index, inFlight: counts[$0]) }
+        for (member, counts) in previousSupervisor.inFlightCountsByMember {
+            let known = indices.enumerated().compactMap { index, previousSupervisor in
+                previousSupervisor.map {
+                    ClusterLoadEstimator.Report.BackendInFlight(backendIndex: index, inFlight: counts[$0])
+                }
             }
             self.receive(ClusterLoadEstimator.Report(counts: known), from: member, at: now)
         }
     }
 
-    /// Sets the members whose requests no longer count towards approximate limits.
+    /// Sets the members that have been silent for so long that their requests no longer count toward `max_connections`.
     ///
-    /// Status and `apus drain --wait` still show those requests, which may be running behind a partition.
+    /// Status output and `apus drain --wait` still show those requests, which may be running behind a network
+    /// partition.
     func setExpiredMembers(_ members: Set<String>) {
-        guard members != self.expiredMembers else { return }
-        for member in members where self.coordinator?.dropReports(member) == true {
+        guard members != self.membersExcludedFromLimits else { return }
+        for member in members where self.loadCoordinator?.dropReports(from: member) == true {
             self.loopCallbacks.wakeQueuedRequests()
         }
-        self.expiredMembers = members
+        self.membersExcludedFromLimits = members
         self.updateConnectionLimitShare()
     }
 
     /// Discards the reports of a member that died, left or restarted.
     func removeMemberReports(_ member: String) {
-        self.remoteInFlight[member] = nil
+        self.inFlightCountsByMember[member] = nil
         self.updateConnectionLimitShare()
-        if self.coordinator?.dropReports(member) == true { self.loopCallbacks.wakeQueuedRequests() }
+        if self.loadCoordinator?.dropReports(from: member) == true { self.loopCallbacks.wakeQueuedRequests() }
         var isChanged = false
-        for index in self.backends.indices where self.updateHealthState(index, { $0.removeMember(member, now: $1) }) {
+        for index in self.backends.indices
+        where self.updateHealthState(ofBackend: index, { $0.removeMember(member, now: $1) }) {
             isChanged = true
         }
-        if isChanged { self.update() } else { self.scheduleNextEvent() }
+        if isChanged { self.publishSnapshot() } else { self.scheduleNextEvent() }
     }
 
-    /// Creates or updates the coordinator if the pool balances by cluster-wide counts.
-    func updateCoordinator(_ backends: [PickTable.Backend], now: Duration) {
-        guard self.backendList.usesClusterWideLoad, !self.isDormant else {
-            self.previousCoordinator = nil
+    /// Creates or updates the ``PoolLoadCoordinator`` if the pool balances by cluster-wide in-flight counts.
+    func updateLoadCoordinator(_ backends: [BackendSelectionTable.Backend], now: Duration) {
+        guard self.backendList.usesClusterWideLoad, !self.isLoadReportingSuspended else {
+            self.previousLoadCoordinator = nil
             return
         }
-        guard self.coordinator == nil else {
-            self.coordinator?.setBackends(backends)
+        guard self.loadCoordinator == nil else {
+            self.loadCoordinator?.setBackends(backends)
             return
         }
-        var coordinator = PoolCoordinator(node: self.environment.nodeName, backends: backends)
-        if let (former, indices) = self.previousCoordinator {
-            coordinator.inheritState(from: former, indices: indices, members: self.members, now: now)
+        var coordinator = PoolLoadCoordinator(node: self.dependencies.nodeName, backends: backends)
+        if let (former, indices) = self.previousLoadCoordinator {
+            coordinator.inheritState(from: former, previousIndices: indices, members: self.members, now: now)
         } else if !self.members.isEmpty {
             coordinator.setMembers(self.members)
         }
-        self.previousCoordinator = nil
-        self.coordinator = coordinator
+        self.previousLoadCoordinator = nil
+        self.loadCoordinator = coordinator
     }
 
     /// Applies a member's in-flight counts.
     func receive(_ report: ClusterLoadEstimator.Report, from member: String, at time: Duration) {
-        // Thousands of dormant pools get an empty report every two seconds, and only the first one changes anything.
-        if self.isDormant, report.counts.isEmpty, !report.hasLoad, self.remoteInFlight[member] != nil { return }
-        var counts = self.remoteInFlight[member] ?? self.backends.map { _ in 0 }
-        for count in report.counts where counts.indices.contains(count.backend) {
-            counts[count.backend] = count.inFlight
+        // Skip repeated empty load reports for an unused pool. Thousands of pools may get one every two seconds, and
+        // only the first has any effect.
+        if self.isLoadReportingSuspended, report.counts.isEmpty, !report.hasLoad,
+            self.inFlightCountsByMember[member] != nil
+        {
+            return
         }
-        self.remoteInFlight[member] = counts
-        if self.isUnused, report.hasLoad { self.markUsed() }
+        var counts = self.inFlightCountsByMember[member] ?? self.backends.map { _ in 0 }
+        for count in report.counts where counts.indices.contains(count.backendIndex) {
+            counts[count.backendIndex] = count.inFlight
+        }
+        self.inFlightCountsByMember[member] = counts
+        if self.isUnusedDynamicPool, report.hasLoad { self.markPoolUsed() }
         self.updateConnectionLimitShare()
-        if self.coordinator?.receive(report, from: member, now: time) == true {
+        if self.loadCoordinator?.receive(report, from: member, now: time) == true {
             self.loopCallbacks.wakeQueuedRequests()
         }
     }
@@ -111,89 +131,98 @@ extension PoolSupervisor {
         self.assignHealthChecks()
     }
 
-    /// Applies a member's health report and returns whether the backend's verdict changed.
-    func receive(_ observation: ClusterHealthState.Observation, about backend: Int, from member: String) -> Bool {
-        self.updateHealthState(backend) { $0.receiveReport(from: member, observation, now: $1) }
+    /// Applies a member's health report and returns whether the backend's health state changed.
+    func receive(_ observation: BackendHealthConsensus.Observation, aboutBackend backendIndex: Int, from member: String)
+        -> Bool
+    {
+        self.updateHealthState(ofBackend: backendIndex) { $0.receiveReport(from: member, observation, now: $1) }
     }
 
     /// Returns this node's in-flight counts for sending to other members.
-    func publishLoad(at time: Duration) -> ClusterLoadEstimator.Report {
-        self.activateIfUsed()
-        guard !self.isDormant else { return ClusterLoadEstimator.Report(counts: []) }
-        self.recordReportedInFlight()
-        if let published = self.coordinator?.publish(now: time) {
-            if published.hasMoreRoom { self.loopCallbacks.wakeQueuedRequests() }
+    func makeLoadReport(at time: Duration) -> ClusterLoadEstimator.Report {
+        self.markUsedIfTrafficIsRecent()
+        guard !self.isLoadReportingSuspended else { return ClusterLoadEstimator.Report(counts: []) }
+        self.recordInFlightCountSentToPeers()
+        if let published = self.loadCoordinator?.makeLoadReport(now: time) {
+            if published.hasMoreCapacity { self.loopCallbacks.wakeQueuedRequests() }
             return published.report
         }
         return ClusterLoadEstimator.Report(
             counts: self.backends.indices.map { index in
-                ClusterLoadEstimator.Report.Count(backend: index, inFlight: self.table.inFlight(index))
+                ClusterLoadEstimator.Report.BackendInFlight(
+                    backendIndex: index,
+                    inFlight: self.selectionTable.inFlightCount(ofBackend: index)
+                )
             }
         )
     }
 
     /// Updates the backends' traffic shares and returns whether the pool has load.
     func refreshTrafficShares(at time: Duration) -> Bool {
-        self.activateIfUsed()
-        self.coordinator?.rotateRanks(wallClockMilliseconds: WallClock.milliseconds)
-        if self.coordinator?.refresh(now: time) == true { self.loopCallbacks.wakeQueuedRequests() }
-        return self.coordinator?.isIdle == false
+        self.markUsedIfTrafficIsRecent()
+        self.loadCoordinator?.reshuffleTieBreakRanks(wallClockMilliseconds: WallClock.unixMilliseconds)
+        if self.loadCoordinator?.refreshTargetShares(now: time) == true { self.loopCallbacks.wakeQueuedRequests() }
+        return self.loadCoordinator?.isIdle == false
     }
 
-    /// Updates the backends' success rates, and returns the outcomes that other members should know.
+    /// Updates the backends' success rates, and returns the success and failure counts to send to other members.
     ///
     /// Called every 250 ms.
     @discardableResult
-    func updateSuccessRates() -> [BalancingMessage.Outcomes] {
-        guard self.backendList.weighsBySuccessRate, !self.isDormant else { return [] }
+    func updateSuccessRates() -> [DataPlanePeerMessage.BackendOutcomeCounts] {
+        guard self.backendList.scalesWeightsBySuccessRate, !self.isLoadReportingSuspended else { return [] }
         var isChanged = false
-        var outcomes: [BalancingMessage.Outcomes] = []
-        for index in self.backends.indices where self.backends[index].updateSuccessRate(sharing: &outcomes) {
+        var outcomes: [DataPlanePeerMessage.BackendOutcomeCounts] = []
+        for index in self.backends.indices where self.backends[index].updateSuccessRate(appendingTo: &outcomes) {
             isChanged = true
         }
-        if isChanged { self.update() }
+        if isChanged { self.publishSnapshot() }
         return outcomes
     }
 
     /// Whether any other cluster member last reported requests in flight for this pool.
-    var hasRemoteLoad: Bool { self.remoteInFlight.values.contains { $0.contains { $0 > 0 } } }
+    var hasRequestsInFlightOnPeers: Bool { self.inFlightCountsByMember.values.contains { $0.contains { $0 > 0 } } }
 
     /// The number of requests that other members last reported in flight at a backend.
-    package func remoteInFlightCount(_ backend: Int) -> Int {
-        self.remoteInFlight.values.reduce(0) { $0 &+ ($1.indices.contains(backend) ? $1[backend] : 0) }
+    package func remoteInFlightCount(ofBackend backendIndex: Int) -> Int {
+        self.inFlightCountsByMember.values.reduce(0) {
+            $0 &+ ($1.indices.contains(backendIndex) ? $1[backendIndex] : 0)
+        }
     }
 }
 
 // MARK: Dormant pools
 
 extension PoolSupervisor {
-    /// Whether the pool has no coordinator and sends no load reports, which members read as zero load.
+    /// Whether load reporting and coordination are suspended for this unused pool; peers then assume zero load.
     ///
-    /// This saves work with thousands of rarely used Ingresses. A pool with limits is never dormant, since they must be
-    /// shared from the first request.
-    var isDormant: Bool { self.isUnused && !self.backendList.hasConnectionLimits }
+    /// This saves work with thousands of rarely used Ingresses. A pool with connection limits is never dormant, since
+    /// the limits must apply cluster-wide from the first request.
+    var isLoadReportingSuspended: Bool { self.isUnusedDynamicPool && !self.backendList.hasConnectionLimits }
 
-    private func activateIfUsed() {
-        if self.isUnused, self.backends.contains(where: \.hasRecentTraffic) { self.markUsed() }
+    private func markUsedIfTrafficIsRecent() {
+        if self.isUnusedDynamicPool, self.backends.contains(where: \.hasRecentTraffic) { self.markPoolUsed() }
     }
 
     /// Marks the pool as unused after a period without traffic on any member.
-    func markUnused() {
-        guard !self.isUnused, self.shared.pool.origin != nil else { return }
-        self.isUnused = true
-        guard self.isDormant else { return }
+    func markPoolUnused() {
+        guard !self.isUnusedDynamicPool, self.sharedPool.configuration.origin != nil else { return }
+        self.isUnusedDynamicPool = true
+        guard self.isLoadReportingSuspended else { return }
         for index in self.backends.indices { self.backends[index].resetSuccessRate() }
-        if self.coordinator.take() != nil { self.update() }
+        if self.loadCoordinator.take() != nil { self.publishSnapshot() }
     }
 
-    private func markUsed() {
-        let wasDormant = self.isDormant
-        self.isUnused = false
+    private func markPoolUsed() {
+        let wasDormant = self.isLoadReportingSuspended
+        self.isUnusedDynamicPool = false
         guard wasDormant, self.backendList.usesClusterWideLoad else { return }
-        self.update()
-        // Replay the known counts, since the next report for an idle pool may take seconds.
-        for (member, counts) in self.remoteInFlight {
-            let known = counts.enumerated().map { ClusterLoadEstimator.Report.Count(backend: $0, inFlight: $1) }
+        self.publishSnapshot()
+        // Reapply the peers' last known in-flight counts, since the next load report for an idle pool may take seconds.
+        for (member, counts) in self.inFlightCountsByMember {
+            let known = counts.enumerated().map {
+                ClusterLoadEstimator.Report.BackendInFlight(backendIndex: $0, inFlight: $1)
+            }
             self.receive(ClusterLoadEstimator.Report(counts: known), from: member, at: self.now())
         }
     }
@@ -201,7 +230,7 @@ extension PoolSupervisor {
 
 extension ClusterLoadEstimator.Report {
     /// Whether requests are arriving or in flight.
-    var hasLoad: Bool { self.arrivalRate ?? 0 > 0 || self.counts.contains { $0.inFlight > 0 } }
+    var hasLoad: Bool { self.picksPerSecond ?? 0 > 0 || self.counts.contains { $0.inFlight > 0 } }
 }
 
 // MARK: Pool-level `max_connections`
@@ -210,23 +239,25 @@ extension ClusterLoadEstimator.Report {
 extension PoolSupervisor {
     /// Recomputes this node's share of the pool's `max_connections` from the other members' load reports.
     func updateConnectionLimitShare() {
-        guard let slots = self.shared.requestSlots, let max = self.shared.pool.maxConnections else { return }
-        let share = self.connectionLimitShare.limit(
-            max: max,
-            others: self.remoteInFlight.reduce(0) {
-                self.expiredMembers.contains($1.key) ? $0 : $1.value.reduce($0, +)
+        guard let slots = self.sharedPool.requestSlots, let max = self.sharedPool.configuration.maxConnections else {
+            return
+        }
+        let share = self.connectionLimitShare.localLimit(
+            clusterLimit: max,
+            peersInFlight: self.inFlightCountsByMember.reduce(0) {
+                self.membersExcludedFromLimits.contains($1.key) ? $0 : $1.value.reduce($0, +)
             },
-            nodes: Set(self.healthCheckingMembers).union([self.environment.nodeName]).count,
-            isKnown: !self.remoteInFlight.isEmpty
+            nodeCount: Set(self.healthCheckingMembers).union([self.dependencies.nodeName]).count,
+            arePeerCountsKnown: !self.inFlightCountsByMember.isEmpty
         )
-        let limit: Int = self.shared.quota?.selectionLimit(approximateShare: share) ?? share
+        let limit: Int = self.sharedPool.connectionQuota?.inFlightLimit(approximateShare: share) ?? share
         if slots.setLimit(limit) { self.loopCallbacks.wakeQueuedRequests() }
     }
 
     /// Records the in-flight count that is being reported to other members.
-    func recordReportedInFlight() {
-        guard let slots = self.shared.requestSlots else { return }
-        self.connectionLimitShare.recordReported(slots.count)
+    func recordInFlightCountSentToPeers() {
+        guard let slots = self.sharedPool.requestSlots else { return }
+        self.connectionLimitShare.recordInFlightCountSentToPeers(slots.count)
         self.updateConnectionLimitShare()
     }
 }

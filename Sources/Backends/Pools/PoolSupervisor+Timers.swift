@@ -7,10 +7,10 @@ import NIOCore
 
 /// The timer for ejections, slow start, drain deadlines and health evaluations.
 extension PoolSupervisor {
-    /// Sets the timer for the next event, or publishes a snapshot if the slow start ramps are stale.
+    /// Schedules the pool's next timer, or first publishes a new snapshot if a backend's slow start has changed.
     func scheduleNextEvent() {
         guard self.isRunning else { return }
-        guard !self.hasSlowStartChanged else { return self.update() }
+        guard !self.hasSlowStartChanged else { return self.publishSnapshot() }
         let (now, slowStart) = (self.now(), self.slowStart)
         var next: Duration? = .earlier(self.nextDrainDeadline(now: now), self.nextRemovalDeadline)
         // Loop by index, since an iterator would copy each large record.
@@ -29,7 +29,7 @@ extension PoolSupervisor {
     /// Updates the timer for one backend's next event.
     ///
     /// Scanning all backends after each check would take quadratic time.
-    func scheduleNextEvent(after backend: Int) {
+    func scheduleNextEvent(forBackend backend: Int) {
         guard self.slowStart == nil, let timerDeadline = self.timerDeadline else { return self.scheduleNextEvent() }
         if let due = self.backends[backend].healthState?.nextEvaluationAt, due < timerDeadline {
             self.scheduleNextEvent()
@@ -41,10 +41,14 @@ extension PoolSupervisor {
         self.timer = nil
         let now = self.now()
         var isChanged = self.endExpiredEjections(now: now)
-        self.closeExpiredStreams(now: now)
+        self.closeStreamsPastDrainDeadline(now: now)
         if self.fireHealthStateTimers(now: now) { isChanged = true }
         let isRamping = self.slowStart != nil && self.backends.contains { $0.slowStartBeganAt != nil }
-        if isChanged || isRamping || self.hasDrainDeadlinePassed { self.update() } else { self.scheduleNextEvent() }
+        if isChanged || isRamping || self.hasDrainDeadlinePassed {
+            self.publishSnapshot()
+        } else {
+            self.scheduleNextEvent()
+        }
     }
 
 }

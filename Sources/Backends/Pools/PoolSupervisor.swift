@@ -14,24 +14,24 @@ package import NIOCore
 ///
 /// Confined to the control event loop.
 package final class PoolSupervisor: @unchecked Sendable {
-    package let shared: SharedPool
+    package let sharedPool: SharedPoolState
     /// The current backend list, which all indices refer to.
     package private(set) var backendList: PoolBackendList
     /// The state of each backend.
     package internal(set) var backends: [SupervisedBackend]
-    let environment: PoolEnvironment
+    let dependencies: PoolSupervisorDependencies
     let eventLoop: any EventLoop
     let loopCallbacks: EventLoopCallbacks
     private let logger: Logger
-    var random: FastGenerator
+    var random: FastRandomGenerator
     private(set) var isRunning = false
     /// Whether a new snapshot is scheduled, and how soon.
-    private var pendingUpdate = PendingUpdate.none
-    /// The time it took to build the last snapshot.
-    private var lastSnapshotBuildTime = Duration.zero
+    private var snapshotSchedule = SnapshotSchedule.none
+    /// How long it took to build the last pool snapshot.
+    private var lastSnapshotBuildDuration = Duration.zero
     var timer: Scheduled<Void>?
     var timerDeadline: Duration?
-    private(set) var table: PickTable
+    private(set) var selectionTable: BackendSelectionTable
     /// Whether any backend is up in the current snapshot.
     private(set) var isAnyBackendUp = false
 
@@ -48,88 +48,95 @@ package final class PoolSupervisor: @unchecked Sendable {
     package var healthCheckingMembers: [String]
     /// Members whose health reports are ignored.
     var faultyMembers: Set<String> = []
-    /// The live cluster members, in the form that ``PoolCoordinator`` needs for load balancing.
+    /// The live cluster members, in the form that ``PoolLoadCoordinator`` needs for load balancing.
     var members: [ClusterLoadEstimator.Member] = []
     /// The in-flight counts of other members, by member name and backend index.
-    var remoteInFlight: [String: [Int]] = [:]
-    /// The members that have been silent for so long that their requests no longer count towards limits.
-    var expiredMembers: Set<String> = []
-    @Boxed var coordinator: PoolCoordinator?
-    /// Whether the pool is defined outside the configuration file and has had no recent traffic; see ``isDormant``.
-    var isUnused: Bool
-    /// The previous list's coordinator and each current backend's index in it, kept until a new coordinator exists.
-    @Boxed var previousCoordinator: (PoolCoordinator, indices: [Int?])?
+    var inFlightCountsByMember: [String: [Int]] = [:]
+    /// The members that have been silent for so long that their requests no longer count toward `max_connections`.
+    var membersExcludedFromLimits: Set<String> = []
+    @Boxed var loadCoordinator: PoolLoadCoordinator?
+    /// Whether the pool comes from a dynamic source, such as Kubernetes, and has had no recent traffic.
+    var isUnusedDynamicPool: Bool
+    /// The ``PoolLoadCoordinator`` from before the backend list changed, with each backend's former index; kept until its
+    /// replacement is created.
+    @Boxed var previousLoadCoordinator: (PoolLoadCoordinator, indices: [Int?])?
     /// This node's share of the pool-level `max_connections`.
-    var connectionLimitShare = ClusterConnectionLimit()
+    var connectionLimitShare = ClusterConnectionLimitShare()
 
     /// Creates a supervisor, which is inactive until ``start()``.
     ///
     /// On a reload, remaining backends inherit their state from `previous`.
     package init(
-        shared: SharedPool,
-        environment: PoolEnvironment,
+        sharedPool: SharedPoolState,
+        dependencies: PoolSupervisorDependencies,
         eventLoop: any EventLoop,
         logger: Logger,
         seed: UInt64,
         previous: PoolSupervisor?,
         loopCallbacks: EventLoopCallbacks
     ) {
-        self.shared = shared
-        let backendList = shared.backendList
+        self.sharedPool = sharedPool
+        let backendList = sharedPool.backendList
         self.backendList = backendList
-        self.environment = environment
+        self.dependencies = dependencies
         self.eventLoop = eventLoop
         self.logger = logger
         self.loopCallbacks = loopCallbacks
-        self.random = FastGenerator(seed: seed)
-        let (check, formerCheck) = (shared.pool.healthCheck, previous?.shared.pool.healthCheck)
-        let now = environment.now()
-        self.backends = Self.makeBackendRecords(
+        self.random = FastRandomGenerator(seed: seed)
+        let (check, formerCheck) = (
+            sharedPool.configuration.healthCheck, previous?.sharedPool.configuration.healthCheck
+        )
+        let now = dependencies.now()
+        self.backends = Self.makeSupervisedBackends(
             of: backendList,
-            former: previous?.backends ?? [],
-            indices: previous.map { backendList.indices(in: $0.backendList) } ?? backendList.backends.map { _ in nil },
-            rules: SupervisedBackend.PoolContext(
-                nodeName: environment.nodeName,
+            previous: previous?.backends ?? [],
+            previousIndices: previous.map { backendList.backendIndices(in: $0.backendList) }
+                ?? backendList.backends.map { _ in nil },
+            context: SupervisedBackend.PoolContext(
+                nodeName: dependencies.nodeName,
                 check: check,
                 isHealthCheckKindUnchanged: check?.kind == formerCheck?.kind && check?.port == formerCheck?.port,
-                canEject: backendList.canEject,
+                canEject: backendList.canEjectBackends,
                 now: now
             ),
             joinedAt: previous == nil ? nil : now
         )
-        self.isUnused = shared.pool.origin != nil && previous?.isUnused != false
-        self.healthCheckingMembers = previous?.healthCheckingMembers ?? [environment.nodeName]
-        self.table = PickTable(
-            algorithm: BalancingAlgorithm(shared.pool.algorithm),
+        self.isUnusedDynamicPool = sharedPool.configuration.origin != nil && previous?.isUnusedDynamicPool != false
+        self.healthCheckingMembers = previous?.healthCheckingMembers ?? [dependencies.nodeName]
+        self.selectionTable = BackendSelectionTable(
+            algorithm: BalancingAlgorithm(sharedPool.configuration.algorithm),
             backends: [],
-            reusing: previous?.table,
-            cursor: previous == nil ? Self.initialCursor(environment, seed: seed) : nil
+            reusing: previous?.selectionTable,
+            cursor: previous == nil ? Self.initialRoundRobinCursor(dependencies, seed: seed) : nil
         )
-        // The existing checkers keep running for the previous supervisor until this one starts.
+        // Do not take over the health checkers yet: they keep running for the previous supervisor until this one
+        // starts.
         for index in self.backends.indices { self.backends[index].checker = nil }
-        self.rebuildPickTable()
+        self.rebuildSelectionTable()
         // A host name's addresses may have changed along with the reload.
-        for backend in self.backends where backend.shared.setAddresses(of: backend.configured) {
-            loopCallbacks.addressesChanged(backend.shared)
+        for backend in self.backends where backend.sharedState.setAddresses(of: backend.configuration) {
+            loopCallbacks.onAddressesChanged(backend.sharedState)
         }
     }
 
     /// Returns the initial round robin position.
     ///
     /// It differs per cluster node to avoid lockstep, and is random without a cluster.
-    private static func initialCursor(_ environment: PoolEnvironment, seed: UInt64) -> RoundRobinCursor {
-        environment.isClustered ? RoundRobinCursor(node: environment.nodeName) : RoundRobinCursor(phase: seed)
+    private static func initialRoundRobinCursor(_ dependencies: PoolSupervisorDependencies, seed: UInt64)
+        -> RoundRobinCursor
+    {
+        dependencies.isClustered ? RoundRobinCursor(node: dependencies.nodeName) : RoundRobinCursor(phase: seed)
     }
 
     /// Builds the state records for a backend list.
     ///
     /// `indices` maps each backend to its index in `former`, or nil if it is new. `joinedAt` is when the new ones were
     /// added, if known.
-    private static func makeBackendRecords(
+    private static func makeSupervisedBackends(
         of backendList: PoolBackendList,
-        former: [SupervisedBackend],
-        indices: [Int?],
-        rules: SupervisedBackend.PoolContext,
+        previous former: [SupervisedBackend],
+        previousIndices indices: [Int?],
+        context rules: SupervisedBackend.PoolContext,
         joinedAt: Duration?
     ) -> [SupervisedBackend] {
         backendList.backends.indices.map { index in
@@ -143,40 +150,42 @@ package final class PoolSupervisor: @unchecked Sendable {
         }
     }
 
-    /// Switches to a new backend list; the caller must then call ``update()``.
+    /// Switches to a new backend list; the caller must then publish a snapshot.
     ///
-    /// `gone` holds the indices of removed backends. `joinedAt` is when the new ones were added, if known.
-    func setBackendList(_ backendList: PoolBackendList, gone: [Int], joinedAt: Duration?) {
-        for index in gone {
+    /// `removedIndices` holds the indices of removed backends. `joinedAt` is when the new ones were added, if known.
+    func setBackendList(_ backendList: PoolBackendList, removedIndices: [Int], joinedAt: Duration?) {
+        for index in removedIndices {
             self.backends[index].checker?.stop()
             self.removedBackendCheckCounts.add(self.backends[index].checkCounts)
         }
-        let indices = backendList.previousIndices
+        let indices = backendList.indicesInPreviousList
         self.backendList = backendList
-        self.backends = Self.makeBackendRecords(
+        self.backends = Self.makeSupervisedBackends(
             of: backendList,
-            former: self.backends,
-            indices: indices,
-            rules: SupervisedBackend.PoolContext(
-                nodeName: self.environment.nodeName,
-                check: self.shared.pool.healthCheck,
+            previous: self.backends,
+            previousIndices: indices,
+            context: SupervisedBackend.PoolContext(
+                nodeName: self.dependencies.nodeName,
+                check: self.sharedPool.configuration.healthCheck,
                 isHealthCheckKindUnchanged: true,
-                canEject: backendList.canEject,
+                canEject: backendList.canEjectBackends,
                 now: self.now()
             ),
             joinedAt: joinedAt
         )
-        self.remoteInFlight = self.remoteInFlight.mapValues { counts in
+        self.inFlightCountsByMember = self.inFlightCountsByMember.mapValues { counts in
             indices.map { index in index.map { counts[$0] } ?? 0 }
         }
-        self.previousCoordinator = self.coordinator.map { ($0, indices) }
-        self.coordinator = nil
+        self.previousLoadCoordinator = self.loadCoordinator.map { ($0, indices) }
+        self.loadCoordinator = nil
     }
 
     package var snapshot: PoolSnapshot {
         var lists: [[Bool]] = []
-        /// Shares the storage of equal arrays; in most pools, each is all true or all false.
-        func list(_ holds: (SupervisedBackend) -> Bool) -> [Bool] {
+        /// Returns the result of a predicate for each backend.
+        ///
+        /// An identical earlier array is reused to save memory, since most are all true or all false.
+        func flagsByBackend(_ holds: (SupervisedBackend) -> Bool) -> [Bool] {
             let list = self.backends.map(holds)
             if let known = lists.first(where: { $0 == list }) { return known }
             lists.append(list)
@@ -184,13 +193,13 @@ package final class PoolSupervisor: @unchecked Sendable {
         }
         return PoolSnapshot(
             backendList: self.backendList,
-            table: self.table,
-            isUsable: list(\.isUsable),
-            acceptsNewTraffic: list { $0.isUsable && $0.weight > 0 },
-            isDown: list(\.isDown),
-            keepsIdleConnections: list { $0.isUsable || $0.keepsStickySessions },
-            isDrained: list { $0.state == .draining },
-            shouldCloseTCPStreams: list(\.shouldCloseTCPStreams)
+            selectionTable: self.selectionTable,
+            isUsableByBackend: flagsByBackend(\.isUsable),
+            acceptsNewTrafficByBackend: flagsByBackend { $0.isUsable && $0.weight > 0 },
+            isDownByBackend: flagsByBackend(\.isDown),
+            keepsIdleConnectionsByBackend: flagsByBackend { $0.isUsable || $0.keepsStickySessions },
+            isDrainingByBackend: flagsByBackend { $0.state == .draining },
+            shouldCloseTCPStreamsByBackend: flagsByBackend(\.shouldCloseTCPStreams)
         )
     }
 
@@ -203,7 +212,7 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// Stops all health checks and timers.
     package func stop() {
         self.isRunning = false
-        self.pendingUpdate = .none
+        self.snapshotSchedule = .none
         for index in self.backends.indices {
             self.backends[index].checker?.stop()
             self.backends[index].checker = nil
@@ -214,11 +223,11 @@ package final class PoolSupervisor: @unchecked Sendable {
     }
 
     /// Applies operator overrides and publishes a snapshot if any changed.
-    func apply(_ overrides: [BackendOverrides]?) { if self.storeOverrides(overrides) { self.update() } }
+    func apply(_ overrides: [BackendOverrides]?) { if self.storeOverrides(overrides) { self.publishSnapshot() } }
 
     /// Stores the overrides for each backend; nil clears them all.
     ///
-    /// Returns true if any changed. The caller must then call ``update()``.
+    /// Returns true if any changed. The caller must then publish a snapshot.
     func storeOverrides(_ overrides: [BackendOverrides]?) -> Bool {
         var isChanged = false
         for index in self.backends.indices {
@@ -229,7 +238,7 @@ package final class PoolSupervisor: @unchecked Sendable {
             let metadata: Logger.Metadata = [
                 "weight": "\(self.backends[index].weight)", "draining": "\(new.isDraining)",
             ]
-            self.log(index, "backend override applied", metadata)
+            self.log(backendIndex: index, "backend override applied", metadata)
         }
         return isChanged
     }
@@ -237,128 +246,136 @@ package final class PoolSupervisor: @unchecked Sendable {
     // MARK: Snapshots
 
     /// When the next pool snapshot is scheduled to be built.
-    private enum PendingUpdate: Int {
+    private enum SnapshotSchedule: Int {
         case none
         /// The snapshot is built after a delay proportional to the number of backends.
         case later
-        /// The snapshot is built at the end of this event loop iteration.
+        /// The pool snapshot is rebuilt at the end of this event loop iteration.
         case now
     }
 
-    /// The delay per backend during which changes are batched into one snapshot.
+    /// The delay for batching backend changes into one pool snapshot, which is multiplied by the number of backends.
     private static let batchDelayPerBackend = Duration.microseconds(10)
-    /// The shortest snapshot batching delay for which a timer is scheduled.
+    /// The minimum delay worth scheduling a timer for when batching backend changes into one pool snapshot.
     private static let minBatchDelay = Duration.milliseconds(2)
 
-    /// Schedules one new snapshot for all backends that change in the meantime.
+    /// Schedules a rebuild of the pool snapshot, batching all backend changes until then.
     ///
     /// Set `isUrgent` if requests are going to a down backend or finding none; the snapshot is then built in this event
     /// loop iteration. Otherwise large pools wait briefly, because thousands of backends come up one by one at startup
-    /// and each snapshot takes linear time.
+    /// and each rebuild takes linear time.
     func scheduleSnapshotUpdate(isUrgent: Bool) {
         let batchDelay = Self.batchDelayPerBackend * self.backends.count
         let isNow = isUrgent || batchDelay < Self.minBatchDelay
-        let pending = isNow ? PendingUpdate.now : .later
-        guard pending.rawValue > self.pendingUpdate.rawValue else { return }
-        self.pendingUpdate = pending
+        let pending = isNow ? SnapshotSchedule.now : .later
+        guard pending.rawValue > self.snapshotSchedule.rawValue else { return }
+        self.snapshotSchedule = pending
         let supervisor = NIOLoopBound(self, eventLoop: self.eventLoop)
-        @Sendable func finish() { if supervisor.value.pendingUpdate != .none { supervisor.value.update() } }
+        @Sendable func finish() { if supervisor.value.snapshotSchedule != .none { supervisor.value.publishSnapshot() } }
         if isNow {
             self.eventLoop.execute { finish() }
         } else {
             // Scale the delay so that building snapshots takes at most a fifth of the event loop's time.
-            let delay = max(batchDelay, self.lastSnapshotBuildTime * 4)
+            let delay = max(batchDelay, self.lastSnapshotBuildDuration * 4)
             self.eventLoop.scheduleTask(in: .nanoseconds(Int64(clamping: delay.nanoseconds))) { finish() }
         }
     }
 
-    /// Builds a snapshot and publishes it to the event loops.
-    package func update() {
+    /// Builds a snapshot of the pool's backend states and publishes it to the event loops.
+    package func publishSnapshot() {
         let begin = Self.now
-        defer { self.lastSnapshotBuildTime = Self.now - begin }
-        self.pendingUpdate = .none
-        self.rebuildPickTable()
-        self.loopCallbacks.publish(self.snapshot)
-        self.checkAllBackendsIfNoneUp(isUp: self.isAnyBackendUp)
+        defer { self.lastSnapshotBuildDuration = Self.now - begin }
+        self.snapshotSchedule = .none
+        self.rebuildSelectionTable()
+        self.loopCallbacks.publishSnapshot(self.snapshot)
+        self.checkAllBackendsIfNoneUp(isAnyUp: self.isAnyBackendUp)
         self.scheduleNextEvent()
     }
 
-    private func rebuildPickTable() {
-        let (pool, now, wall) = (self.shared.pool, self.now(), WallClock.milliseconds)
+    private func rebuildSelectionTable() {
+        let (pool, now, wall) = (self.sharedPool.configuration, self.now(), WallClock.unixMilliseconds)
         for index in self.backends.indices {
-            self.backends[index].state = self.backends[index].condition.state
+            self.backends[index].state = self.backends[index].healthInputs.state
             self.backends[index].slowStartBeganAt = pool.slowStart == nil ? nil : self.backends[index].upSince
         }
         self.updateUsableBackends(now: now)
         for index in self.backends.indices {
-            self.backends[index].keepsStickySessions = self.backends[index].mayKeepStickySessions(of: pool, wall: wall)
-            self.backends[index].shouldCloseTCPStreams = self.backends[index].mustCloseTCPStreams(of: pool, wall: wall)
-            self.backends[index].sessionsClosedAt = self.backends[index].sessionDrainDeadline(of: pool)
+            self.backends[index].keepsStickySessions = self.backends[index].mayKeepStickySessions(
+                of: pool,
+                unixMilliseconds: wall
+            )
+            self.backends[index].shouldCloseTCPStreams = self.backends[index].mustCloseTCPStreams(
+                of: pool,
+                unixMilliseconds: wall
+            )
+            self.backends[index].drainDeadlineMilliseconds = self.backends[index].sessionDrainDeadline(of: pool)
         }
-        let zones = self.environment.zone.map { own in
-            ZoneTrafficSplit.localZoneFlags(zones: self.backends.map(\.configured.zone), localZone: own)
+        let zones = self.dependencies.zone.map { own in
+            ZoneTrafficSplit.localZoneFlags(zones: self.backends.map(\.configuration.zone), localZone: own)
         }
         let tiers = BackupTiers(
             self.backends.indices.map { index in
-                self.backends[index].pickTableEntry(
-                    slowStartFactor: self.slowStartFactor(index, now: now),
-                    isNear: zones?[index] ?? true
+                self.backends[index].selectionTableEntry(
+                    slowStartFactor: self.slowStartFactor(ofBackend: index, now: now),
+                    isInLocalZone: zones?[index] ?? true
                 )
             }
         )
-        self.updateCoordinator(tiers.activeBackends, now: now)
-        self.table = PickTable(
+        self.updateLoadCoordinator(tiers.activeBackends, now: now)
+        self.selectionTable = BackendSelectionTable(
             algorithm: BalancingAlgorithm(pool.algorithm),
             backends: tiers.activeBackends,
-            reusing: self.table,
-            loadTargets: self.coordinator?.loadTargets,
-            loadBound: self.shared.hashLoadBound,
+            reusing: self.selectionTable,
+            targetTrafficShares: self.loadCoordinator?.targetTrafficShares,
+            hashLoadBound: self.sharedPool.hashLoadBound,
             spares: tiers.standbyBackends
         )
         let states = self.backends.map(\.state)
         self.isAnyBackendUp = states.contains(.up)
-        let isServing = self.backends.contains { $0.isUsable && $0.state != .unchecked && !$0.isUpOnlyByPeers }
-        let unchecked = self.backends.count { $0.state == .unchecked || $0.state == .up && $0.isUpOnlyByPeers }
-        self.shared.activity.markActive()
-        self.shared.backendStates.withLockedValue { $0 = states }
-        self.shared.isServing.withLockedValue { $0 = isServing }
-        self.shared.uncheckedBackendCount.withLockedValue { $0 = unchecked }
+        let isServing = self.backends.contains { $0.isUsable && $0.state != .unchecked && !$0.isReportedUpOnlyByPeers }
+        let unchecked = self.backends.count { $0.state == .unchecked || $0.state == .up && $0.isReportedUpOnlyByPeers }
+        self.sharedPool.idleFlag.markActive()
+        self.sharedPool.backendStates.withLockedValue { $0 = states }
+        self.sharedPool.hasReachedUsableBackend.withLockedValue { $0 = isServing }
+        self.sharedPool.uncheckedBackendCount.withLockedValue { $0 = unchecked }
     }
 
     /// Determines which backends may receive new traffic.
     ///
-    /// The last resort includes ejected backends, new ones, and those that only other members report as down.
+    /// If there are none, it falls back to backends that are ejected, overloaded, newly added, or reported down only by
+    /// other members.
     private func updateUsableBackends(now: Duration) {
         let wasUsable = self.backends.contains(where: \.isUsable)
-        let rule = PanicThreshold(threshold: self.shared.pool.panicThreshold)
-        for (index, isUsable) in rule.usableFlags(self.backends.map(\.state)).enumerated() {
+        let rule = PanicThreshold(maxDownPercent: self.sharedPool.configuration.panicThresholdPercent)
+        for (index, isUsable) in rule.usabilityOfBackends(in: self.backends.map(\.state)).enumerated() {
             self.backends[index].isUsable = isUsable
         }
-        let tierInUse = self.backends.lazy.filter { $0.isUsable && $0.weight > 0 }.map(\.configured.backup).min()
+        let tierInUse = self.backends.lazy.filter { $0.isUsable && $0.weight > 0 }.map(\.configuration.backupLevel)
+            .min()
         for index in self.backends.indices {
             let standsIn =
-                tierInUse.map(self.backends[index].servesUncheckedBeforeBackup(tier:))
+                tierInUse.map(self.backends[index].isPreferredWhileUnchecked(overBackupTier:))
                 ?? self.backends[index].isUsableAsLastResort
             if standsIn { self.backends[index].isUsable = true }
             if self.backends[index].isUnresolved { self.backends[index].isUsable = false }
         }
         if !self.backends.contains(where: \.isUsable) {
-            self.shared.outage.begin(now: now.nanoseconds)
+            self.sharedPool.outageTracker.beginOutage(now: now.nanoseconds)
         } else if !wasUsable {
-            self.shared.outage.end()
+            self.sharedPool.outageTracker.endOutage()
         }
     }
 
     /// The current time of the supervisor's clock.
-    package func now() -> Duration { self.environment.now() }
+    package func now() -> Duration { self.dependencies.now() }
 
     /// The monotonic clock's time.
     package static var now: Duration { .nanoseconds(Int64(clamping: NIODeadline.now().uptimeNanoseconds)) }
 
-    func log(_ backend: Int, _ message: Logger.Message, _ metadata: Logger.Metadata, level: Logger.Level = .notice) {
+    func log(backendIndex: Int, _ message: Logger.Message, _ metadata: Logger.Metadata, level: Logger.Level = .notice) {
         var metadata = metadata
-        metadata["pool"] = "\(self.shared.settings.name)"
-        metadata["backend"] = "\(self.backends[backend].shared.name)"
+        metadata["pool"] = "\(self.sharedPool.settings.name)"
+        metadata["backend"] = "\(self.backends[backendIndex].sharedState.name)"
         self.logger.log(level: level, message, metadata: metadata)
     }
 }

@@ -9,27 +9,27 @@ package import Health
 /// All properties survive backend list changes and reloads, unless ``init(_:in:former:rules:joinedAt:)`` resets them.
 package struct SupervisedBackend: Sendable {
     /// A reference into the pool's configured backends, which takes less memory than a copy.
-    private var entry: (list: [Pool.Backend], index: Int)
-    package let shared: SharedBackend
+    private var configurationEntry: (list: [Pool.Backend], index: Int)
+    package let sharedState: SharedBackendState
     /// When the backend was added to the running pool, or nil if it was present at startup.
     @Boxed private(set) var joinedAt: Duration?
     /// The combined result of this node's and the cluster's health checks; nil without a health check.
-    @Boxed var healthState: ClusterHealthState?
+    @Boxed var healthState: BackendHealthConsensus?
     /// The local health checker, or nil while this node does not check the backend.
     var checker: HealthChecker?
     package var checkCounts = HealthCheckCounters()
-    var overloadDetector = OverloadDetector()
+    var overloadDetector = BackendOverloadDetector()
     /// When the backend last passed a local health check.
     @Boxed package var lastPassedCheckAt: Duration?
-    package var downCauses = DownCauses()
+    package var downCauses = BackendDownReasons()
     package var overrides = BackendOverrides()
     /// The passive health check's ejection state; nil until the backend first reaches the failure threshold.
     @Boxed var ejection: PassiveEjection?
-    /// When the ejection limit was last logged for this backend.
+    /// When it was last logged that this backend could not be ejected because the pool's ejection limit was reached.
     @Boxed var ejectionLimitLoggedAt: Duration?
     /// The request totals at the last success rate update.
     var lastRequestTotals: BackendLoad.Totals
-    var successFactor = SuccessRateWeightFactor()
+    var successRateFactor = SuccessRateWeightFactor()
 
     // MARK: As of the current snapshot
 
@@ -41,10 +41,10 @@ package struct SupervisedBackend: Sendable {
     /// Whether the backend still serves its sticky sessions although it receives no new ones.
     package var keepsStickySessions = false
     /// The drain deadline for remaining sticky sessions and TCP streams, in Unix milliseconds; nil if there is none.
-    @Boxed package var sessionsClosedAt: UInt64?
+    @Boxed package var drainDeadlineMilliseconds: UInt64?
     /// Whether the backend's TCP streams must be closed.
     var shouldCloseTCPStreams = false
-    /// When the backend came up; nil without slow start.
+    /// When the backend's slow start began, which is when it came up; nil without slow start.
     @Boxed var slowStartBeganAt: Duration?
 
     /// The settings common to all backends of a pool.
@@ -69,41 +69,45 @@ package struct SupervisedBackend: Sendable {
         joinedAt: Duration?
     ) {
         self = former ?? SupervisedBackend(index, in: backendList, joinedAt: joinedAt)
-        self.entry = (backendList.configured, index)
-        self.healthState = Self.healthState(former: former, rules: rules, isAdded: former != nil || joinedAt != nil)
+        self.configurationEntry = (backendList.configuredBackends, index)
+        self.healthState = Self.initialHealthState(
+            previous: former,
+            context: rules,
+            isAdded: former != nil || joinedAt != nil
+        )
         if self.healthState?.state != .down { self.downCauses.clearCheckFailure() }
         if !rules.canEject {
             self.ejection = nil
             self.downCauses.clearEjection()
         }
-        self.downCauses.setUnresolved(self.isUnresolved, now: rules.now)
+        self.downCauses.setHostUnresolved(self.isUnresolved, now: rules.now)
     }
 
     /// Creates the record of a new backend.
     private init(_ index: Int, in backendList: PoolBackendList, joinedAt: Duration?) {
-        self.entry = (backendList.configured, index)
-        self.shared = backendList.backends[index]
+        self.configurationEntry = (backendList.configuredBackends, index)
+        self.sharedState = backendList.backends[index]
         self.joinedAt = joinedAt
-        self.lastRequestTotals = self.shared.load.totals
+        self.lastRequestTotals = self.sharedState.load.totals
     }
 
-    private static func healthState(former: SupervisedBackend?, rules: PoolContext, isAdded: Bool)
-        -> ClusterHealthState?
+    private static func initialHealthState(previous former: SupervisedBackend?, context: PoolContext, isAdded: Bool)
+        -> BackendHealthConsensus?
     {
-        guard let check = rules.check else { return nil }
-        let timing = ClusterHealthState.Timing(interval: check.interval, timeout: check.timeout)
-        if rules.isHealthCheckKindUnchanged, var verdict = former?.healthState {
+        guard let check = context.check else { return nil }
+        let timing = BackendHealthConsensus.Timing(interval: check.interval, timeout: check.timeout)
+        if context.isHealthCheckKindUnchanged, var verdict = former?.healthState {
             verdict.timing = timing
             return verdict
         }
-        // A backend that was in use keeps serving until the new check marks it down.
+        // A backend that was already serving starts as up, until the newly configured health check marks it down.
         let wasInUse = former.map { $0.isUsable || $0.keepsStickySessions } ?? false
-        return ClusterHealthState(
-            nodeName: rules.nodeName,
+        return BackendHealthConsensus(
+            nodeName: context.nodeName,
             timing: timing,
             state: wasInUse ? .up : .unchecked,
             isAddedAtRuntime: isAdded,
-            now: rules.now
+            now: context.now
         )
     }
 }
@@ -111,14 +115,14 @@ package struct SupervisedBackend: Sendable {
 // MARK: Derived state
 
 extension SupervisedBackend {
-    package var configured: Pool.Backend { self.entry.list[self.entry.index] }
+    package var configuration: Pool.Backend { self.configurationEntry.list[self.configurationEntry.index] }
 
-    var isEjected: Bool { self.ejection?.isActive == true }
+    var isEjected: Bool { self.ejection?.isEjected == true }
 
-    var weight: Int { self.overrides.weight(configured: self.configured.weight) }
+    var weight: Int { self.overrides.effectiveWeight(configuredWeight: self.configuration.weight) }
 
     /// Whether the backend's host name has no address.
-    var isUnresolved: Bool { self.configured.isUnresolved }
+    var isUnresolved: Bool { self.configuration.isUnresolved }
 
     /// Whether the backend fails its health checks.
     ///
@@ -126,15 +130,17 @@ extension SupervisedBackend {
     var isDown: Bool { self.healthState?.state == .down }
 
     /// Whether other members report the backend as down and at most one local check has confirmed it.
-    var isDownOnlyByPeers: Bool { self.healthState?.isDownOnlyByPeers ?? false }
+    var isReportedDownOnlyByPeers: Bool { self.healthState?.isDownOnlyByPeerReports ?? false }
 
     /// Whether only other members report the backend as up, as at startup.
     ///
     /// This node may be unable to reach it.
-    var isUpOnlyByPeers: Bool { self.healthState.map { $0.state == .up && !$0.wasReachedLocally } ?? false }
+    var isReportedUpOnlyByPeers: Bool {
+        self.healthState.map { $0.state == .up && !$0.hasLocalNodeReachedBackend } ?? false
+    }
 
-    var condition: BackendCondition {
-        BackendCondition(
+    var healthInputs: BackendHealthInputs {
+        BackendHealthInputs(
             healthCheckState: self.healthState?.state,
             isEjected: self.isEjected,
             isDraining: self.overrides.isDraining,
@@ -142,114 +148,119 @@ extension SupervisedBackend {
         )
     }
 
-    /// When the backend came up, or nil if no member saw that.
+    /// When the backend came up, or nil if no cluster member observed the transition.
     ///
     /// Without health checks, this is when it was added to the pool.
     var upSince: Duration? { self.healthState.map(\.upSince) ?? self.joinedAt }
 
-    /// Whether the backend may serve without being up if no other backend can.
+    /// Whether the backend may get traffic although it is not up, when the pool has no other usable backend.
     var isUsableAsLastResort: Bool {
         switch self.state {
         case .ejected: true
-        case .down: self.isDownOnlyByPeers || self.isOverloaded
+        case .down: self.isReportedDownOnlyByPeers || self.isOverloaded
         // A newly added backend is awaiting its first check.
         case .unchecked: self.joinedAt != nil
         case .up, .draining: false
         }
     }
 
-    /// Whether the backend serves before its first check result, because a backup in `tier` would otherwise get the
-    /// traffic.
+    /// Whether this backend, still unchecked at startup, gets traffic because it has priority over backup tier `tier`.
     ///
-    /// At startup, checks finish in random order, and a standby database must not receive writes by accident.
-    func servesUncheckedBeforeBackup(tier: Int) -> Bool {
-        self.state == .unchecked && self.joinedAt == nil && self.configured.backup < tier
+    /// Otherwise a backup that happens to pass its first health check sooner, such as a standby database, would receive
+    /// the traffic.
+    func isPreferredWhileUnchecked(overBackupTier tier: Int) -> Bool {
+        self.state == .unchecked && self.joinedAt == nil && self.configuration.backupLevel < tier
     }
 
-    /// Whether health checks time out while requests succeed.
+    /// Whether the backend is overloaded rather than down: its health checks time out while requests still succeed.
     ///
-    /// The failure streak is checked too, because it also counts error statuses.
+    /// A backend that keeps responding with error statuses does not qualify.
     private var isOverloaded: Bool {
-        self.overloadDetector.isOverloaded && self.shared.failureStreak.count < OverloadDetector.failureLimit
+        self.overloadDetector.isOverloaded
+            && self.sharedState.failureStreak.count < BackendOverloadDetector.maxConsecutiveFailures
     }
 
-    /// Compares a finished health check with the outcome of the requests since the previous one.
-    mutating func checkEnded(timeout: OverloadDetector.Timeout?, now: Duration) {
+    /// Updates overload detection with a finished health check and the request outcomes since the previous check.
+    mutating func healthCheckEnded(timeoutPhase: BackendOverloadDetector.CheckTimeoutPhase?, now: Duration) {
         self.recordRequestSuccesses(now: now)
-        self.overloadDetector.checkEnded(timeout: timeout, failedRequests: self.shared.takeFailedRequests())
+        self.overloadDetector.healthCheckEnded(
+            timedOutIn: timeoutPhase,
+            failedRequests: self.sharedState.takeFailedRequestCount()
+        )
     }
 
     private mutating func recordRequestSuccesses(now: Duration) {
-        guard self.healthState != nil, self.shared.failureStreak.takeSuccess() else { return }
+        guard self.healthState != nil, self.sharedState.failureStreak.takeSucceededSinceLastCall() else { return }
         self.healthState?.recordRequestSuccess(now: now)
         self.overloadDetector.requestSucceeded()
     }
 
     /// The time of the backend's next timer-driven change, if any.
     func nextTimerDeadline(_ slowStart: SlowStartRamp?, now: Duration) -> Duration? {
-        let step = slowStart?.nextStep(upSince: self.slowStartBeganAt, now: now)
+        let step = slowStart?.nextWeightUpdateAt(upSince: self.slowStartBeganAt, now: now)
         return .earlier(self.ejection?.ejectedUntil, .earlier(self.healthState?.nextEvaluationAt, step))
     }
 
     /// Returns the backend's entry for the load balancing table.
-    func pickTableEntry(slowStartFactor: Double, isNear: Bool) -> PickTable.Backend {
-        var choice = PickTable.Backend(
-            name: self.shared.name,
+    func selectionTableEntry(slowStartFactor: Double, isInLocalZone: Bool) -> BackendSelectionTable.Backend {
+        var choice = BackendSelectionTable.Backend(
+            name: self.sharedState.name,
             weight: self.weight,
             isUsable: self.isUsable,
-            load: self.shared.load,
-            maxConnections: self.configured.maxConnections,
-            share: Float(slowStartFactor) * self.successFactor.factor,
-            isInLocalZone: isNear
+            load: self.sharedState.load,
+            maxConnections: self.configuration.maxConnections,
+            weightFactor: Float(slowStartFactor) * self.successRateFactor.factor,
+            isInLocalZone: isInLocalZone
         )
         choice.servesStickySessions = self.keepsStickySessions
-        choice.backupTier = self.configured.backup
+        choice.backupTier = self.configuration.backupLevel
         return choice
     }
 
     /// Updates the success rate and returns whether the backend's traffic share changed.
-    mutating func updateSuccessRate(sharing outcomes: inout [BalancingMessage.Outcomes]) -> Bool {
-        let lastRequestTotals = self.shared.load.totals
+    mutating func updateSuccessRate(appendingTo outcomes: inout [DataPlanePeerMessage.BackendOutcomeCounts]) -> Bool {
+        let lastRequestTotals = self.sharedState.load.totals
         let failed = lastRequestTotals.failureCount &- self.lastRequestTotals.failureCount
         let ended = lastRequestTotals.completedCount &- self.lastRequestTotals.completedCount
         self.lastRequestTotals = lastRequestTotals
-        if failed > 0 || ended > 0 && self.successFactor.hasRecentFailures {
+        if failed > 0 || ended > 0 && self.successRateFactor.hasRecentFailures {
             outcomes.append(
                 .init(
-                    key: self.shared.gossipID,
+                    key: self.sharedState.gossipID,
                     successes: UInt32(clamping: ended - failed),
                     failures: UInt32(clamping: failed)
                 )
             )
         }
-        return self.successFactor.recordInterval(successes: ended - failed, failures: failed)
+        return self.successRateFactor.recordInterval(successes: ended - failed, failures: failed)
     }
 
     /// Whether requests are in flight or have finished since the last success rate update.
     var hasRecentTraffic: Bool {
-        self.shared.load.inFlight > 0 || self.shared.load.totals.completedCount != self.lastRequestTotals.completedCount
+        self.sharedState.load.inFlight > 0
+            || self.sharedState.load.totals.completedCount != self.lastRequestTotals.completedCount
     }
 
-    mutating func recordRemoteOutcomes(_ outcomes: BalancingMessage.Outcomes) {
-        self.successFactor.recordRemote(successes: Int(outcomes.successes), failures: Int(outcomes.failures))
+    mutating func recordRemoteOutcomes(_ outcomes: DataPlanePeerMessage.BackendOutcomeCounts) {
+        self.successRateFactor.recordPeerOutcomes(successes: Int(outcomes.successes), failures: Int(outcomes.failures))
     }
 
     mutating func resetSuccessRate() {
-        (self.lastRequestTotals, self.successFactor) = (self.shared.load.totals, SuccessRateWeightFactor())
+        (self.lastRequestTotals, self.successRateFactor) = (self.sharedState.load.totals, SuccessRateWeightFactor())
     }
 
     /// Applies an event to the backend's health state; returns nil if the pool has no health check.
     mutating func updateHealthState(
         now: Duration,
-        _ event: (inout ClusterHealthState, Duration) -> ClusterHealthState.Change
-    ) -> ClusterHealthState.Change? {
-        // Record successful requests before any event that could mark the backend down.
+        _ event: (inout BackendHealthConsensus, Duration) -> BackendHealthConsensus.Change
+    ) -> BackendHealthConsensus.Change? {
+        // Record successful requests first, since a recent success can keep the event from marking the backend down.
         self.recordRequestSuccesses(now: now)
         return self.healthState?.apply(event, now: now)
     }
 }
 
-extension ClusterHealthState {
+extension BackendHealthConsensus {
     fileprivate mutating func apply(_ event: (inout Self, Duration) -> Change, now: Duration) -> Change {
         event(&self, now)
     }
@@ -265,9 +276,9 @@ package struct BackendOverrides: Sendable, Equatable {
         self.drain = drain
     }
 
-    /// Returns the overridden weight, or else `configured`.
-    package func weight(configured: Int) -> Int {
-        self.weight?.value.map { min(Int($0), 256) } ?? configured
+    /// Returns the overridden weight, or else `configuredWeight`.
+    package func effectiveWeight(configuredWeight: Int) -> Int {
+        self.weight?.value.map { min(Int($0), 256) } ?? configuredWeight
     }
 
     var isDraining: Bool { self.drain?.value.map { $0 > 0 } ?? false }

@@ -39,12 +39,11 @@ package struct StickySession {
 
     /// The index of the backend named by a valid cookie.
     package var backendIndex: Int?
-    /// The indices of the backends that the cookie's configured backend has since expanded to, now that it has several
-    /// addresses.
-    package var expandedBackendIndices: [Int] = []
+    /// The indices of the per-address backends that replaced the cookie's backend when it gained multiple addresses.
+    package var perAddressBackendIndices: [Int] = []
     /// When Apus issued the cookie, in Unix seconds.
     var issuedAt: UInt32 = 0
-    package var result = Result.new
+    package var routingResult = Result.new
     /// The hash key that selects the same fallback backend on every node.
     ///
     /// Nil leaves the choice to the pool's algorithm.
@@ -53,14 +52,15 @@ package struct StickySession {
     package var hasCookie = false
     /// Whether the cookie should be reissued before it expires.
     package var needsRenewal = false
-    /// Whether other nodes know the cookie's backend, so the client keeps the cookie although another backend serves
-    /// it.
-    package var isBackendKnownToOtherNodes = false
+    /// Whether the cookie may name a new backend that other nodes already know but this node does not yet.
+    ///
+    /// If so, the cookie is not replaced when this node uses another backend.
+    package var mayNameBackendNotYetKnown = false
 
     /// Returns a hash that distinguishes sessions of one backend.
     ///
     /// Their cookies differ only by issue time, so the client address is included.
-    package func sessionHash(of client: RequestClient) -> UInt64 {
+    package func sessionHash(of client: EffectiveClientInfo) -> UInt64 {
         let values = (client.address?.high ?? 0, client.address?.low ?? 0, UInt64(issuedAt))
         return withUnsafeBytes(of: values) { XXH64.hash($0) }
     }

@@ -1,66 +1,73 @@
-/// The locally measured time that exchanges stay in flight (hold time), per pool and per backend.
+/// Estimates how long requests stay in flight, per pool and per backend, from this node's measurements.
 ///
-/// Peers' reported counts decay at the rate at which exchanges complete at the backend.
+/// The durations predict how many of the requests in a peer's last load report are still running.
 struct RequestDurationEstimator: Sendable {
-    /// The pool-wide moving average over about 100 exchanges, in seconds.
+    /// The pool's mean request duration in seconds, a moving average over about 100 requests.
     ///
-    /// Zero before the first exchange.
+    /// Zero before the first request.
     private(set) var meanSeconds: Float = 0
-    /// The reciprocal hold time of each backend, in 1/s.
+    /// The reciprocal of each backend's mean request duration, in 1/s.
     ///
-    /// Zero without measurements, so that counts do not decay.
+    /// Zero without measurements, in which case all requests that peers reported are assumed to be still running.
     private(set) var completionRates: [SIMD8<Float>]
-    /// The exponentially decayed sum of hold times per backend.
+    /// The exponentially decayed sum of request durations per backend, in seconds.
     ///
-    /// ``counts`` has the matching sample counts.
-    private var holdTimeSums: [SIMD8<Float>]
-    private var counts: [SIMD8<Float>]
+    /// ``sampleCounts`` has the matching numbers of samples.
+    private var durationSums: [SIMD8<Float>]
+    private var sampleCounts: [SIMD8<Float>]
 
     /// The weight of each new request duration in the exponential moving average.
-    private static let sampleWeight: Float = 0.01
+    private static let movingAverageSampleWeight: Float = 0.01
     /// The number of virtual samples of the pool's mean duration added to each backend's estimate, to smooth sparse
     /// data.
-    private static let priorSampleCount: Float = 5
-    /// The decay factor applied to the sums on each update.
-    private static let decay: Float = 0.9
-    /// The shortest hold time that is distinguished from zero, in seconds.
-    private static let minHoldSeconds: Float = 1e-6
+    private static let smoothingSampleCount: Float = 5
+    /// The factor by which past request duration samples decay on each update.
+    private static let sampleDecayFactor: Float = 0.9
+    /// The shortest request duration that is distinguished from zero, in seconds.
+    private static let minDurationSeconds: Float = 1e-6
 
     init(vectorCount: Int) {
         let nothing = [SIMD8<Float>](repeating: .zero, count: vectorCount)
-        (completionRates, holdTimeSums, counts) = (nothing, nothing, nothing)
+        (completionRates, durationSums, sampleCounts) = (nothing, nothing, nothing)
     }
 
-    /// Inherits the measurements of a previous backend list, whose vectors `carry` converts to the new layout.
-    mutating func inheritState(from old: RequestDurationEstimator, _ carry: ([SIMD8<Float>]) -> [SIMD8<Float>]) {
+    /// Takes over the measured request durations after the backend list changes, using `remapToNewLayout` to reorder per-backend
+    /// values.
+    mutating func inheritState(
+        from old: RequestDurationEstimator,
+        _ remapToNewLayout: ([SIMD8<Float>]) -> [SIMD8<Float>]
+    ) {
         meanSeconds = old.meanSeconds
-        (completionRates, holdTimeSums, counts) = (
-            carry(old.completionRates), carry(old.holdTimeSums), carry(old.counts)
+        (completionRates, durationSums, sampleCounts) = (
+            remapToNewLayout(old.completionRates), remapToNewLayout(old.durationSums),
+            remapToNewLayout(old.sampleCounts)
         )
     }
 
-    /// Records `count` completed exchanges, with a total duration of `seconds`, for the backend at `position`.
-    mutating func record(_ position: Int, seconds: Float, count: Int) {
+    /// Records `count` completed requests, whose durations sum to `totalSeconds`, for the backend at `position`.
+    mutating func recordRequests(backendPosition position: Int, totalSeconds: Float, count: Int) {
         let number = Float(count)
         let kept = exponential(number * -0.010_050_336)
         meanSeconds +=
-            (meanSeconds == 0 ? 1 : count == 1 ? Self.sampleWeight : 1 - kept) * (seconds / number - meanSeconds)
-        holdTimeSums[position / 8][position % 8] += seconds
-        counts[position / 8][position % 8] += number
+            (meanSeconds == 0 ? 1 : count == 1 ? Self.movingAverageSampleWeight : 1 - kept)
+            * (totalSeconds / number - meanSeconds)
+        durationSums[position / 8][position % 8] += totalSeconds
+        sampleCounts[position / 8][position % 8] += number
     }
 
     /// Recomputes each backend's request completion rate.
     ///
     /// Called every 250 ms.
-    mutating func update() {
+    mutating func recomputeCompletionRates() {
         guard meanSeconds > 0 else { return }
         for number in completionRates.indices {
             let seconds =
-                (holdTimeSums[number] + Self.priorSampleCount * meanSeconds) / (counts[number] + Self.priorSampleCount)
+                (durationSums[number] + Self.smoothingSampleCount * meanSeconds)
+                / (sampleCounts[number] + Self.smoothingSampleCount)
             completionRates[number] =
-                1 / seconds.replacing(with: Self.minHoldSeconds, where: seconds .< Self.minHoldSeconds)
-            holdTimeSums[number] *= Self.decay
-            counts[number] *= Self.decay
+                1 / seconds.replacing(with: Self.minDurationSeconds, where: seconds .< Self.minDurationSeconds)
+            durationSums[number] *= Self.sampleDecayFactor
+            sampleCounts[number] *= Self.sampleDecayFactor
         }
     }
 }

@@ -9,7 +9,7 @@ package struct ZoneTrafficSplit: Sendable, Equatable {
     /// spills to other zones.
     package static let overprovisioningFactor: Float = 1.4
 
-    /// Returns ``PickTable/Backend/isInLocalZone`` for each backend zone.
+    /// Returns whether each backend is in this node's zone.
     ///
     /// All backends count as local if the node's zone is nil, empty or has no backend.
     package static func localZoneFlags(zones: [String?], localZone: String?) -> [Bool] {
@@ -21,7 +21,7 @@ package struct ZoneTrafficSplit: Sendable, Equatable {
     package let localZoneShare: Float
 
     /// Computes the split from the current state of all backends.
-    package init(_ backends: [PickTable.Backend]) {
+    package init(_ backends: [BackendSelectionTable.Backend]) {
         var (total, usable): (Float, Float) = (0, 0)
         var hasFar = false
         for backend in backends {

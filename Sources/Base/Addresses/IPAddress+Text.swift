@@ -94,7 +94,7 @@ extension IPAddress {
         let colon = UInt8(ascii: ":")
         var groups = SIMD8<UInt16>(repeating: 0)
         var count = 0
-        // The number of groups before `::`.
+        // The number of 16-bit groups before `::`; nil if no `::` has been seen.
         var gap: Int?
         var offset = 0
         if text.starts(with: [colon, colon]) { (gap, offset) = (0, 2) }
@@ -130,8 +130,8 @@ extension IPAddress {
                 groups[index] = 0
             }
         }
-        func half(_ start: Int) -> UInt64 { (start..<start + 4).reduce(0) { $0 << 16 | UInt64(groups[$1]) } }
-        return IPAddress(high: half(0), low: half(4))
+        func addressHalf(_ start: Int) -> UInt64 { (start..<start + 4).reduce(0) { $0 << 16 | UInt64(groups[$1]) } }
+        return IPAddress(high: addressHalf(0), low: addressHalf(4))
     }
 
     private static func hexValue(_ byte: UInt8) -> UInt16? {

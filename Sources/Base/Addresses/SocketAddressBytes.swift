@@ -47,7 +47,7 @@ package struct SocketAddressBytes: Sendable, Equatable {
 
     /// An IP address as 4 or 16 bytes in network order, its port, and the interface's number if it is link-local; nil for the address
     /// of a Unix socket.
-    package var ip: (bytes: [UInt8], port: UInt16, scope: UInt32)? {
+    package var ipComponents: (bytes: [UInt8], port: UInt16, scope: UInt32)? {
         withUnsafeBytes(of: self.storage) { raw in
             switch self.family {
             case AF_INET:
@@ -64,7 +64,7 @@ package struct SocketAddressBytes: Sendable, Equatable {
 
     /// An IP address as text, with the interface of a link-local one, and its port; nil for the address of a Unix socket.
     package var numericHost: (host: String, port: Int)? {
-        guard let port = self.ip?.port else { return nil }
+        guard let port = self.ipComponents?.port else { return nil }
         var host = [CChar](repeating: 0, count: Int(NI_MAXHOST))
         let status = self.withSockAddr { getnameinfo($0, $1, &host, socklen_t(host.count), nil, 0, NI_NUMERICHOST) }
         guard status == 0 else { return nil }
@@ -80,17 +80,17 @@ package struct SocketAddressBytes: Sendable, Equatable {
         }
     }
 
-    /// Calls connect(2), with its result and `errno`.
+    /// Calls connect(2) with this address and returns its result, leaving `errno` set on failure.
     package func connect(_ descriptor: CInt) -> CInt { self.withSockAddr { Glibc.connect(descriptor, $0, $1) } }
 }
 
 /// Resolves host names with the blocking getaddrinfo(3).
-package enum HostLookup {
+package enum BlockingHostResolver {
     /// A failed host name lookup.
     package struct Failure: Error, Equatable {
-        package var text: String
+        package var message: String
 
-        package init(text: String) { self.text = text }
+        package init(message: String) { self.message = message }
     }
 
     /// Returns at least one address, in connection order (RFC 6724).
@@ -109,7 +109,8 @@ package enum HostLookup {
         guard status == 0 else {
             let reason = errno
             throw Failure(
-                text: status == EAI_SYSTEM ? String(cString: strerror(reason)) : String(cString: gai_strerror(status))
+                message: status == EAI_SYSTEM
+                    ? String(cString: strerror(reason)) : String(cString: gai_strerror(status))
             )
         }
         defer { freeaddrinfo(list) }
@@ -119,7 +120,7 @@ package enum HostLookup {
             if let address = SocketAddressBytes(info) { found.append(address) }
             next = info.ai_next
         }
-        guard !found.isEmpty else { throw Failure(text: "no address") }
+        guard !found.isEmpty else { throw Failure(message: "no address") }
         return found
     }
 }

@@ -4,28 +4,28 @@ package import Glibc
 ///
 /// Reading always terminates, even for a pipe without a writer, an endless device or a directory.
 package struct FileContents: Sendable {
-    /// The contents; an oversized file is truncated but still exceeds the limit.
+    /// The file's contents; reading stops once the size limit is exceeded, so the length reveals an oversized file.
     package let bytes: [UInt8]
-    package let status: stat
+    package let fileStatus: stat
 
     /// Milliseconds to wait for a process that opens a pipe for writing.
-    package static let writerTimeout: CInt = 2_000
+    package static let pipeWriterTimeoutMilliseconds: CInt = 2_000
     /// Milliseconds to wait for data on an open pipe; long, because the writer may prompt for a password first.
-    private static let pipeReadTimeout: CInt = 60_000
+    private static let pipeReadTimeoutMilliseconds: CInt = 60_000
 
     /// Reads a file, blocking.
     ///
     /// - Parameters:
     ///   - path: The file's path.
     ///   - maxSize: The size limit in bytes.
-    ///   - isRegular: Whether to require a regular file, which can be read again.
+    ///   - requiresRegularFile: Whether to require a regular file, which can be read again.
     ///   - writerTimeout: Milliseconds to wait for a process to open a pipe for writing.
     /// - Throws: ``FileReadError``.
     package init(
         path: String,
         maxSize: Int,
-        isRegular: Bool = false,
-        writerTimeout: CInt = Self.writerTimeout
+        requiresRegularFile: Bool = false,
+        writerTimeout: CInt = Self.pipeWriterTimeoutMilliseconds
     ) throws(FileReadError) {
         // Without O_NONBLOCK, opening a pipe would block until a process opens it for writing.
         let descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
@@ -35,8 +35,8 @@ package struct FileContents: Sendable {
         guard fstat(descriptor, &status) == 0 else { throw .system(errno) }
         let kind = status.st_mode & S_IFMT
         guard kind != S_IFDIR else { throw .directory }
-        guard kind == S_IFREG || !isRegular else { throw .notRegularFile }
-        self.status = status
+        guard kind == S_IFREG || !requiresRegularFile else { throw .notRegularFile }
+        self.fileStatus = status
         self.bytes = try Self.read(
             descriptor,
             maxSize: maxSize,
@@ -44,7 +44,7 @@ package struct FileContents: Sendable {
         )
     }
 
-    /// Reads to EOF; `writerTimeout` is set only for pipes.
+    /// Reads to EOF; `pipeWriterTimeoutMilliseconds` is set only for pipes.
     private static func read(
         _ descriptor: CInt,
         maxSize: Int,
@@ -52,13 +52,13 @@ package struct FileContents: Sendable {
     ) throws(FileReadError) -> [UInt8] {
         var bytes: [UInt8] = []
         var chunk = [UInt8](repeating: 0, count: 65_536)
-        // Set while EOF may mean that no writer has opened the pipe yet.
+        // Non-nil while an EOF may only mean that no writer has opened the pipe yet.
         var missingWriter = writerTimeout
         while bytes.count <= maxSize {
             let count = Glibc.read(descriptor, &chunk, chunk.count)
             if count < 0, errno == EINTR { continue }
             if count < 0, errno == EAGAIN {
-                guard self.waitUntilReadable(for: descriptor, milliseconds: self.pipeReadTimeout) else {
+                guard self.waitUntilReadable(for: descriptor, milliseconds: self.pipeReadTimeoutMilliseconds) else {
                     throw .pipeWithoutWriter
                 }
                 continue

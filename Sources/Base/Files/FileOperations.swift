@@ -4,11 +4,11 @@ import Glibc
 package enum FileOperations {
     /// A system call that failed.
     package struct Failure: Error, Equatable {
-        package var call: String
+        package var systemCall: String
         package var errno: CInt
 
-        /// The call and the system's error message.
-        package var text: String { "\(self.call): \(String(cString: strerror(self.errno)))" }
+        /// The name of the failed system call and its error message.
+        package var message: String { "\(self.systemCall): \(String(cString: strerror(self.errno)))" }
     }
 
     /// Replaces a file atomically: readers see either the old or the new contents, even after a crash.
@@ -18,15 +18,16 @@ package enum FileOperations {
     ///   - bytes: The new contents.
     ///   - isPrivate: Whether only the process's user may read the file.
     /// - Throws: The failed system call; the old file is then unchanged.
-    package static func replace(_ path: String, with bytes: [UInt8], isPrivate: Bool = false) throws(Failure) {
+    package static func replaceAtomically(_ path: String, with bytes: [UInt8], isPrivate: Bool = false) throws(Failure)
+    {
         let temporaryPath = path + ".new"
-        // A temporary file that was left behind may be readable by others.
+        // Remove any leftover temporary file, which would keep permissions that may let other users read it.
         if isPrivate { unlink(temporaryPath) }
         let descriptor = open(temporaryPath, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, isPrivate ? 0o600 : 0o640)
-        guard descriptor >= 0 else { throw Failure(call: "open", errno: errno) }
+        guard descriptor >= 0 else { throw Failure(systemCall: "open", errno: errno) }
         do throws(Failure) {
             try write(bytes, to: descriptor)
-            guard fsync(descriptor) == 0 else { throw Failure(call: "fsync", errno: errno) }
+            guard fsync(descriptor) == 0 else { throw Failure(systemCall: "fsync", errno: errno) }
         } catch {
             close(descriptor)
             unlink(temporaryPath)
@@ -34,7 +35,7 @@ package enum FileOperations {
         }
         close(descriptor)
         guard rename(temporaryPath, path) == 0 else {
-            let failure = Failure(call: "rename", errno: errno)
+            let failure = Failure(systemCall: "rename", errno: errno)
             unlink(temporaryPath)
             throw failure
         }
@@ -45,14 +46,14 @@ package enum FileOperations {
     package static func createIfMissing(_ path: String, with bytes: [UInt8]) throws(Failure) {
         let temporaryPath = "\(path).\(getpid())"
         let descriptor = open(temporaryPath, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-        guard descriptor >= 0 else { throw Failure(call: "open", errno: errno) }
+        guard descriptor >= 0 else { throw Failure(systemCall: "open", errno: errno) }
         defer { unlink(temporaryPath) }
         let count = bytes.withUnsafeBytes { Glibc.write(descriptor, $0.baseAddress, $0.count) }
         let isWritten = count == bytes.count && fsync(descriptor) == 0
         let reason = errno
         close(descriptor)
-        guard isWritten else { throw Failure(call: "write", errno: reason) }
-        guard link(temporaryPath, path) == 0 || errno == EEXIST else { throw Failure(call: "link", errno: errno) }
+        guard isWritten else { throw Failure(systemCall: "write", errno: reason) }
+        guard link(temporaryPath, path) == 0 || errno == EEXIST else { throw Failure(systemCall: "link", errno: errno) }
     }
 
     /// The names of a directory's entries; empty if it cannot be read.
@@ -80,7 +81,7 @@ package enum FileOperations {
         while written < bytes.count {
             let count = bytes[written...].withUnsafeBytes { Glibc.write(descriptor, $0.baseAddress, $0.count) }
             if count < 0, errno == EINTR { continue }
-            guard count > 0 else { throw Failure(call: "write", errno: errno) }
+            guard count > 0 else { throw Failure(systemCall: "write", errno: errno) }
             written += count
         }
     }

@@ -5,7 +5,7 @@
 package struct FilePoller: Sendable {
     /// When to report a change that is so recent that the writer may not have finished.
     package enum Debounce: Sendable {
-        /// Reports the change at once.
+        /// No debouncing: a file change is reported by the first poll that sees it.
         case none
         /// Waits until the file is no longer recently modified, but reports a new file at once.
         case whileRecentlyModified
@@ -22,16 +22,16 @@ package struct FilePoller: Sendable {
 
     /// A series of writes that has not been reported yet.
     private struct PendingChange {
-        var stamp: FileStamp
+        var stamp: FileChangeStamp
         var firstSeen: ContinuousClock.Instant
         var lastSeen: ContinuousClock.Instant
     }
 
     package let path: String
     private let debounce: Debounce
-    private var hasReported = false
-    private var reportedStamp: FileStamp?
-    private var pending: PendingChange?
+    private var hasReportedInitialState = false
+    private var lastReportedStamp: FileChangeStamp?
+    private var pendingChange: PendingChange?
 
     /// Creates a poller that reports the file's initial state as a change, even if the file is missing.
     package init(path: String, debounce: Debounce = .none) {
@@ -39,35 +39,37 @@ package struct FilePoller: Sendable {
     }
 
     /// Whether the file was missing at the last reported change.
-    package var isMissing: Bool { self.reportedStamp == nil }
+    package var isMissing: Bool { self.lastReportedStamp == nil }
 
     /// Checks the file, blocking the thread.
     ///
     /// Read the file after this call, so that the next poll detects a write that overlaps the read.
     package mutating func poll(at now: ContinuousClock.Instant = .now) -> Status {
-        let stamp = FileStamp(path: self.path)
+        let stamp = FileChangeStamp(path: self.path)
         return self.update(to: stamp, isRecentlyModified: stamp?.isRecentlyModified == true, at: now)
     }
 
     /// Compares the file's current metadata with the last reported metadata.
-    mutating func update(to stamp: FileStamp?, isRecentlyModified: Bool, at now: ContinuousClock.Instant) -> Status {
-        if self.hasReported, stamp == self.reportedStamp {
-            self.pending = nil
+    mutating func update(to stamp: FileChangeStamp?, isRecentlyModified: Bool, at now: ContinuousClock.Instant)
+        -> Status
+    {
+        if self.hasReportedInitialState, stamp == self.lastReportedStamp {
+            self.pendingChange = nil
             return .unchanged
         }
         if let stamp, isRecentlyModified, self.shouldWait(for: stamp, at: now) { return .pending }
-        (self.hasReported, self.reportedStamp, self.pending) = (true, stamp, nil)
+        (self.hasReportedInitialState, self.lastReportedStamp, self.pendingChange) = (true, stamp, nil)
         return .changed
     }
 
-    private mutating func shouldWait(for stamp: FileStamp, at now: ContinuousClock.Instant) -> Bool {
+    private mutating func shouldWait(for stamp: FileChangeStamp, at now: ContinuousClock.Instant) -> Bool {
         switch self.debounce {
         case .none: return false
         case .whileRecentlyModified: return !self.isMissing
         case .quietPeriod(let period, let maxDelay):
-            var change = self.pending ?? PendingChange(stamp: stamp, firstSeen: now, lastSeen: now)
+            var change = self.pendingChange ?? PendingChange(stamp: stamp, firstSeen: now, lastSeen: now)
             if change.stamp != stamp { (change.stamp, change.lastSeen) = (stamp, now) }
-            self.pending = change
+            self.pendingChange = change
             return now - change.lastSeen < period && now - change.firstSeen < maxDelay
         }
     }

@@ -12,15 +12,15 @@ package enum FileReadError: Error, Equatable, Sendable {
 
     package var isMissing: Bool { self == .system(ENOENT) }
 
-    /// A description, to follow the file's name and "cannot be read:".
-    package var text: String {
+    /// The reason, worded to complete the message "FILE cannot be read: ...".
+    package var reason: String {
         switch self {
-        // The error of open(2) for a socket.
+        // open(2) fails with ENXIO if the path is a socket.
         case .system(ENXIO): "it is a socket"
         case .system(let code): String(cString: strerror(code))
         case .directory: "it is a directory"
         case .notRegularFile: "it is not a regular file"
-        case .pipeWithoutWriter: "it is a pipe, and nobody writes to it"
+        case .pipeWithoutWriter: "it is a pipe with no writer"
         }
     }
 }

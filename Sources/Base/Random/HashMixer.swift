@@ -8,7 +8,7 @@ package enum HashMixer {
         return mixed ^ mixed &>> 31
     }
 
-    /// The hash of a string's UTF-8 bytes: FNV-1a, mixed.
+    /// Hashes a string's UTF-8 bytes with FNV-1a, followed by ``mix(_:)``.
     package static func hash(_ string: String) -> UInt64 {
         var hash: UInt64 = 0xCBF2_9CE4_8422_2325
         for byte in string.utf8 { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3 }

@@ -1,9 +1,9 @@
 /// Base64 (RFC 4648) with strict decoding, which accepts only the canonical encoding.
 package enum Base64 {
     package enum Form: Sendable {
-        /// The standard alphabet, with `=` padding (section 4).
+        /// The standard Base64 alphabet, with `=` padding (RFC 4648 section 4).
         case padded
-        /// With `-` and `_` and without padding, for URLs, cookies and tokens (section 5).
+        /// Base64url (RFC 4648 section 5): uses `-` and `_` and no padding, for URLs, cookies and tokens.
         case url
     }
 
@@ -29,7 +29,7 @@ package enum Base64 {
         return text
     }
 
-    package static func text(of bytes: [UInt8], as form: Form = .padded) -> String {
+    package static func encodedString(of bytes: [UInt8], as form: Form = .padded) -> String {
         String(decoding: self.encode(bytes, as: form), as: UTF8.self)
     }
 
@@ -38,7 +38,7 @@ package enum Base64 {
         text.withUnsafeBytes { self.decode($0, as: form) }
     }
 
-    /// Decodes from a raw buffer.
+    /// Decodes Base64 text from a raw buffer; nil if it is invalid.
     package static func decode(_ text: UnsafeRawBufferPointer, as form: Form = .padded) -> [UInt8]? {
         guard form == .padded else { return self.decodeDigits(text, as: form) }
         guard text.count.isMultiple(of: 4) else { return nil }
@@ -58,14 +58,14 @@ package enum Base64 {
         return self.decode(digits, as: .url)
     }
 
-    package static func isInURLAlphabet(_ byte: UInt8) -> Bool { self.value(of: byte, as: .url) != nil }
+    package static func isInURLAlphabet(_ byte: UInt8) -> Bool { self.digitValue(of: byte, as: .url) != nil }
 
     private static func decodeDigits(_ text: UnsafeRawBufferPointer, as form: Form) -> [UInt8]? {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(text.count * 3 / 4)
         var (bits, count) = (UInt32(0), UInt32(0))
         for character in text {
-            guard let value = self.value(of: character, as: form) else { return nil }
+            guard let value = self.digitValue(of: character, as: form) else { return nil }
             bits = bits << 6 | value
             count += 6
             if count >= 8 {
@@ -74,11 +74,11 @@ package enum Base64 {
                 bits &= (1 << count) - 1
             }
         }
-        // A single trailing digit cannot encode a byte.
+        // Reject nonzero leftover bits, and a lone trailing character, whose six bits cannot encode a byte.
         return bits == 0 && count < 6 ? bytes : nil
     }
 
-    private static func value(of digit: UInt8, as form: Form) -> UInt32? {
+    private static func digitValue(of digit: UInt8, as form: Form) -> UInt32? {
         switch digit {
         case UInt8(ascii: "A")...UInt8(ascii: "Z"): UInt32(digit - UInt8(ascii: "A"))
         case UInt8(ascii: "a")...UInt8(ascii: "z"): UInt32(digit - UInt8(ascii: "a")) + 26

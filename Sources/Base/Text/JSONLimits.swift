@@ -1,12 +1,12 @@
 /// Limits on untrusted JSON that are checked before decoding, because the cost of decoding a value grows with its depth.
 package enum JSONLimits {
     /// The deepest nesting of arrays and objects.
-    package static let depthLimit = 32
+    package static let maxNestingDepth = 32
 
-    /// Whether a UTF-8 document stays within ``depthLimit`` and has at most `valueLimit` values.
+    /// Whether a UTF-8 JSON document stays within ``maxNestingDepth`` and has at most `maxValues` values.
     ///
     /// The syntax is not validated.
-    package static func isWithinLimits(_ document: some Sequence<UInt8>, valueLimit: Int = .max) -> Bool {
+    package static func isWithinLimits(_ document: some Sequence<UInt8>, maxValues: Int = .max) -> Bool {
         var (depth, values) = (0, 0)
         var (isInString, isEscaped) = (false, false)
         for byte in document {
@@ -22,7 +22,7 @@ package enum JSONLimits {
             case UInt8(ascii: ","): values += 1
             default: break
             }
-            if depth > depthLimit || values > valueLimit { return false }
+            if depth > maxNestingDepth || values > maxValues { return false }
         }
         return true
     }

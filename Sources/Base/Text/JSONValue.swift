@@ -8,7 +8,7 @@ package enum JSONValue: Sendable, Equatable {
     case list([JSONValue])
     case object([String: JSONValue])
 
-    /// Parses a UTF-8 document; nil if it is invalid or nested deeper than ``JSONLimits/depthLimit``.
+    /// Parses a UTF-8 document; nil if it is invalid or nested deeper than ``JSONLimits/maxNestingDepth``.
     package init?(parsing bytes: [UInt8]) {
         var parser = JSONValueParser(bytes)
         guard let value = parser.parseDocument() else { return nil }
@@ -32,7 +32,7 @@ package enum JSONValue: Sendable, Equatable {
     }
 
     /// The strings in a list, or a single string as a list.
-    package var strings: [String] {
+    package var asStringList: [String] {
         switch self {
         case .string(let string): [string]
         case .list(let values): values.compactMap(\.string)

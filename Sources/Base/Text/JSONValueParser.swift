@@ -16,8 +16,8 @@ struct JSONValueParser {
 
     private mutating func parseValue(depth: Int) -> JSONValue? {
         if consumeToken("\"") { return parseString().map(JSONValue.string) }
-        if consume("{") { return depth < JSONLimits.depthLimit ? parseObject(depth: depth + 1) : nil }
-        if consume("[") { return depth < JSONLimits.depthLimit ? parseList(depth: depth + 1) : nil }
+        if consume("{") { return depth < JSONLimits.maxNestingDepth ? parseObject(depth: depth + 1) : nil }
+        if consume("[") { return depth < JSONLimits.maxNestingDepth ? parseList(depth: depth + 1) : nil }
         if consume("true") { return .bool(true) }
         if consume("false") { return .bool(false) }
         return consume("null") ? .null : parseNumber()

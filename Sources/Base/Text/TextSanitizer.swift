@@ -19,13 +19,13 @@ package enum TextSanitizer {
     package static func sanitize(_ text: String, maxBytes: Int) -> String {
         let whole = self.sanitize(text)
         guard whole.utf8.count > maxBytes else { return whole }
-        let room = maxBytes - self.ellipsis.utf8.count
-        guard room >= 0 else { return "" }
+        let maxPrefixBytes = maxBytes - self.ellipsis.utf8.count
+        guard maxPrefixBytes >= 0 else { return "" }
         var plain = ""
         for scalar in text.unicodeScalars {
             let length = plain.utf8.count
             self.append(scalar, to: &plain)
-            guard plain.utf8.count > room else { continue }
+            guard plain.utf8.count > maxPrefixBytes else { continue }
             plain = String(decoding: plain.utf8.prefix(length), as: UTF8.self)
             break
         }
@@ -35,20 +35,20 @@ package enum TextSanitizer {
     /// Truncates text to `maxBytes`, adding ``ellipsis`` after a whole character.
     package static func truncated(_ text: String, to maxBytes: Int) -> String {
         guard text.utf8.count > maxBytes else { return text }
-        let room = maxBytes - self.ellipsis.utf8.count
-        guard room >= 0 else { return "" }
-        var end = text.utf8.index(text.startIndex, offsetBy: room)
+        let maxPrefixBytes = maxBytes - self.ellipsis.utf8.count
+        guard maxPrefixBytes >= 0 else { return "" }
+        var end = text.utf8.index(text.startIndex, offsetBy: maxPrefixBytes)
         while end.samePosition(in: text.unicodeScalars) == nil { end = text.utf8.index(before: end) }
         return String(text[..<end]) + self.ellipsis
     }
 
-    private static func append(_ scalar: Unicode.Scalar, to plain: inout String) {
+    private static func append(_ scalar: Unicode.Scalar, to sanitizedText: inout String) {
         switch scalar {
-        case "\n": plain += "\\n"
-        case "\r": plain += "\\r"
-        case "\t": plain += "\\t"
-        case _ where self.isSafeToDisplay(scalar): plain.unicodeScalars.append(scalar)
-        default: plain += "\\u{\(String(scalar.value, radix: 16))}"
+        case "\n": sanitizedText += "\\n"
+        case "\r": sanitizedText += "\\r"
+        case "\t": sanitizedText += "\\t"
+        case _ where self.isSafeToDisplay(scalar): sanitizedText.unicodeScalars.append(scalar)
+        default: sanitizedText += "\\u{\(String(scalar.value, radix: 16))}"
         }
     }
 

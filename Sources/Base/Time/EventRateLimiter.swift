@@ -13,7 +13,7 @@ package struct EventRateLimiter: Sendable {
     }
 
     /// Takes a token and returns true if one is available; `now` is monotonic time.
-    package mutating func allow(at now: Duration) -> Bool {
+    package mutating func tryAcquire(at now: Duration) -> Bool {
         if tokens < burst {
             tokens = min(burst, tokens + (now - lastRefillTime).seconds * perSecond)
         }

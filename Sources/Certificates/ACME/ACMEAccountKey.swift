@@ -4,28 +4,28 @@ import Cryptography
 /// An ACME account's signing key and URL.
 struct ACMEAccountKey: Sendable, Equatable {
     /// The credentials for external account binding (RFC 8555 section 7.3.4).
-    struct ExternalBinding: Sendable, Equatable {
+    struct ExternalAccountBinding: Sendable, Equatable {
         /// The key identifier provided by the CA.
         var keyID: String
         /// The HMAC key for external account binding, which must never be logged.
-        var key: SymmetricKey
+        var hmacKey: SymmetricKey
 
         /// Parses the base64 key provided by the CA; returns nil if it is invalid.
         init?(keyID: String, text: [UInt8]) {
-            let characters = TextFile.normalized(text).filter { $0 > UInt8(ascii: " ") }
+            let characters = TextFileNormalizer.normalized(text).filter { $0 > UInt8(ascii: " ") }
             guard let bytes = Base64.decodeLenient(characters), !bytes.isEmpty else { return nil }
             self.keyID = keyID
-            self.key = SymmetricKey(data: bytes)
+            self.hmacKey = SymmetricKey(data: bytes)
         }
     }
 
-    /// The key that signs all requests.
-    var key: SigningKey
+    /// The private key that signs the account's ACME requests.
+    var key: P256SigningKey
     /// The account's URL, or nil before registration.
     var url: String?
 
     /// The JWK thumbprint, which ends every key authorization (RFC 7638; RFC 8555 section 8.1).
-    var thumbprint: String { Base64.text(of: SHA256.hash(CanonicalJSON.encode(JSONWebKey(key))), as: .url) }
+    var thumbprint: String { Base64.encodedString(of: SHA256.hash(CanonicalJSON.encode(JSONWebKey(key))), as: .url) }
 }
 
 /// A public key as JSON (RFC 7517).
@@ -37,9 +37,9 @@ struct JSONWebKey: Codable, Equatable {
 
     private enum CodingKeys: String, CodingKey { case crv, kty, x, y }
 
-    init(_ key: SigningKey) {
-        x = Base64.text(of: key.x, as: .url)
-        y = Base64.text(of: key.y, as: .url)
+    init(_ key: P256SigningKey) {
+        x = Base64.encodedString(of: key.x, as: .url)
+        y = Base64.encodedString(of: key.y, as: .url)
     }
 }
 
@@ -71,7 +71,7 @@ enum ACMERequestSigner {
     ///   - nonce: An unused nonce from the ACME server.
     ///   - account: The signing account.
     /// - Returns: The JWS as JSON.
-    static func signedBody(_ payload: [UInt8], to url: String, nonce: String, by account: ACMEAccountKey) -> [UInt8] {
+    static func signedBody(_ payload: [UInt8], url: String, nonce: String, account: ACMEAccountKey) -> [UInt8] {
         let jwk = account.url == nil ? JSONWebKey(account.key) : nil
         return signedBody(payload, Header(jwk: jwk, kid: account.url, nonce: nonce, url: url)) {
             account.key.signature(of: $0) ?? []
@@ -79,10 +79,14 @@ enum ACMERequestSigner {
     }
 
     /// Creates the external account binding JWS by signing the ACME account's public key with the CA-provided HMAC key.
-    static func externalAccountBindingJWS(_ binding: ACMEAccountKey.ExternalBinding, of key: SigningKey, to url: String)
+    static func externalAccountBindingJWS(
+        _ binding: ACMEAccountKey.ExternalAccountBinding,
+        accountKey key: P256SigningKey,
+        url: String
+    )
         -> ExternalAccountBindingJWS
     {
-        let code = HMACSHA256(key: binding.key)
+        let code = HMACSHA256(key: binding.hmacKey)
         let header = Header(alg: "HS256", kid: binding.keyID, url: url)
         let parts = makeJWS(CanonicalJSON.encode(JSONWebKey(key)), header) { code.authenticationCode(of: $0) }
         return ExternalAccountBindingJWS(payload: parts.payload, protected: parts.protected, signature: parts.signature)
@@ -94,10 +98,11 @@ enum ACMERequestSigner {
 
     private static func makeJWS(_ payload: [UInt8], _ header: Header, sign: ([UInt8]) -> [UInt8]) -> Message {
         let (header, payload) = (
-            Base64.text(of: CanonicalJSON.encode(header), as: .url), Base64.text(of: payload, as: .url)
+            Base64.encodedString(of: CanonicalJSON.encode(header), as: .url),
+            Base64.encodedString(of: payload, as: .url)
         )
         let signature = sign(Array("\(header).\(payload)".utf8))
-        return Message(payload: payload, protected: header, signature: Base64.text(of: signature, as: .url))
+        return Message(payload: payload, protected: header, signature: Base64.encodedString(of: signature, as: .url))
     }
 }
 

@@ -3,7 +3,7 @@ import HTTPClient
 import NIOCore
 import NIOPosix
 
-/// Sends the requests of ``ACMEOrderMachine`` to an ACME server over HTTPS.
+/// Sends the requests of ``ACMEOrderStateMachine`` to an ACME server over HTTPS.
 struct ACMEClient: Sendable {
     /// The maximum response size in bytes.
     ///
@@ -11,15 +11,15 @@ struct ACMEClient: Sendable {
     private static let maxResponseSize = 1 << 20
     private static let timeout = Duration.seconds(30)
     /// The polling interval for renewal information if the server sends no `Retry-After`.
-    private static let renewalInfoInterval = Duration.seconds(6 * 3_600)
+    private static let defaultRenewalInfoPollInterval = Duration.seconds(6 * 3_600)
 
     let client: HTTPClient
 
     /// Sends a request.
     ///
     /// - Returns: The response, and its `Date` header in Unix seconds if present.
-    func send(_ request: ACMEOrderMachine.Request) async throws(HTTPClient.Failure) -> (
-        answer: ACMEOrderMachine.Response, time: Int?
+    func send(_ request: ACMEOrderStateMachine.Request) async throws(HTTPClient.Failure) -> (
+        response: ACMEOrderStateMachine.Response, time: Int?
     ) {
         // Require HTTPS for URLs supplied by the server too, to keep requests and responses confidential.
         guard let address = HTTPURL(request.url), address.isSecure else {
@@ -33,28 +33,29 @@ struct ACMEClient: Sendable {
                 body: request.body,
                 timeout: Self.timeout,
                 maxSize: Self.maxResponseSize,
-                // A nonce is accepted once only, so a request that is sent again cannot take effect twice.
+                // Retrying is safe: the ACME server accepts each nonce only once, so a resent request cannot take
+                // effect twice.
                 isRetryable: true
             )
         )
-        let time = response["date"].flatMap { Timestamp.parseHTTPDate($0) }
+        let time = response["date"].flatMap { TimestampParser.parseHTTPDate($0) }
         return (
-            ACMEOrderMachine.Response(
+            ACMEOrderStateMachine.Response(
                 status: response.status,
                 body: response.body,
                 nonce: response["replay-nonce"],
-                location: response["location"].map { Self.absoluteURL($0, from: address) },
+                location: response["location"].map { Self.absoluteURL($0, relativeTo: address) },
                 retryAfter: response["retry-after"].flatMap { Self.parseRetryAfter($0, now: time) },
                 alternateChainURLs: response.headers.filter { $0.name == "link" }.flatMap {
-                    Self.alternateChainURLs($0.value)
+                    Self.alternateChainURLs(inLinkHeader: $0.value)
                 }
-                .map { Self.absoluteURL($0, from: address) }
+                .map { Self.absoluteURL($0, relativeTo: address) }
             ), time
         )
     }
 
     /// Returns the `rel="alternate"` URLs of a `Link` header (RFC 8288).
-    static func alternateChainURLs(_ header: String) -> [String] {
+    static func alternateChainURLs(inLinkHeader header: String) -> [String] {
         header.split(separator: "<").compactMap { link in
             let parts = link.split(separator: ">", maxSplits: 1)
             guard parts.count == 2 else { return nil }
@@ -67,34 +68,34 @@ struct ACMEClient: Sendable {
     }
 
     /// Resolves a possibly relative URL against the request URL.
-    private static func absoluteURL(_ url: String, from address: HTTPURL) -> String {
-        guard HTTPURL(url) == nil, let whole = address.resolving(url) else { return url }
+    private static func absoluteURL(_ url: String, relativeTo baseURL: HTTPURL) -> String {
+        guard HTTPURL(url) == nil, let whole = baseURL.resolving(url) else { return url }
         return "\(whole.isSecure ? "https" : "http")://\(whole.hostHeader)\(whole.target)"
     }
 
     /// Parses `Retry-After`, which is a number of seconds or a date (RFC 9110 section 10.2.3).
     private static func parseRetryAfter(_ text: String, now: Int?) -> Duration? {
         if let seconds = Int(text), (0...10_000_000).contains(seconds) { return .seconds(seconds) }
-        guard let moment = Timestamp.parseHTTPDate(text), let now else { return nil }
+        guard let moment = TimestampParser.parseHTTPDate(text), let now else { return nil }
         return .seconds(max(0, moment - now))
     }
 
     /// Fetches a certificate's ACME Renewal Information (RFC 9773).
     ///
     /// - Returns: The suggested window if any, the server's time, and the delay before the next poll.
-    func renewalWindow(
+    func fetchRenewalWindow(
         of certificate: IssuedCertificate,
-        directory: String
-    ) async -> (window: RenewalWindow?, time: Int?, pause: Duration) {
+        directoryURL directory: String
+    ) async -> (window: ACMERenewalWindow?, time: Int?, pause: Duration) {
         guard let (response, time) = try? await self.send(.init(method: .get, url: directory)), response.status == 200
         else {
-            return (nil, nil, Self.renewalInfoInterval)
+            return (nil, nil, Self.defaultRenewalInfoPollInterval)
         }
         guard let baseURL = CanonicalJSON.decode(ACMEDirectory.self, from: response.body)?.renewalInfo,
             case let url = baseURL + (baseURL.hasSuffix("/") ? "" : "/") + certificate.identifier,
             let (advice, _) = try? await self.send(.init(method: .get, url: url)), advice.status == 200
-        else { return (nil, time, Self.renewalInfoInterval) }
-        return (RenewalWindow(advice.body), time, advice.retryAfter ?? Self.renewalInfoInterval)
+        else { return (nil, time, Self.defaultRenewalInfoPollInterval) }
+        return (ACMERenewalWindow(advice.body), time, advice.retryAfter ?? Self.defaultRenewalInfoPollInterval)
     }
 }
 
@@ -103,40 +104,40 @@ struct ACMEServerContext: Sendable {
     /// The delay before retrying after the client could not be created.
     private static let retryInterval = Duration.seconds(60)
 
-    let settings: OrderSettings
+    let settings: ACMEOrderSettings
     /// The HTTP client, or the error that prevented its creation.
-    let client: Result<HTTPClient, ACMEOrderMachine.Failure>
+    let client: Result<HTTPClient, ACMEOrderStateMachine.Failure>
     private let createdAt = ContinuousClock.now
 
     /// Returns the context for a configuration, reusing `current` if its settings, files and client are still valid.
     ///
     /// Runs on the thread pool, since it reads files.
     static func reuseOrCreate(
-        _ section: ACMESettings,
-        after current: ACMEServerContext?,
+        _ acmeSettings: ACMESettings,
+        reusing current: ACMEServerContext?,
         on eventLoop: any EventLoop
     ) async -> ACMEServerContext? {
         try? await NIOThreadPool.singleton.runIfActive {
-            if let current, current.isCurrent(section) { return current }
-            return ACMEServerContext(section, eventLoop)
+            if let current, current.isUpToDate(with: acmeSettings) { return current }
+            return ACMEServerContext(acmeSettings, eventLoop)
         }
     }
 
     private init(_ section: ACMESettings, _ eventLoop: any EventLoop) {
-        self.settings = OrderSettings(section)
+        self.settings = ACMEOrderSettings(section)
         do {
             self.client = .success(try HTTPClient(trusting: section.acmeServer.caFile, eventLoop: eventLoop))
         } catch {
             let text = "cannot create the ACME client: \(error)"
-            self.client = .failure(ACMEOrderMachine.Failure(text: text, isTemporary: true))
+            self.client = .failure(ACMEOrderStateMachine.Failure(text: text, isTemporary: true))
         }
     }
 
     /// Why the client could not be created, or nil if it exists.
     var errorMessage: String? { if case .failure(let failure) = self.client { failure.text } else { nil } }
 
-    private func isCurrent(_ section: ACMESettings) -> Bool {
-        self.settings.isCurrent(section)
+    private func isUpToDate(with newSettings: ACMESettings) -> Bool {
+        self.settings.isUpToDate(with: newSettings)
             && (self.errorMessage == nil || ContinuousClock.now < self.createdAt + Self.retryInterval)
     }
 }

@@ -30,7 +30,7 @@ struct ACMEAccount: Decodable, Sendable, Equatable {
     private enum CodingKeys: String, CodingKey { case status, contact }
 
     /// Whether the account is permanently unusable.
-    var isClosed: Bool { status == "deactivated" || status == "revoked" }
+    var isDeactivatedOrRevoked: Bool { status == "deactivated" || status == "revoked" }
 }
 
 /// An ACME order object.
@@ -48,9 +48,9 @@ struct ACMEOrder: Decodable, Sendable, Equatable {
     var status: Status
     /// When the order expires unless a certificate has been issued.
     var expires: String?
-    /// The authorization URLs.
+    /// The URLs of the order's authorizations.
     ///
-    /// They may be missing, null or empty in a finished order, which lists only completed ones.
+    /// A finished order lists only completed authorizations, so the list may be missing, null or empty.
     var authorizations: [String]?
     var finalize: String?
     var certificate: String?
@@ -130,11 +130,11 @@ struct ACMEProblem: Decodable, Sendable, Equatable {
     }
 
     /// The last part of the type: `badNonce` of `urn:ietf:params:acme:error:badNonce`.
-    var kind: Substring { (type ?? "").split(separator: ":").last ?? "" }
+    var shortTypeName: Substring { (type ?? "").split(separator: ":").last ?? "" }
 
     /// The problem in one line, for operators.
-    var text: String {
-        let parts = [String(kind), detail ?? ""] + (subproblems ?? []).map(\.text) + [instance ?? ""]
+    var summary: String {
+        let parts = [String(shortTypeName), detail ?? ""] + (subproblems ?? []).map(\.text) + [instance ?? ""]
         let line = Self.singleLine(parts.filter { !$0.isEmpty }.joined(separator: ": "))
         return line.isEmpty ? "no reason given" : line
     }
@@ -160,8 +160,8 @@ struct ACMEProblem: Decodable, Sendable, Equatable {
 }
 
 /// The period in which the CA suggests renewing a certificate (RFC 9773).
-struct RenewalWindow: Sendable, Equatable {
-    /// The suggested window in Unix seconds.
+struct ACMERenewalWindow: Sendable, Equatable {
+    /// The CA's suggested renewal period, in Unix seconds.
     var window: ClosedRange<Int>
 
     private struct Message: Decodable {
@@ -180,8 +180,8 @@ struct RenewalWindow: Sendable, Equatable {
     /// Parses a renewal information response; returns nil if it is invalid.
     init?(_ body: [UInt8]) {
         guard let message = CanonicalJSON.decode(Message.self, from: body),
-            let start = Timestamp.parseRFC3339(message.suggestedWindow.start),
-            let end = Timestamp.parseRFC3339(message.suggestedWindow.end), start <= end
+            let start = TimestampParser.parseRFC3339(message.suggestedWindow.start),
+            let end = TimestampParser.parseRFC3339(message.suggestedWindow.end), start <= end
         else { return nil }
         window = start...end
     }

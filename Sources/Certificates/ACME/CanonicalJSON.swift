@@ -1,6 +1,6 @@
 import FoundationEssentials
 
-/// JSON in a canonical form, since thumbprints and records are hashes of it.
+/// Encodes JSON in a canonical form, since JWK thumbprints and replicated ACME records are hashed.
 enum CanonicalJSON {
     /// Encodes a value, with its keys sorted and without white space.
     static func encode(_ value: some Encodable) -> [UInt8] {

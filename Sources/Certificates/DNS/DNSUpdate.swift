@@ -11,7 +11,8 @@ struct DNSUpdate: Sendable {
 
         /// Parses a base64 TSIG key as printed by `tsig-keygen`, or returns nil if it is invalid.
         init?(name: String, text: [UInt8]) {
-            guard let bytes = Base64.decodeLenient(TextFile.normalized(text).filter { $0 > UInt8(ascii: " ") }),
+            guard
+                let bytes = Base64.decodeLenient(TextFileNormalizer.normalized(text).filter { $0 > UInt8(ascii: " ") }),
                 !bytes.isEmpty
             else {
                 return nil
@@ -24,7 +25,7 @@ struct DNSUpdate: Sendable {
     /// A server's response to an update.
     enum Response: Sendable, Equatable {
         case done
-        /// The server does not have this zone; the record may belong to another one of ``DNSUpdate/zones``.
+        /// The name server is not authoritative for this zone; the record may belong to another candidate zone.
         case wrongZone
         /// The server does not accept the signature, with this error (RFC 8945, 5.2).
         case badSignature(Int)
@@ -32,70 +33,74 @@ struct DNSUpdate: Sendable {
         case refused(Int)
     }
 
-    private static let algorithm = "hmac-sha256"
+    private static let tsigAlgorithm = "hmac-sha256"
     /// Seconds by which the server's clock may differ from this node's.
     private static let tsigFudgeSeconds = 300
-    /// The TTL in seconds.
+    /// The TXT record's TTL in seconds.
     ///
-    /// It is short because a wildcard may be validated at the same name right afterwards.
-    private static let ttl = 1
+    /// It is short because `example.com` and `*.example.com` use the same record name, so a cached value could fail the
+    /// next validation.
+    private static let ttlSeconds = 1
 
-    var name: String
+    var recordName: String
     /// The TXT value, up to 255 bytes.
-    var text: String
+    var txtValue: String
     var isRemoval: Bool
 
-    /// The zones that the name may belong to, the longest first; top-level domains are left out.
+    /// The DNS zones that may contain the record, longest first and without top-level domains.
     ///
-    /// The first is the name itself, which may be delegated alone.
-    var zones: [String] {
-        let labels = name.split(separator: ".")
+    /// The first is the record name itself, since it may be delegated as a separate zone.
+    var candidateZones: [String] {
+        let labels = recordName.split(separator: ".")
         return labels.indices.filter { labels.count - $0 >= 2 }.map { labels[$0...].joined(separator: ".") }
     }
 
     /// Builds the signed update message for a zone.
     ///
     /// - Parameters:
-    ///   - zone: One of ``zones``.
+    ///   - zone: One of ``candidateZones``.
     ///   - key: The TSIG key.
     ///   - id: The message ID, which the response echoes.
     ///   - now: Unix seconds.
     /// - Returns: The message without its TCP length prefix.
     func signedMessage(zone: String, key: Key, id: UInt16, now: Int) -> [UInt8] {
         // An update (opcode 5) with one zone and one record.
-        var message = Self.bigEndianBytes(Int(id), 2) + Self.bigEndianBytes(0x2800, 2)
-        for count in [1, 0, 1, 0] { message += Self.bigEndianBytes(count, 2) }
-        message += Self.wireFormatName(zone) + Self.bigEndianBytes(6, 2) + Self.bigEndianBytes(1, 2)
-        // The record's name ends with a pointer to the zone's name, which is at byte 12.
-        let labels = name.split(separator: ".").dropLast(zone.split(separator: ".").count)
-        message += Self.wireFormatName(labels.joined(separator: ".")).dropLast() + [0xC0, 12]
-        let content = Array(text.utf8.prefix(255))
+        var message = Self.bigEndianBytes(Int(id), byteCount: 2) + Self.bigEndianBytes(0x2800, byteCount: 2)
+        for count in [1, 0, 1, 0] { message += Self.bigEndianBytes(count, byteCount: 2) }
         message +=
-            Self.bigEndianBytes(16, 2) + Self.bigEndianBytes(isRemoval ? 254 : 1, 2)
-            + Self.bigEndianBytes(isRemoval ? 0 : Self.ttl, 4)
-        message += Self.bigEndianBytes(content.count + 1, 2) + [UInt8(content.count)] + content
+            Self.wireFormatName(zone) + Self.bigEndianBytes(6, byteCount: 2) + Self.bigEndianBytes(1, byteCount: 2)
+        // Compress the record's name by ending it with a pointer to the zone name at offset 12.
+        let labels = recordName.split(separator: ".").dropLast(zone.split(separator: ".").count)
+        message += Self.wireFormatName(labels.joined(separator: ".")).dropLast() + [0xC0, 12]
+        let content = Array(txtValue.utf8.prefix(255))
+        message +=
+            Self.bigEndianBytes(16, byteCount: 2) + Self.bigEndianBytes(isRemoval ? 254 : 1, byteCount: 2)
+            + Self.bigEndianBytes(isRemoval ? 0 : Self.ttlSeconds, byteCount: 4)
+        message += Self.bigEndianBytes(content.count + 1, byteCount: 2) + [UInt8(content.count)] + content
         return sign(message, key, id: id, now: now)
     }
 
     private func sign(_ message: [UInt8], _ key: Key, id: UInt16, now: Int) -> [UInt8] {
-        let (owner, algorithm) = (Self.wireFormatName(key.name), Self.wireFormatName(Self.algorithm))
-        let time = Self.bigEndianBytes(now, 6) + Self.bigEndianBytes(Self.tsigFudgeSeconds, 2)
+        let (owner, algorithm) = (Self.wireFormatName(key.name), Self.wireFormatName(Self.tsigAlgorithm))
+        let time = Self.bigEndianBytes(now, byteCount: 6) + Self.bigEndianBytes(Self.tsigFudgeSeconds, byteCount: 2)
         let nothing: [UInt8] = [0, 0, 0, 0]
-        let signed = message + owner + Self.bigEndianBytes(255, 2) + nothing + algorithm + time + nothing
+        let signed = message + owner + Self.bigEndianBytes(255, byteCount: 2) + nothing + algorithm + time + nothing
         let code = HMACSHA256(key: key.secret).authenticationCode(of: signed)
         let content =
-            algorithm + time + Self.bigEndianBytes(code.count, 2) + code + Self.bigEndianBytes(Int(id), 2) + nothing
+            algorithm + time + Self.bigEndianBytes(code.count, byteCount: 2) + code
+            + Self.bigEndianBytes(Int(id), byteCount: 2) + nothing
         var whole = message
-        // The header counts the signature as one more additional record.
+        // The DNS header counts the TSIG signature as one more additional record.
         whole[11] = 1
-        return whole + owner + Self.bigEndianBytes(250, 2) + Self.bigEndianBytes(255, 2) + nothing
-            + Self.bigEndianBytes(content.count, 2)
+        return whole + owner + Self.bigEndianBytes(250, byteCount: 2) + Self.bigEndianBytes(255, byteCount: 2) + nothing
+            + Self.bigEndianBytes(content.count, byteCount: 2)
             + content
     }
 
     /// Parses a DNS update response, or returns nil if its message ID does not match.
     static func parseResponse(_ bytes: [UInt8], id: UInt16) -> Response? {
-        guard bytes.count >= 12, Array(bytes[..<2]) == bigEndianBytes(Int(id), 2), bytes[2] & 0x80 != 0 else {
+        guard bytes.count >= 12, Array(bytes[..<2]) == bigEndianBytes(Int(id), byteCount: 2), bytes[2] & 0x80 != 0
+        else {
             return nil
         }
         switch Int(bytes[3] & 15) {
@@ -112,7 +117,7 @@ struct DNSUpdate: Sendable {
         func value(_ index: Int) -> Int {
             index + 1 < bytes.count ? Int(bytes[index]) << 8 | Int(bytes[index + 1]) : 0
         }
-        /// The index after a name, which ends with an empty label or with a pointer.
+        /// Returns the offset just past a DNS name, which ends with an empty label or a compression pointer.
         func end(ofName start: Int) -> Int {
             var index = start
             while index < bytes.count, bytes[index] != 0, bytes[index] < 0xC0 { index += Int(bytes[index]) + 1 }
@@ -132,8 +137,8 @@ struct DNSUpdate: Sendable {
         return 0
     }
 
-    private static func bigEndianBytes(_ value: Int, _ size: Int) -> [UInt8] {
-        (0..<size).reversed().map { UInt8(truncatingIfNeeded: value >> ($0 * 8)) }
+    private static func bigEndianBytes(_ value: Int, byteCount: Int) -> [UInt8] {
+        (0..<byteCount).reversed().map { UInt8(truncatingIfNeeded: value >> ($0 * 8)) }
     }
 
     /// A name in wire format.

@@ -15,7 +15,7 @@ enum DNSUpdateClient {
     /// The timeout for connecting and for each read or write.
     private static let timeoutSeconds = 10
 
-    static func exchange(_ server: Endpoint, _ message: [UInt8]) throws(Failure) -> [UInt8] {
+    static func sendRequest(to server: Endpoint, message: [UInt8]) throws(Failure) -> [UInt8] {
         guard case .ip(let host, let port) = server, let address = try? SocketAddress(ipAddress: host, port: port)
         else {
             throw Failure(text: "no address")
@@ -32,11 +32,11 @@ enum DNSUpdateClient {
         // DNS over TCP prefixes each message with its length.
         let framed = [UInt8(message.count >> 8), UInt8(message.count & 255)] + message
         guard send(descriptor, framed, framed.count, CInt(MSG_NOSIGNAL)) == framed.count else { throw .fromErrno }
-        let length = try self.receive(2, from: descriptor)
-        return try self.receive(Int(length[0]) << 8 | Int(length[1]), from: descriptor)
+        let length = try self.receive(byteCount: 2, from: descriptor)
+        return try self.receive(byteCount: Int(length[0]) << 8 | Int(length[1]), from: descriptor)
     }
 
-    private static func receive(_ count: Int, from descriptor: CInt) throws(Failure) -> [UInt8] {
+    private static func receive(byteCount count: Int, from descriptor: CInt) throws(Failure) -> [UInt8] {
         var bytes: [UInt8] = []
         while bytes.count < count {
             var part = [UInt8](repeating: 0, count: count - bytes.count)

@@ -3,11 +3,11 @@ import TLS
 
 /// Selects a listener's certificate for a client: the first that matches the SNI name and has a supported key type.
 package final class CertificateSelector: Sendable {
-    private let names: [[String]]
-    private let keyTypes: [CertificateKeyTypes]
-    private let allNames: ServerNameIndex
+    private let namesByCertificate: [[String]]
+    private let keyTypesByCertificate: [CertificateKeyTypes]
+    private let serverNameIndex: ServerNameIndex
     /// A name index per key type; empty if all certificates have the same type.
-    private let namesByKeyType: [(kind: CertificateKeyTypes, names: ServerNameIndex)]
+    private let nameIndexByKeyType: [(kind: CertificateKeyTypes, names: ServerNameIndex)]
     /// The key types that the listener's TLS 1.2 cipher suites allow.
     private let tls12KeyTypes: CertificateKeyTypes
 
@@ -15,17 +15,17 @@ package final class CertificateSelector: Sendable {
     ///
     /// `ciphers` are the listener's TLS 1.2 suites.
     convenience init(_ identities: [TLSIdentity], ciphers: [String]) {
-        self.init(identities.map { ($0.names, $0.keyType) }, ciphers: ciphers)
+        self.init(identities.map { ($0.coveredNames, $0.keyType) }, ciphers: ciphers)
     }
 
     /// Creates a selector from the certificates' names and key types.
     init(_ certificates: [(names: [String], kind: CertificateKeyTypes)], ciphers: [String]) {
         let (names, keyTypes) = (certificates.map(\.names), certificates.map(\.kind))
-        self.names = names
-        self.keyTypes = keyTypes
-        self.allNames = ServerNameIndex(names)
+        self.namesByCertificate = names
+        self.keyTypesByCertificate = keyTypes
+        self.serverNameIndex = ServerNameIndex(names)
         let present = Set(keyTypes)
-        self.namesByKeyType =
+        self.nameIndexByKeyType =
             present.count < 2
             ? [] : present.map { kind in (kind, ServerNameIndex(zip(names, keyTypes).map { $1 == kind ? $0 : [] })) }
         self.tls12KeyTypes = ciphers.reduce(into: CertificateKeyTypes()) { keyTypes, suite in
@@ -35,47 +35,48 @@ package final class CertificateSelector: Sendable {
 
     /// The indices of certificates that share a name with an earlier one but have another key type, such as RSA versus
     /// ECDSA.
-    var alternatives: [Int] {
-        guard !self.namesByKeyType.isEmpty else { return [] }
-        return self.names.indices.filter { index in
-            index > 0 && self.names[index].contains { self.allNames.index(for: $0) != index }
+    var certificateIndicesWithOtherKeyType: [Int] {
+        guard !self.nameIndexByKeyType.isEmpty else { return [] }
+        return self.namesByCertificate.indices.filter { index in
+            index > 0 && self.namesByCertificate[index].contains { self.serverNameIndex.index(for: $0) != index }
         }
     }
 
     /// Returns the index of the first certificate for an SNI name, ignoring key types.
-    package func certificateIndex(forName name: String?) -> Int { self.allNames.indexOrDefault(for: name) }
+    package func certificateIndex(forName name: String?) -> Int { self.serverNameIndex.indexOrDefault(for: name) }
 
     /// The index of the certificate for a client with this ClientHello.
     package func certificateIndex(for hello: ClientHello) -> Int {
         let first = self.certificateIndex(forName: hello.serverName)
-        let known = hello.supportsTLS13 ? hello.keyTypes : hello.keyTypes.intersection(self.tls12KeyTypes)
-        guard !self.namesByKeyType.isEmpty, !known.contains(self.keyTypes[first]) else { return first }
+        let known =
+            hello.supportsTLS13 ? hello.supportedKeyTypes : hello.supportedKeyTypes.intersection(self.tls12KeyTypes)
+        guard !self.nameIndexByKeyType.isEmpty, !known.contains(self.keyTypesByCertificate[first]) else { return first }
         // Without an SNI match, use the first certificate or one for the same host with a supported key type.
-        let names = [hello.serverName, self.names[0].first].compactMap(\.self)
-        guard let name = names.first(where: { self.allNames.index(for: $0) != nil }) else { return first }
-        return self.namesByKeyType.filter { known.contains($0.kind) }.compactMap { $0.names.index(for: name) }.min()
+        let names = [hello.serverName, self.namesByCertificate[0].first].compactMap(\.self)
+        guard let name = names.first(where: { self.serverNameIndex.index(for: $0) != nil }) else { return first }
+        return self.nameIndexByKeyType.filter { known.contains($0.kind) }.compactMap { $0.names.index(for: name) }.min()
             ?? first
     }
 
     /// Whether `host` is covered by another certificate but not by the one at `index`.
-    package func isMisdirected(_ host: String, than index: Int) -> Bool {
-        guard let first = self.allNames.index(for: host), first != index else { return false }
-        return ServerNameIndex([self.names[index]]).index(for: host) == nil
+    package func isMisdirected(_ host: String, presentedIndex index: Int) -> Bool {
+        guard let first = self.serverNameIndex.index(for: host), first != index else { return false }
+        return ServerNameIndex([self.namesByCertificate[index]]).index(for: host) == nil
     }
 }
 
 /// The certificate that was selected for a connection by SNI.
-package struct PresentedCertificate {
+package struct SNISelectedCertificate {
     let selector: CertificateSelector
     /// The index in the listener's certificates.
-    let index: Int
+    let certificateIndex: Int
     /// The last host checked, cached because most connections request only one.
     private var lastHost: [UInt8] = []
     private var isLastHostMisdirected = false
 
     package init(_ selector: CertificateSelector, index: Int) {
         self.selector = selector
-        self.index = index
+        self.certificateIndex = index
     }
 
     /// Whether `host` is covered by another of the listener's certificates but not by this one.
@@ -84,7 +85,7 @@ package struct PresentedCertificate {
             self.lastHost = Array(host)
             self.isLastHostMisdirected = self.selector.isMisdirected(
                 String(decoding: host, as: UTF8.self),
-                than: self.index
+                presentedIndex: self.certificateIndex
             )
         }
         return self.isLastHostMisdirected

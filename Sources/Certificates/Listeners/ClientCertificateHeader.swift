@@ -5,32 +5,35 @@ package import NIOSSL
 package enum ClientCertificateHeader {
     /// The maximum number of subject alternative names of each type.
     private static let maxNameCount = 16
-    /// Names are truncated to this many bytes.
+    /// Subject alternative names are truncated to this many bytes.
     private static let maxNameLength = 1_024
 
     /// Returns `By=…;Hash=…;Subject="CN=…";URI=…;DNS=…`.
     ///
-    /// `own` is the listener's certificate, whose URIs become the `By` values.
+    /// The URIs of `serverCertificate` become the `By` values.
     package static func value(of certificate: NIOSSLCertificate, serverCertificate: NIOSSLCertificate?, subject: String)
         -> String
     {
         let bytes = (try? certificate.toDERBytes()) ?? []
         let digest = SHA256.hash(bytes).map { self.hexadecimal($0) }.joined()
-        let uris = self.names(certificate, .uri)
+        let uris = self.subjectAltNames(of: certificate, type: .uri)
         return
-            ((serverCertificate.map { self.names($0, .uri) } ?? []).map { "By=\($0)" }
+            ((serverCertificate.map { self.subjectAltNames(of: $0, type: .uri) } ?? []).map { "By=\($0)" }
             + ["Hash=\(digest)", "Subject=\"\(subject)\""]
-            // `URI=` is written even where there is no URI.
+            // Always include `URI=`, even if the certificate has no URI name.
             + (uris.isEmpty ? [""] : uris).map { "URI=\($0)" }
-            + self.names(certificate, .dnsName).map { "DNS=\($0)" }).joined(separator: ";")
+            + self.subjectAltNames(of: certificate, type: .dnsName).map { "DNS=\($0)" }).joined(separator: ";")
     }
 
-    private static func names(_ certificate: NIOSSLCertificate, _ kind: _SubjectAlternativeName.NameType) -> [String] {
+    private static func subjectAltNames(of certificate: NIOSSLCertificate, type kind: _SubjectAlternativeName.NameType)
+        -> [String]
+    {
         certificate._subjectAlternativeNames().filter { $0.nameType == kind }.prefix(self.maxNameCount)
             .map { self.escaped($0.contents) }
     }
 
-    /// Percent-encodes the bytes that would terminate the name or the header.
+    /// Percent-encodes the bytes of a certificate name that would act as delimiters in the header or are not visible
+    /// ASCII.
     static func escaped(_ name: some Sequence<UInt8>) -> String {
         var escaped = ""
         for byte in name {

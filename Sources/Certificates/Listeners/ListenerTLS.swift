@@ -7,23 +7,23 @@ package import NIOSSL
 package import TLS
 
 /// A listener's TLS state for new connections, replaced atomically when its files change.
-package final class ListenerTLS: Sendable, ExpiringFiles {
-    package let configured: Listener.TLS
-    package let watch: FileWatch
-    private let current: NIOLockedValueBox<Snapshot>
+package final class ListenerTLS: Sendable, CertificateExpirySource {
+    package let settings: Listener.TLS
+    package let changeTracker: FileChangeTracker
+    private let currentSnapshot: NIOLockedValueBox<Snapshot>
     /// The ACME certificates and challenge responses.
-    package let issued: IssuedCertificates
+    package let issuedCertificates: IssuedCertificates
     private let logThrottle: NIOLockedValueBox<RepeatedLogThrottle>
 
-    /// The TLS state loaded from one version of the files.
+    /// The listener's TLS state loaded from one version of the certificate, key, CA and CRL files.
     package struct Snapshot: Sendable {
         let identities: [TLSIdentity]
-        /// The parsed inline certificates by name, so that changing one among thousands parses only that one.
-        var supplied: [String: (source: SuppliedCertificate, identity: TLSIdentity)] = [:]
+        /// The parsed certificates from dynamic sources by name, cached so that only changed ones are parsed again.
+        var supplied: [String: (source: InMemoryCertificate, identity: TLSIdentity)] = [:]
         let caCertificates: [NIOSSLCertificate]
-        /// Trust anchors for custom verification.
+        /// The trust anchors for verifying client certificates; nil if NIOSSL's built-in verification suffices.
         ///
-        /// Set only if NIOSSL cannot verify against these CAs itself.
+        /// NIOSSL can neither trust an intermediate CA without its root nor limit the chain depth.
         let anchors: TrustAnchors?
         /// Trust anchors for HTTP/3 clients, which bypass NIOSSL; nil without HTTP/3 or client certificates.
         let quicTrustAnchors: TrustAnchors?
@@ -33,18 +33,18 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         /// The names of all certificates.
         ///
         /// Set only if unknown SNI names are rejected.
-        let allowedNames: ServerNameIndex?
+        let allowedServerNames: ServerNameIndex?
         /// Chooses among the certificates by the client's ClientHello; nil where there is only one.
         package let selector: CertificateSelector?
-        /// The TLS contexts of ``CertificateSelector/alternatives``, by certificate index.
-        package let alternateContexts: [Int: NIOSSLContext]
-        package let clientVerifiers: ClientVerifierIndex?
-        /// The ``IssuedCertificates/generation`` that this snapshot was built from.
+        /// The TLS contexts, by certificate index, of certificates that share a name with an earlier one but differ in key type.
+        package let alternateKeyTypeContexts: [Int: NIOSSLContext]
+        package let clientVerifiers: ClientCertificateVerifierIndex?
+        /// The version number of the set of ACME certificates that this snapshot was built from.
         var generation: Int
 
         /// Whether a client with this SNI name, or without one, is rejected because no certificate matches.
         package func rejectsServerName(_ name: String?) -> Bool {
-            guard let known = self.allowedNames else { return false }
+            guard let known = self.allowedServerNames else { return false }
             return name.map { known.index(for: $0) == nil } ?? !known.hasIPCertificate
         }
 
@@ -66,58 +66,62 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
 
     /// Loads the files, blocking.
     ///
-    /// `issued` holds the ACME certificates. If `previous`, the state before a reload, has the same settings, clients
-    /// can still resume their TLS sessions.
+    /// `issuedCertificates` holds the ACME certificates. If `previous`, the state before a reload, has the same
+    /// settings, clients can still resume their TLS sessions.
     ///
     /// - Throws: ``TLSFileError`` for an unusable file.
     package init(
         _ configured: Listener.TLS,
-        issued: IssuedCertificates = IssuedCertificates(),
+        issuedCertificates: IssuedCertificates = IssuedCertificates(),
         previous: ListenerTLS? = nil
     ) throws {
-        self.configured = configured
-        self.issued = issued
-        self.watch = FileWatch(configured.files)
-        // Reuse the log throttle across reloads, because a reload already logs problems with TLS files.
-        self.logThrottle = previous?.logThrottle ?? NIOLockedValueBox(RepeatedLogThrottle(interval: 3_600))
+        self.settings = configured
+        self.issuedCertificates = issuedCertificates
+        self.changeTracker = FileChangeTracker(configured.referencedFilePaths)
+        // Keep the log throttle across reloads. A reload logs problems with TLS files itself, and a new throttle would
+        // log them a second time.
+        self.logThrottle = previous?.logThrottle ?? NIOLockedValueBox(RepeatedLogThrottle(intervalSeconds: 3_600))
         let before = previous?.snapshot
-        let isSame = previous?.configured == configured
-        self.current = NIOLockedValueBox(try Self.load(configured, issued, previous: before, isReusable: isSame))
+        let isSame = previous?.settings == configured
+        self.currentSnapshot = NIOLockedValueBox(
+            try Self.load(configured, issuedCertificates, previous: before, hasSameSettings: isSame)
+        )
     }
 
     /// Whether the ACME certificates have changed since the snapshot was loaded.
     package var hasOutdatedACMECertificates: Bool {
-        !self.configured.acmeNames.isEmpty && self.current.withLockedValue { $0.generation } != self.issued.generation
+        !self.settings.acmeNames.isEmpty
+            && self.currentSnapshot.withLockedValue { $0.generation } != self.issuedCertificates.generation
     }
 
-    /// Ignores the latest change of ACME certificates and keeps those in use.
-    package func skipACMEUpdate() {
-        let generation = self.issued.generation
-        self.current.withLockedValue { $0.generation = generation }
+    /// Marks the latest ACME certificate update as handled without loading it, so the current certificates stay in use.
+    package func ignorePendingACMECertificates() {
+        let generation = self.issuedCertificates.generation
+        self.currentSnapshot.withLockedValue { $0.generation = generation }
     }
 
     /// The TLS state for new connections.
     ///
     /// Its contexts cache TLS sessions, so clients can resume them.
-    package var snapshot: Snapshot { self.current.withLockedValue { $0 } }
+    package var snapshot: Snapshot { self.currentSnapshot.withLockedValue { $0 } }
 
     /// The client certificate requirements, or nil without mutual TLS.
-    package var clientTrust: ClientTrust? {
-        if self.configured.clientCertificates == nil, !self.configured.clientPolicies.isEmpty {
-            return ClientTrust(
+    package var clientTrust: ClientCertificateTrust? {
+        if self.settings.clientCertificates == nil, !self.settings.clientCertificatePoliciesBySNI.isEmpty {
+            return ClientCertificateTrust(
                 caCertificates: [],
                 crlDigest: [],
-                areRequired: false,
-                policies: self.configured.clientPolicies
+                requiresCertificate: false,
+                policies: self.settings.clientCertificatePoliciesBySNI
             )
         }
-        return self.configured.clientCertificates.map { clients in
-            let current = self.current.withLockedValue { $0 }
-            return ClientTrust(
+        return self.settings.clientCertificates.map { clients in
+            let current = self.currentSnapshot.withLockedValue { $0 }
+            return ClientCertificateTrust(
                 caCertificates: current.caCertificates,
-                crlDigest: current.revocations?.digest ?? [],
-                areRequired: clients.areRequired,
-                depth: clients.verifyDepth
+                crlDigest: current.revocations?.entriesDigest ?? [],
+                requiresCertificate: clients.areRequired,
+                verifyDepth: clients.verifyDepth
             )
         }
     }
@@ -125,10 +129,10 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
     /// Whether a signature-verified client certificate is unexpired and unrevoked at `now`, in Unix seconds.
     ///
     /// NIOSSL does not check expiry on session resumption, and never checks CRLs.
-    package func accepts(_ certificate: NIOSSLCertificate, at now: Int) -> Bool {
+    package func acceptsClientCertificate(_ certificate: NIOSSLCertificate, at now: Int) -> Bool {
         guard certificate.isValid(at: now) else { return false }
-        guard let revocations = self.current.withLockedValue({ $0.revocations }) else { return true }
-        return revocations.accepts((try? certificate.toDERBytes()) ?? [], now: now)
+        guard let revocations = self.currentSnapshot.withLockedValue({ $0.revocations }) else { return true }
+        return revocations.passesRevocationCheck((try? certificate.toDERBytes()) ?? [], now: now)
     }
 
     /// Verifies an HTTP/3 client's DER chain at `now`, in Unix seconds, and returns the leaf if it is valid.
@@ -136,12 +140,12 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         guard self.snapshot.quicTrustAnchors?.verify(chain, for: .client) == true,
             let leaf = chain.first.flatMap({ try? NIOSSLCertificate(bytes: $0, format: .der) })
         else { return nil }
-        return self.accepts(leaf, at: now) ? leaf : nil
+        return self.acceptsClientCertificate(leaf, at: now) ? leaf : nil
     }
 
     /// The subject of a client's certificate, and its value of `X-Forwarded-Client-Cert`.
-    package func describe(client certificate: NIOSSLCertificate) -> (subject: String, field: [UInt8]) {
-        let subject = SubjectFormatter.format(der: (try? certificate.toDERBytes()) ?? [])
+    package func subjectAndXFCCHeader(of certificate: NIOSSLCertificate) -> (subject: String, field: [UInt8]) {
+        let subject = X509SubjectFormatter.format(der: (try? certificate.toDERBytes()) ?? [])
         let field = ClientCertificateHeader.value(
             of: certificate,
             serverCertificate: self.onlyCertificate,
@@ -154,32 +158,32 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
     ///
     /// `now` is in Unix seconds.
     package func crlProblemsToLog(at now: Int) -> [String] {
-        guard let path = self.configured.clientCertificates?.crlFile else { return [] }
-        let reasons = self.current.withLockedValue { $0.revocations }?.clientRejectionReasons(at: now) ?? []
+        guard let path = self.settings.clientCertificates?.crlFile else { return [] }
+        let reasons = self.currentSnapshot.withLockedValue { $0.revocations }?.clientRejectionReasons(at: now) ?? []
         return self.logThrottle.withLockedValue { $0.reasonsToLog(reasons.map { "\(path): \($0)" }, at: now) }
     }
 
     /// Returns expiry warnings, except for ACME certificates, which renew automatically.
     package func expiryWarnings(at now: Int) -> [String] {
-        let current = self.current.withLockedValue { $0 }
-        var notices = current.identities.prefix(self.configured.certificates.count)
-            .flatMap { ExpiryWarning.messages($0.files.certificate, $0.chain, at: now) }
-        guard let clients = self.configured.clientCertificates else { return notices }
-        notices += ExpiryWarning.messages(clients.caFile, current.caCertificates, at: now)
+        let current = self.currentSnapshot.withLockedValue { $0 }
+        var notices = current.identities.prefix(self.settings.certificates.count)
+            .flatMap { CertificateExpiryWarning.messages(forFile: $0.files.certificatePath, $0.chain, at: now) }
+        guard let clients = self.settings.clientCertificates else { return notices }
+        notices += CertificateExpiryWarning.messages(forFile: clients.caFile, current.caCertificates, at: now)
         let lists = current.revocations?.caStatuses ?? []
-        return notices + lists.compactMap { $0.expiryWarning(clients.crlFile ?? "", at: now) }
+        return notices + lists.compactMap { $0.expiryWarning(forCRLFile: clients.crlFile ?? "", at: now) }
     }
 
     /// The expiry of each CA's CRLs in Unix seconds, by CA name.
-    package var crlExpiries: [String: Int] {
-        let caCertificates = self.current.withLockedValue { $0.revocations }?.caStatuses ?? []
-        let ends = caCertificates.compactMap { authority in authority.nextUpdate.map { (authority.name, $0) } }
-        // A CRL without an expiry is always valid.
+    package var crlExpiryByCAName: [String: Int] {
+        let caCertificates = self.currentSnapshot.withLockedValue { $0.revocations }?.caStatuses ?? []
+        let ends = caCertificates.compactMap { caStatus in caStatus.nextUpdate.map { (caStatus.name, $0) } }
+        // Omit CRLs that never expire, and report the earliest expiry for each CA name.
         return Dictionary(ends.filter { $0.1 < .max }, uniquingKeysWith: min)
     }
 
     /// Certificates in use, in the configuration's order.
-    package var identities: [TLSIdentity] { self.current.withLockedValue { $0.identities } }
+    package var identities: [TLSIdentity] { self.currentSnapshot.withLockedValue { $0.identities } }
 
     /// The listener's only certificate, or nil if SNI selects among several.
     package var onlyCertificate: NIOSSLCertificate? {
@@ -191,63 +195,68 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
     ///
     /// If one is invalid, throws and keeps the current state.
     package func load() throws {
-        let before = self.current.withLockedValue { $0 }
-        let new = try Self.load(self.configured, self.issued, previous: before, isReusable: true)
-        self.current.withLockedValue { $0 = new }
+        let before = self.currentSnapshot.withLockedValue { $0 }
+        let new = try Self.load(self.settings, self.issuedCertificates, previous: before, hasSameSettings: true)
+        self.currentSnapshot.withLockedValue { $0 = new }
     }
 
     /// The names that need an ACME certificate because no file or inline certificate covers them.
-    package var automaticNames: [String] {
-        Self.automaticNames(self.configured, beside: self.identities.prefix(self.configured.certificates.count))
+    package var namesNeedingACME: [String] {
+        Self.namesNeedingACME(self.settings, notCoveredBy: self.identities.prefix(self.settings.certificates.count))
     }
 
-    private static func automaticNames(_ configured: Listener.TLS, beside files: ArraySlice<TLSIdentity>) -> [String] {
-        let names = files.map(\.names) + configured.supplied.map(\.hosts)
+    private static func namesNeedingACME(
+        _ configured: Listener.TLS,
+        notCoveredBy fileIdentities: ArraySlice<TLSIdentity>
+    ) -> [String] {
+        let names = fileIdentities.map(\.coveredNames) + configured.inMemoryCertificates.map(\.hosts)
         guard !names.isEmpty, !configured.acmeNames.isEmpty else { return configured.acmeNames }
         let covered = ServerNameIndex(names)
         return configured.acmeNames.filter { together in
-            CertificateJob.names(of: together).contains { name in
-                // A wildcard is not a host name, so compare it literally.
+            ACMEOrderOrAccountJob.splitNames(together).contains { name in
+                // A wildcard name cannot be looked up like a host name, so also search the certificates for an exact
+                // match.
                 covered.index(for: name) == nil && !names.contains { $0.contains(name) }
             }
         }
     }
 
-    /// Builds a snapshot.
+    /// Loads the listener's certificates and TLS contexts.
     ///
-    /// `isReusable` says whether `previous` has the same settings.
+    /// `hasSameSettings` says whether `previous` has the same settings.
     private static func load(
         _ configured: Listener.TLS,
         _ issued: IssuedCertificates,
         previous: Snapshot?,
-        isReusable: Bool
+        hasSameSettings: Bool
     ) throws -> Snapshot {
         let generation = issued.generation
         var identities: [TLSIdentity] = []
         for files in configured.certificates { identities.append(try TLSIdentity(files)) }
-        identities += issued.identities(for: self.automaticNames(configured, beside: identities[...]))
-        var supplied: [String: (source: SuppliedCertificate, identity: TLSIdentity)] = [:]
+        identities += issued.identities(for: self.namesNeedingACME(configured, notCoveredBy: identities[...]))
+        var supplied: [String: (source: InMemoryCertificate, identity: TLSIdentity)] = [:]
         var named: [TLSIdentity] = []
-        for source in configured.supplied {
+        for source in configured.inMemoryCertificates {
             let known = previous?.supplied[source.name]
-            let isKnown = known?.source.chain == source.chain && known?.source.key == source.key
+            let isKnown =
+                known?.source.chainPEM == source.chainPEM && known?.source.privateKeyPEM == source.privateKeyPEM
             guard var identity = isKnown ? known?.identity : TLSIdentity(source) else { continue }
             supplied[source.name] = (source, identity)
             if source.hosts.isEmpty || source.isFallback {
-                if source.isFallback { identity.names = source.hosts }
+                if source.isFallback { identity.coveredNames = source.hosts }
                 identities.insert(identity, at: configured.certificates.count)
             } else {
-                identity.names = source.hosts
+                identity.coveredNames = source.hosts
                 named.append(identity)
             }
         }
-        // The first certificate is the default. Use a placeholder if dynamic sources have not supplied a domain name
-        // yet.
-        if identities.isEmpty { identities += [issued.defaultPlaceholder].compactMap(\.self) }
+        // The first certificate is the listener's default. Use a self-signed one if there is none, as when a dynamic
+        // source such as Kubernetes has not supplied a domain name yet.
+        if identities.isEmpty { identities += [issued.defaultSelfSignedCertificate].compactMap(\.self) }
         identities += named
         let caCertificates = try configured.clientCertificates?.readCAs() ?? []
         let revocations = try configured.clientCertificates.flatMap { try CRLStore($0, caCertificates) }
-        if var previous, isReusable, previous.caCertificates == caCertificates,
+        if var previous, hasSameSettings, previous.caCertificates == caCertificates,
             previous.identities.count == identities.count,
             zip(previous.identities, identities).allSatisfy({ $0.hasSameContent(as: $1) })
         {
@@ -257,11 +266,12 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         }
         let depth = configured.clientCertificates?.verifyDepth
         let known =
-            configured.rejectsUnknownNames ? identities.map { $0.names + ($0.chain.first?.addresses ?? []) } : nil
+            configured.rejectsUnknownSNI
+            ? identities.map { $0.coveredNames + ($0.chain.first?.alternativeIPAddresses ?? []) } : nil
         let selector = identities.count > 1 ? CertificateSelector(identities, ciphers: configured.ciphers) : nil
-        var alternateContexts: [Int: NIOSSLContext] = [:]
-        for index in selector?.alternatives ?? [] {
-            alternateContexts[index] = try self.context(
+        var alternateKeyTypeContexts: [Int: NIOSSLContext] = [:]
+        for index in selector?.certificateIndicesWithOtherKeyType ?? [] {
+            alternateKeyTypeContexts[index] = try self.makeSSLContext(
                 configured,
                 identities: [identities[index]],
                 caCertificates: caCertificates
@@ -273,18 +283,18 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
             caCertificates: caCertificates,
             anchors: TrustAnchors(caCertificates, depth: depth),
             quicTrustAnchors: configured.offersHTTP3 && !caCertificates.isEmpty
-                ? TrustAnchors(caCertificates, isNeeded: true, depth: depth) : nil,
+                ? TrustAnchors(caCertificates, forcesCustomVerification: true, depth: depth) : nil,
             revocations: revocations,
-            context: try self.context(configured, identities: identities, caCertificates: caCertificates),
-            allowedNames: known.map { ServerNameIndex($0) },
+            context: try self.makeSSLContext(configured, identities: identities, caCertificates: caCertificates),
+            allowedServerNames: known.map { ServerNameIndex($0) },
             selector: selector,
-            alternateContexts: alternateContexts,
-            clientVerifiers: ClientVerifierIndex(configured),
+            alternateKeyTypeContexts: alternateKeyTypeContexts,
+            clientVerifiers: ClientCertificateVerifierIndex(configured),
             generation: generation
         )
     }
 
-    static func context(
+    static func makeSSLContext(
         _ configured: Listener.TLS,
         identities: [TLSIdentity],
         caCertificates: [NIOSSLCertificate]
@@ -299,7 +309,7 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
         tls.curves = TLSSettings.curves
         // The ALPN protocols, in order of preference.
         let protocols = configured.offersHTTP2 ? ["h2", "http/1.1"] : ["http/1.1"]
-        tls.applicationProtocols = configured.carriesRawTCP ? configured.protocols : protocols
+        tls.applicationProtocols = configured.isUsedByTCPListener ? configured.alpnProtocols : protocols
         if configured.clientCertificates != nil || !caCertificates.isEmpty {
             let isRequired = configured.clientCertificates?.areRequired == true
             tls.certificateVerification = isRequired ? .noHostnameVerification : .optionalVerification
@@ -307,15 +317,15 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
             tls.sendCANameList = true
         }
         if identities.count > 1 {
-            let names = ServerNameIndex(identities.map(\.names))
+            let names = ServerNameIndex(identities.map(\.coveredNames))
             let overrides = identities.map { identity in
                 var override = NIOSSLContextConfigurationOverride()
                 override.certificateChain = identity.certificateSources
                 override.privateKey = .privateKey(identity.key)
                 return override
             }
-            tls.sslContextCallback = { asked, promise in
-                let index = names.indexOrDefault(for: asked.serverHostname)
+            tls.sslContextCallback = { clientHello, promise in
+                let index = names.indexOrDefault(for: clientHello.serverHostname)
                 promise.succeed(index == 0 ? .noChanges : overrides[index])
             }
         }
@@ -324,26 +334,28 @@ package final class ListenerTLS: Sendable, ExpiringFiles {
 }
 
 extension Listener.TLS {
-    fileprivate var files: [String] {
-        self.certificates.flatMap { [$0.certificate, $0.key] }
-            + (self.clientCertificates?.files ?? [])
+    fileprivate var referencedFilePaths: [String] {
+        self.certificates.flatMap { [$0.certificatePath, $0.privateKeyPath] }
+            + (self.clientCertificates?.referencedFilePaths ?? [])
     }
 }
 
 extension Listener.ClientCertificates {
-    fileprivate var files: [String] { self.suppliedCAs == nil ? [self.caFile, self.crlFile].compactMap(\.self) : [] }
+    fileprivate var referencedFilePaths: [String] {
+        self.inMemoryCAs == nil ? [self.caFile, self.crlFile].compactMap(\.self) : []
+    }
 
     fileprivate func readCAs() throws -> [NIOSSLCertificate] {
-        try self.suppliedCAs.map { try NIOSSLCertificate.fromPEMBytes($0) } ?? TLSIdentity.readChain(of: self.caFile)
+        try self.inMemoryCAs.map { try NIOSSLCertificate.all(inPEM: $0) } ?? TLSIdentity.readChain(of: self.caFile)
     }
 }
 
 /// A listener's requirements for client certificates.
-package struct ClientTrust: Sendable, Equatable {
+package struct ClientCertificateTrust: Sendable, Equatable {
     let caCertificates: [NIOSSLCertificate]
     /// A digest of the revoked certificates; empty without CRLs.
     let crlDigest: [UInt8]
-    let areRequired: Bool
-    var depth: Int?
+    let requiresCertificate: Bool
+    var verifyDepth: Int?
     var policies: [String: ClientCertificatePolicy] = [:]
 }

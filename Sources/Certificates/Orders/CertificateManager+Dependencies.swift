@@ -1,15 +1,15 @@
 /// The cluster transport for certificate records, which it treats as opaque bytes.
-package protocol CertificatePeers: Sendable {
-    /// Broadcasts the digest of this node's records.
+package protocol CertificateSyncTransport: Sendable {
+    /// Broadcasts the digest of this node's ACME account, certificate and order records to the cluster.
     func announceCertificates(_ digest: UInt64)
-    /// Requests records from a member; returns nil if it does not respond.
-    func requestCertificates(of name: String, _ request: [UInt8]) async -> [UInt8]?
+    /// Requests certificate records from a cluster member; returns nil if it does not respond.
+    func requestCertificates(fromMember name: String, _ request: [UInt8]) async -> [UInt8]?
 }
 
 /// Receives the certificate status that affects a node's readiness.
-package protocol CertificateReadiness: Sendable {
+package protocol CertificateReadinessObserver: Sendable {
     /// Called once the node has fetched the cluster's certificates.
-    func certificatesSynchronized()
+    func markCertificatesSynchronized()
     /// Reports the names without a certificate (nil if ACME is unused) and the names whose last order failed.
-    func certificatesPending(_ names: [String]?, failing: [String])
+    func recordPendingCertificates(domains: [String]?, failedDomains: [String])
 }

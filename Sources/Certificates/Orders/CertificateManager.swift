@@ -7,7 +7,7 @@ import NIOConcurrencyHelpers
 package import NIOCore
 import NIOPosix
 
-/// Drives ``CertificateStateMachine``: feeds it events and performs its effects.
+/// Drives ``CertificateIssuanceStateMachine``: feeds it events and performs its effects.
 ///
 /// Confined to the cluster's event loop, except for methods documented as thread-safe.
 package final class CertificateManager: @unchecked Sendable {
@@ -16,59 +16,62 @@ package final class CertificateManager: @unchecked Sendable {
 
     let eventLoop: any EventLoop
     let logger: Logger
-    private let issued: IssuedCertificates
+    private let issuedCertificates: IssuedCertificates
     private let listeners: @Sendable () -> [(name: String, tls: ListenerTLS)]
-    private let readiness: any CertificateReadiness
+    private let readinessObserver: any CertificateReadinessObserver
     /// Resolves a name's CNAME target, or returns nil if it has none.
     let resolveCNAME: @Sendable (String) async -> String?
-    private let file: CertificateStateFile
+    private let stateFile: CertificateStateFile
     package let isSharedWithCluster: Bool
-    private var machine: CertificateStateMachine
+    private(set) var stateMachine: CertificateIssuanceStateMachine
     /// The transport to other members, or nil if certificates and private keys are not shared with a cluster.
-    private var peers: (any CertificatePeers)?
+    private var syncTransport: (any CertificateSyncTransport)?
     private var wakeTimer: Scheduled<Void>?
     private let stopped = NIOLockedValueBox(false)
-    private var isStopped: Bool { self.stopped.withLockedValue { $0 } }
+    var isStopped: Bool { self.stopped.withLockedValue { $0 } }
 
     /// The configured ACME server, if any.
-    private var acmeServer: ACMEServerContext?
+    private(set) var acmeServer: ACMEServerContext?
 
     /// State file lines written by a newer release, which are preserved on save.
-    private var unknownLines: [[UInt8]] = []
-    private var isWriteProtected = false
-    private var unsavedRecords: [SharedRecord]?
-    private var isWriting = false
+    private var unrecognizedStateFileLines: [[UInt8]] = []
+    private var isStateFileWriteProtected = false
+    private var unsavedRecords: [ReplicatedACMERecord]?
+    private var isWritingStateFile = false
     /// The last write error, kept so that it is logged only once.
     private var lastWriteError: String?
-    private var pendingUpdate: CertificateStateMachine.Published?
-    private var isPublishing = false
+    private var pendingListenerUpdate: CertificateIssuanceStateMachine.ServedCertificateState?
+    private var isUpdatingListeners = false
     /// Callers waiting until the listeners have the pending certificate updates.
-    private var publishWaiters: [EventLoopPromise<Void>] = []
+    private var listenerUpdateWaiters: [EventLoopPromise<Void>] = []
     /// Orders waiting for their challenge responses to reach all members.
-    private var replicationWaiters: [CertificateJob: EventLoopPromise<Void>] = [:]
-    private var orderTasks: [CertificateJob: Task<Void, Never>] = [:]
+    var challengeReplicationWaiters: [ACMEOrderOrAccountJob: EventLoopPromise<Void>] = [:]
+    var orderTasks: [ACMEOrderOrAccountJob: Task<Void, Never>] = [:]
 
-    /// Creates a manager without starting it.
+    /// Creates a certificate manager without starting it.
     ///
-    /// `isShared` says whether private keys may be shared with a cluster. `listeners` returns the TLS listeners,
-    /// including those about to open. `alias` resolves a CNAME.
+    /// `isSharedWithCluster` says whether private keys may be shared with a cluster. `listeners` returns the TLS
+    /// listeners, including those about to open.
     package init(
         name: String,
         isSharedWithCluster: Bool,
         directory: String,
-        issued: IssuedCertificates,
+        issuedCertificates: IssuedCertificates,
         listeners: @escaping @Sendable () -> [(name: String, tls: ListenerTLS)],
-        readiness: any CertificateReadiness,
+        readiness: any CertificateReadinessObserver,
         resolveCNAME: @escaping @Sendable (String) async -> String?,
         eventLoop: any EventLoop,
         logger: Logger
     ) {
         self.isSharedWithCluster = isSharedWithCluster
-        self.machine = CertificateStateMachine(localMemberName: name, isSharedWithCluster: isSharedWithCluster)
-        self.file = CertificateStateFile(in: directory, nodeName: name)
-        self.issued = issued
+        self.stateMachine = CertificateIssuanceStateMachine(
+            localMemberName: name,
+            isSharedWithCluster: isSharedWithCluster
+        )
+        self.stateFile = CertificateStateFile(in: directory, nodeName: name)
+        self.issuedCertificates = issuedCertificates
         self.listeners = listeners
-        self.readiness = readiness
+        self.readinessObserver = readiness
         self.resolveCNAME = resolveCNAME
         self.eventLoop = eventLoop
         self.logger = logger
@@ -77,7 +80,7 @@ package final class CertificateManager: @unchecked Sendable {
     // MARK: Events
 
     /// The current monotonic and wall clock time.
-    private var currentTime: CertificateStateMachine.EventTime {
+    private var currentTime: CertificateIssuanceStateMachine.EventTime {
         .init(
             monotonic: .nanoseconds(Int64(clamping: NIODeadline.now().uptimeNanoseconds)),
             wallClockSeconds: time(nil)
@@ -85,74 +88,85 @@ package final class CertificateManager: @unchecked Sendable {
     }
 
     /// Sends an event to the state machine; thread-safe.
-    func report(_ event: CertificateStateMachine.Event) {
+    func submitEvent(_ event: CertificateIssuanceStateMachine.Event) {
         self.eventLoop.execute { self.handleEvent(event) }
     }
 
     /// Called once the node has joined the cluster or found no other member.
-    package func didJoinCluster() { self.report(.joined) }
+    package func didJoinCluster() { self.submitEvent(.joined) }
 
-    /// Sets the other live members that share certificates; `own` is this node's name in the cluster.
-    package func membersChanged(_ members: [String], own: String) { self.report(.members(members, own: own)) }
+    /// Sets the other live cluster members that share certificates; `localName` is this node's name in the cluster.
+    package func membersChanged(_ members: [String], localName: String) {
+        self.submitEvent(.members(members, own: localName))
+    }
 
-    /// Handles the record digest announced by another member.
-    package func didReceiveDigest(_ digest: UInt64, by member: String) { self.report(.announced(digest, by: member)) }
+    /// Handles the digest of certificate records that another cluster member announced.
+    package func didReceiveDigest(_ digest: UInt64, from member: String) {
+        self.submitEvent(.announced(digest, by: member))
+    }
 
     /// Forces renewal of a name's certificate at an operator's request.
     ///
     /// - Returns: Whether the name is managed by ACME.
-    package func renew(_ name: String) async -> Bool {
+    package func forceRenewal(of certificateName: String) async -> Bool {
         let known = await self.statuses().map(\.name)
-        guard known.contains(where: { $0 == name || CertificateJob.names(of: $0).contains(name) }) else { return false }
-        self.report(.renewalRequested(name))
+        guard
+            known.contains(where: {
+                $0 == certificateName || ACMEOrderOrAccountJob.splitNames($0).contains(certificateName)
+            })
+        else { return false }
+        self.submitEvent(.renewalRequested(certificateName))
         return true
     }
 
-    private func handleEvent(_ event: CertificateStateMachine.Event) {
+    func handleEvent(_ event: CertificateIssuanceStateMachine.Event) {
         guard !self.isStopped else { return }
-        self.perform(self.machine.step(self.currentTime, event))
+        self.perform(self.stateMachine.step(self.currentTime, event))
     }
 
     /// Responds to another member's request for records; must run on the event loop.
-    package func respond(_ request: [UInt8], of member: String) -> [UInt8] {
-        let (response, effects) = self.machine.respond(self.currentTime, request, from: member)
+    package func respondToPull(_ request: [UInt8], from member: String) -> [UInt8] {
+        let (response, effects) = self.stateMachine.respondToPull(self.currentTime, request, from: member)
         // Defer the effects to avoid reentering the cluster code that made this call.
         self.eventLoop.execute { self.perform(effects) }
         return response
     }
 
-    /// Enables sharing with the cluster if private keys are safe in transit; call this before the cluster starts.
-    package func share(with peers: any CertificatePeers) {
+    /// Sets the transport for replicating certificates, unless private keys must not be shared with the cluster.
+    ///
+    /// Call this before the cluster starts.
+    package func enableClusterSharing(over transport: any CertificateSyncTransport) {
         guard self.isSharedWithCluster else { return }
-        self.eventLoop.execute { self.peers = peers }
+        self.eventLoop.execute { self.syncTransport = transport }
     }
 
     /// Loads the stored certificates and returns once the listeners use them.
-    package func restore(_ section: ACMESettings?) async {
-        let file = self.file
+    package func loadStoredCertificates(_ acmeSettings: ACMESettings?) async {
+        let file = self.stateFile
         let found =
             (try? await NIOThreadPool.singleton.runIfActive { file.read() }) ?? CertificateStateFile.LoadResult()
         if let errorMessage = found.errorMessage {
             self.logger.error("cannot load stored certificates", metadata: ["reason": "\(errorMessage)"])
         }
         self.eventLoop.execute {
-            self.unknownLines = found.text.unknownLines
-            self.isWriteProtected = found.isWriteProtected
-            self.handleEvent(.restored(found.text.records))
+            self.unrecognizedStateFileLines = found.contents.unknownLines
+            self.isStateFileWriteProtected = found.isWriteProtected
+            self.handleEvent(.restored(found.contents.records))
         }
-        await self.configure(section)
+        await self.configure(acmeSettings)
         if !self.isSharedWithCluster { self.didJoinCluster() }
-        try? await self.eventLoop.flatSubmit { self.whenPublished() }.get()
+        try? await self.eventLoop.flatSubmit { self.whenCertificatesPublished() }.get()
     }
 
     /// Applies the active ACME settings and the domain names for which listeners need certificates.
-    package func configure(_ section: ACMESettings?) async {
+    package func configure(_ acmeSettings: ACMESettings?) async {
         await self.updateListeners()
-        let names = Set(self.listeners().flatMap(\.tls.automaticNames)).sorted()
+        let names = Set(self.listeners().flatMap(\.tls.namesNeedingACME)).sorted()
         let present = (try? await self.eventLoop.submit { self.acmeServer }.get()) ?? nil
         var acmeServer: ACMEServerContext?
-        if let section {
-            acmeServer = await ACMEServerContext.reuseOrCreate(section, after: present, on: self.eventLoop) ?? present
+        if let acmeSettings {
+            acmeServer =
+                await ACMEServerContext.reuseOrCreate(acmeSettings, reusing: present, on: self.eventLoop) ?? present
         }
         if let errorMessage = acmeServer?.errorMessage, errorMessage != present?.errorMessage {
             self.logger.error("cannot order certificates", metadata: ["reason": "\(errorMessage)"])
@@ -164,54 +178,54 @@ package final class CertificateManager: @unchecked Sendable {
                 for task in self.orderTasks.values { task.cancel() }
             }
             let desired = acmeServer.map { acmeServer in
-                CertificateStateMachine.DesiredState(
-                    authority: acmeServer.settings.section.acmeServer.url,
+                CertificateIssuanceStateMachine.DesiredState(
+                    acmeDirectoryURL: acmeServer.settings.acmeSettings.acmeServer.directoryURL,
                     names: names,
-                    settings: acmeServer.settings.fingerprint(for: names),
-                    email: acmeServer.settings.section.email,
-                    challenges: ACMEOrderMachine.ChallengeType.allowed(of: acmeServer.settings.section)
+                    settingsHash: acmeServer.settings.fingerprint(for: names),
+                    email: acmeServer.settings.acmeSettings.contactEmail,
+                    challenges: ACMEOrderStateMachine.ChallengeType.allowed(by: acmeServer.settings.acmeSettings)
                 )
             }
-            if desired != self.machine.desiredState { self.handleEvent(.configured(desired)) }
-            self.readiness.certificatesPending(
-                self.machine.domainsWithoutCertificate,
-                failing: self.machine.domainsWithFailedOrder
+            if desired != self.stateMachine.desiredState { self.handleEvent(.configured(desired)) }
+            self.readinessObserver.recordPendingCertificates(
+                domains: self.stateMachine.domainsWithoutCertificate,
+                failedDomains: self.stateMachine.domainsWithFailedOrder
             )
         }.get()
     }
 
-    /// Returns the status of every managed name; thread-safe.
+    /// Returns the certificate status of every domain name managed by ACME; thread-safe.
     package func statuses() async -> [CertificateStatus] {
-        (try? await self.eventLoop.submit { self.machine.statuses }.get()) ?? []
+        (try? await self.eventLoop.submit { self.stateMachine.statuses }.get()) ?? []
     }
 
-    /// Cancels all orders, which another member then resumes.
+    /// Cancels this node's ACME orders, which another cluster member then resumes.
     package func stop() async {
         try? await self.eventLoop.flatSubmit {
             self.stopped.withLockedValue { $0 = true }
             self.wakeTimer?.cancel()
             for task in self.orderTasks.values { task.cancel() }
-            for promise in self.replicationWaiters.values { promise.succeed() }
-            self.replicationWaiters = [:]
-            return self.whenPublished()
+            for promise in self.challengeReplicationWaiters.values { promise.succeed() }
+            self.challengeReplicationWaiters = [:]
+            return self.whenCertificatesPublished()
         }.get()
     }
 
     // MARK: Effects
 
-    private func perform(_ effects: [CertificateStateMachine.Effect]) {
-        var agreed: [CertificateJob] = []
+    private func perform(_ effects: [CertificateIssuanceStateMachine.Effect]) {
+        var agreed: [ACMEOrderOrAccountJob] = []
         for effect in effects where !self.isStopped {
             switch effect {
             case .wake(let time): self.scheduleTimer(at: time)
-            case .announce(let digest): self.peers?.announceCertificates(digest)
-            case .pull(let member, let hashes): self.pullRecords(from: member, hashes)
+            case .announce(let digest): self.syncTransport?.announceCertificates(digest)
+            case .pull(let member, let hashes): self.pullRecords(from: member, knownHashes: hashes)
             case .persist(let records): self.persist(records)
             case .begin(let assignment): self.startOrder(assignment)
             case .replicated(let job): agreed.append(job)
             case .fetchRenewalInfo(let job, let certificate): self.fetchRenewalInfo(about: certificate, job)
             case .publish(let published): self.publish(published)
-            case .synchronized: self.readiness.certificatesSynchronized()
+            case .synchronized: self.readinessObserver.markCertificatesSynchronized()
             case .clockSkew(let seconds):
                 self.logger.warning(
                     "clock skew detected; using the ACME server's time for certificates",
@@ -219,9 +233,11 @@ package final class CertificateManager: @unchecked Sendable {
                 )
             }
         }
-        // This node must serve the challenge responses too before validation starts.
+        // Before ACME validation starts, wait until this node's own listeners also serve the challenge responses.
         for job in agreed {
-            self.whenPublished().whenComplete { _ in self.replicationWaiters.removeValue(forKey: job)?.succeed() }
+            self.whenCertificatesPublished().whenComplete { _ in
+                self.challengeReplicationWaiters.removeValue(forKey: job)?.succeed()
+            }
         }
     }
 
@@ -231,25 +247,28 @@ package final class CertificateManager: @unchecked Sendable {
         self.wakeTimer = self.eventLoop.scheduleTask(deadline: deadline) { self.handleEvent(.timer) }
     }
 
-    private func pullRecords(from member: String, _ hashes: [UInt64]) {
-        guard let peers = self.peers else { return self.report(.pulled(nil, from: member)) }
+    private func pullRecords(from member: String, knownHashes hashes: [UInt64]) {
+        guard let peers = self.syncTransport else { return self.submitEvent(.pulled(nil, from: member)) }
         Task {
             let response = await peers.requestCertificates(
-                of: member,
-                CertificateSyncCodec.encodeRequest(having: hashes)
+                fromMember: member,
+                CertificateSyncCodec.encodeRequest(knownHashes: hashes)
             )
-            self.report(.pulled(response.flatMap { CertificateSyncCodec.decodeResponse(of: $0) }, from: member))
+            self.submitEvent(.pulled(response.flatMap { CertificateSyncCodec.decodeResponse($0) }, from: member))
         }
     }
 
-    private func persist(_ records: [SharedRecord]) {
+    private func persist(_ records: [ReplicatedACMERecord]) {
         self.unsavedRecords = records
-        guard !self.isWriting, !self.isWriteProtected else { return }
-        self.isWriting = true
+        guard !self.isWritingStateFile, !self.isStateFileWriteProtected else { return }
+        self.isWritingStateFile = true
         self.unsavedRecords = nil
-        let (file, text) = (self.file, CertificateFileContents(records: records, unknownLines: self.unknownLines))
+        let (file, text) = (
+            self.stateFile,
+            CertificateStateFileContents(records: records, unknownLines: self.unrecognizedStateFileLines)
+        )
         NIOThreadPool.singleton.runIfActive(eventLoop: self.eventLoop) { file.write(text) }.whenComplete { result in
-            self.isWriting = false
+            self.isWritingStateFile = false
             guard case .success(let errorMessage?) = result else {
                 self.lastWriteError = nil
                 if let records = self.unsavedRecords { self.persist(records) }
@@ -267,28 +286,28 @@ package final class CertificateManager: @unchecked Sendable {
         }
     }
 
-    private func publish(_ published: CertificateStateMachine.Published) {
-        self.pendingUpdate = published
-        guard !self.isPublishing else { return }
-        self.isPublishing = true
+    private func publish(_ certificateState: CertificateIssuanceStateMachine.ServedCertificateState) {
+        self.pendingListenerUpdate = certificateState
+        guard !self.isUpdatingListeners else { return }
+        self.isUpdatingListeners = true
         Task {
             while let next = await self.takePendingUpdate() { await self.install(next) }
         }
     }
 
     /// Installs new certificates and challenge responses without affecting open connections.
-    private func install(_ published: CertificateStateMachine.Published) async {
-        let (issued, logger) = (self.issued, self.logger)
+    private func install(_ certificateState: CertificateIssuanceStateMachine.ServedCertificateState) async {
+        let (issued, logger) = (self.issuedCertificates, self.logger)
         // Parsing and matching many keys is too slow for the event loop.
         _ = try? await NIOThreadPool.singleton.runIfActive {
-            for name in issued.replace(published) {
+            for name in issued.replaceCertificates(with: certificateState) {
                 logger.error("cannot load an issued certificate", metadata: ["name": "\(name)"])
             }
         }
         await self.updateListeners()
     }
 
-    /// Reloads listeners with outdated certificates, including those that a reload created during an update.
+    /// Reloads the TLS state of listeners with outdated ACME certificates, including any that a concurrent reload created.
     private func updateListeners() async {
         let (behind, logger) = (self.listeners().filter(\.tls.hasOutdatedACMECertificates), self.logger)
         guard !behind.isEmpty else { return }
@@ -297,7 +316,7 @@ package final class CertificateManager: @unchecked Sendable {
                 do {
                     try tls.load()
                 } catch {
-                    tls.skipACMEUpdate()
+                    tls.ignorePendingACMECertificates()
                     let metadata: Logger.Metadata = ["listener": "\(name)", "reason": "\(error)"]
                     logger.error("cannot load new certificates; keeping the previous ones", metadata: metadata)
                 }
@@ -305,84 +324,26 @@ package final class CertificateManager: @unchecked Sendable {
         }
     }
 
-    /// Returns the next update to publish, or nil if there is none.
-    private func takePendingUpdate() async -> CertificateStateMachine.Published? {
-        let next = try? await self.eventLoop.submit { () -> CertificateStateMachine.Published? in
-            let next = self.pendingUpdate
-            self.pendingUpdate = nil
+    /// Returns the next set of certificates and challenge responses to apply to the listeners, or nil if none is
+    /// pending.
+    private func takePendingUpdate() async -> CertificateIssuanceStateMachine.ServedCertificateState? {
+        let next = try? await self.eventLoop.submit { () -> CertificateIssuanceStateMachine.ServedCertificateState? in
+            let next = self.pendingListenerUpdate
+            self.pendingListenerUpdate = nil
             guard next == nil else { return next }
-            self.isPublishing = false
-            let waiters = self.publishWaiters
-            self.publishWaiters = []
+            self.isUpdatingListeners = false
+            let waiters = self.listenerUpdateWaiters
+            self.listenerUpdateWaiters = []
             for waiter in waiters { waiter.succeed() }
             return nil
         }.get()
         return next ?? nil
     }
 
-    private func whenPublished() -> EventLoopFuture<Void> {
-        guard self.isPublishing else { return self.eventLoop.makeSucceededVoidFuture() }
+    private func whenCertificatesPublished() -> EventLoopFuture<Void> {
+        guard self.isUpdatingListeners else { return self.eventLoop.makeSucceededVoidFuture() }
         let promise = self.eventLoop.makePromise(of: Void.self)
-        self.publishWaiters.append(promise)
+        self.listenerUpdateWaiters.append(promise)
         return promise.futureResult
-    }
-
-    // MARK: Orders
-
-    private func startOrder(_ assignment: CertificateStateMachine.Assignment) {
-        let job = assignment.job
-        guard let acmeServer = self.acmeServer else { return self.report(.ended(job, .dropped)) }
-        let client: HTTPClient
-        switch acmeServer.client {
-        case .success(let made): client = made
-        case .failure(let failure): return self.report(.ended(job, .failed(failure)))
-        }
-        let order = CertificateOrder(
-            assignment: assignment,
-            section: acmeServer.settings.section,
-            client: client,
-            manager: self
-        )
-        self.orderTasks[job] = Task {
-            let outcome = await order.run()
-            // The event loop may already have shut down.
-            guard !self.isStopped else { return }
-            order.log(outcome)
-            self.eventLoop.execute {
-                self.orderTasks[job] = nil
-                self.replicationWaiters[job] = nil
-                self.handleEvent(.ended(job, outcome))
-            }
-        }
-    }
-
-    /// Sends challenge responses to all members and returns once they have them.
-    func replicate(on progress: CertificateStateMachine.Progress, of job: CertificateJob) async {
-        try? await self.eventLoop.flatSubmit { () -> EventLoopFuture<Void> in
-            guard !self.isStopped else { return self.eventLoop.makeSucceededVoidFuture() }
-            let promise = self.eventLoop.makePromise(of: Void.self)
-            self.replicationWaiters[job] = promise
-            self.handleEvent(.progress(job, progress))
-            return promise.futureResult
-        }.get()
-    }
-
-    /// Whether a certificate order is due according to the ACME server's clock.
-    func isDue(_ job: CertificateJob, at time: Int?) async -> Bool {
-        let isDue = try? await self.eventLoop.submit {
-            if let time { self.handleEvent(.clock(time)) }
-            return self.machine.isDue(job)
-        }.get()
-        return isDue ?? false
-    }
-
-    private func fetchRenewalInfo(about certificate: IssuedCertificate, _ job: CertificateJob) {
-        guard case .success(let client)? = self.acmeServer?.client else { return }
-        Task {
-            let inquiry = ACMEClient(client: client)
-            let (window, time, pause) = await inquiry.renewalWindow(of: certificate, directory: job.authority)
-            if let time { self.report(.clock(time)) }
-            self.report(.renewalInfoReceived(job, window, again: pause))
-        }
     }
 }

@@ -6,16 +6,16 @@ import Cryptography
 /// All its functions block.
 struct CertificateStateFile: Sendable {
     struct LoadResult: Sendable {
-        /// The contents of this node's file, plus the records from other nodes' files in the directory.
-        var text = CertificateFileContents(records: [])
-        /// The error in this node's file, if any.
+        /// The certificate records from this node's state file and from other nodes' files in the same directory.
+        var contents = CertificateStateFileContents(records: [])
+        /// Why this node's certificate state file could not be loaded, if there was an error.
         var errorMessage: String?
-        /// Whether the node's own file must not be replaced.
+        /// Whether this node's state file must not be overwritten, because it is unreadable or in a newer release's format.
         var isWriteProtected = false
     }
 
-    private static let prefix = "certificates-"
-    private static let suffix = ".txt"
+    private static let fileNamePrefix = "certificates-"
+    private static let fileNameSuffix = ".txt"
     /// The maximum number of other nodes' files that are read.
     private static let maxOtherNodeFiles = 100
 
@@ -24,17 +24,17 @@ struct CertificateStateFile: Sendable {
 
     init(in directory: String, nodeName: String) {
         self.directory = directory
-        self.path = "\(directory)/\(Self.prefix)\(PercentEncoding.encode(nodeName))\(Self.suffix)"
+        self.path = "\(directory)/\(Self.fileNamePrefix)\(PercentEncoding.encode(nodeName))\(Self.fileNameSuffix)"
     }
 
-    /// Reads the files of this node and of other nodes in the same directory.
+    /// Reads the certificate state files of this node and of other nodes in the same directory.
     ///
-    /// A new container has a new name but the old volume, whose certificates are still valid.
+    /// A recreated container gets a new node name, so its certificates are in the file saved under the old name.
     func read() -> LoadResult {
         var found = LoadResult()
-        if let bytes = self.bytes(at: self.path, into: &found) {
-            do throws(CertificateFileContents.ParseError) {
-                found.text = try CertificateFileContents(bytes)
+        if let bytes = self.readFile(at: self.path, recordingErrorsIn: &found) {
+            do throws(CertificateStateFileContents.ParseError) {
+                found.contents = try CertificateStateFileContents(bytes)
             } catch {
                 switch error {
                 case .newerFormat:
@@ -48,27 +48,34 @@ struct CertificateStateFile: Sendable {
             }
         }
         let others = FileOperations.entryNames(in: self.directory).filter {
-            $0.hasPrefix(Self.prefix) && $0.hasSuffix(Self.suffix)
+            $0.hasPrefix(Self.fileNamePrefix) && $0.hasSuffix(Self.fileNameSuffix)
         }
         for path in others.sorted().map({ "\(self.directory)/\($0)" }).filter({ $0 != self.path }).prefix(
             Self.maxOtherNodeFiles
         ) {
             var other = LoadResult()
-            if let text = self.bytes(at: path, into: &other).flatMap({ try? CertificateFileContents($0) }) {
-                found.text.records += text.records
+            if let text = self.readFile(at: path, recordingErrorsIn: &other).flatMap({
+                try? CertificateStateFileContents($0)
+            }) {
+                found.contents.records += text.records
             }
         }
         return found
     }
 
     /// Reads a state file, or returns nil if it is missing or unreadable.
-    private func bytes(at path: String, into found: inout LoadResult) -> [UInt8]? {
+    private func readFile(at path: String, recordingErrorsIn result: inout LoadResult) -> [UInt8]? {
         do throws(FileReadError) {
-            return try FileContents(path: path, maxSize: CertificateFileContents.maxSize, isRegular: true).bytes
+            return try FileContents(
+                path: path,
+                maxSize: CertificateStateFileContents.maxSize,
+                requiresRegularFile: true
+            )
+            .bytes
         } catch {
             if !error.isMissing {
-                found.isWriteProtected = true
-                found.errorMessage = "\(path): cannot be read: \(error.text)"
+                result.isWriteProtected = true
+                result.errorMessage = "\(path): cannot be read: \(error.reason)"
             }
             return nil
         }
@@ -77,18 +84,18 @@ struct CertificateStateFile: Sendable {
     /// Replaces the file's contents.
     ///
     /// - Returns: An error message, or nil on success.
-    func write(_ text: CertificateFileContents) -> String? {
+    func write(_ contents: CertificateStateFileContents) -> String? {
         do throws(FileOperations.Failure) {
-            try FileOperations.replace(self.path, with: text.bytes, isPrivate: true)
+            try FileOperations.replaceAtomically(self.path, with: contents.serializedBytes, isPrivate: true)
             return nil
         } catch {
-            return "\(self.path): \(error.text)"
+            return "\(self.path): \(error.message)"
         }
     }
 }
 
-/// The format of the file with the records: a heading, a line of JSON for each record, and a last line with a checksum.
-struct CertificateFileContents: Sendable, Equatable {
+/// The format of the certificate state file: a header line, a line of JSON for each record, and a checksum line.
+struct CertificateStateFileContents: Sendable, Equatable {
     /// The maximum file size in bytes.
     static let maxSize = 256 << 20
     private static let headerLine = Array("apus certificates 1".utf8)
@@ -100,28 +107,28 @@ struct CertificateFileContents: Sendable, Equatable {
         case newerFormat
     }
 
-    var records: [SharedRecord]
+    var records: [ReplicatedACMERecord]
     /// Lines that only later releases understand; they are written back unchanged.
     var unknownLines: [[UInt8]] = []
 
     /// The serialized state file, including its header and checksum lines.
-    var bytes: [UInt8] {
+    var serializedBytes: [UInt8] {
         var text = Self.headerLine + [UInt8(ascii: "\n")]
         let lines = records.sorted { $0.subject < $1.subject }.map { CanonicalJSON.encode($0) } + unknownLines
         for line in lines { text += line + [UInt8(ascii: "\n")] }
-        return text + Self.checksumLine(of: text[...], lines: lines.count) + [UInt8(ascii: "\n")]
+        return text + Self.checksumLine(of: text[...], lineCount: lines.count) + [UInt8(ascii: "\n")]
     }
 
-    private static func checksumLine(of text: ArraySlice<UInt8>, lines: Int) -> [UInt8] {
+    private static func checksumLine(of text: ArraySlice<UInt8>, lineCount: Int) -> [UInt8] {
         let hash = SHA256.hash(Array(text)).prefix(8).map { byte in
             let digits = String(byte, radix: 16)
             return digits.count == 1 ? "0\(digits)" : digits
         }
-        return Array("end \(lines) \(hash.joined())".utf8)
+        return Array("end \(lineCount) \(hash.joined())".utf8)
     }
 }
 
-extension CertificateFileContents {
+extension CertificateStateFileContents {
     /// Parses the certificate state file.
     ///
     /// - Throws: ``ParseError`` if it is corrupt or in a newer format.
@@ -129,13 +136,13 @@ extension CertificateFileContents {
         let lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
         guard lines.count >= 3, lines[lines.count - 1].isEmpty else { throw .damaged }
         let last = lines.count - 2
-        guard Array(lines[last]) == Self.checksumLine(of: bytes[..<lines[last].startIndex], lines: last - 1) else {
+        guard Array(lines[last]) == Self.checksumLine(of: bytes[..<lines[last].startIndex], lineCount: last - 1) else {
             throw .damaged
         }
         guard Array(lines[0]) == Self.headerLine else { throw .newerFormat }
         records = []
         for line in lines[1..<last] {
-            if let record = CanonicalJSON.decode(SharedRecord.self, from: Array(line)) {
+            if let record = CanonicalJSON.decode(ReplicatedACMERecord.self, from: Array(line)) {
                 records.append(record)
             } else {
                 unknownLines.append(Array(line))

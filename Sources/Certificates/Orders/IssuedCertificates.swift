@@ -10,25 +10,25 @@ import TLS
 /// The ACME certificates and challenge responses, shared by the listeners of all event loops.
 package final class IssuedCertificates: Sendable {
     private struct State {
-        var published = CertificateStateMachine.Published()
+        var published = CertificateIssuanceStateMachine.ServedCertificateState()
         var generation = 0
         /// The loaded certificates, by the name they were ordered for.
-        var identities: [String: TLSIdentity] = [:]
+        var identitiesByOrderedName: [String: TLSIdentity] = [:]
         /// Self-signed placeholders for missing certificates, by their names.
-        var placeholders: [[String]: TLSIdentity] = [:]
+        var selfSignedPlaceholders: [[String]: TLSIdentity] = [:]
         /// The private key shared by all self-signed certificates.
-        var key: SigningKey?
+        var selfSigningKey: P256SigningKey?
         /// The TLS-ALPN-01 challenge contexts by SNI name.
-        var alpnChallenges: [String: (response: String, context: NIOSSLContext)] = [:]
+        var alpnChallengesByServerName: [String: (response: String, context: NIOSSLContext)] = [:]
     }
 
     /// The ALPN protocol of TLS-ALPN-01 validation (RFC 8737 section 3).
-    package static let challengeProtocol = "acme-tls/1"
+    package static let challengeALPNProtocol = "acme-tls/1"
 
     /// The validity of a self-signed placeholder certificate in seconds.
     ///
     /// It can be long, since no client trusts it.
-    private static let placeholderLifetime = 10 * 365 * 86_400
+    private static let placeholderLifetimeSeconds = 10 * 365 * 86_400
     /// The maximum number of domain names in a self-signed placeholder certificate.
     private static let maxPlaceholderNames = 100
 
@@ -40,62 +40,66 @@ package final class IssuedCertificates: Sendable {
     /// Replaces the certificates and challenge responses in use.
     ///
     /// - Returns: The names whose certificates failed to load.
-    func replace(_ published: CertificateStateMachine.Published) -> [String] {
+    func replaceCertificates(with published: CertificateIssuanceStateMachine.ServedCertificateState) -> [String] {
         self.replaceALPNChallenges(published.keyAuthorizations)
-        let (before, known) = self.state.withLockedValue { ($0.published.certificates, $0.identities) }
+        let (before, known) = self.state.withLockedValue { ($0.published.certificates, $0.identitiesByOrderedName) }
         guard published.certificates != before else {
             self.state.withLockedValue { $0.published = published }
             return []
         }
-        var identities: [String: TLSIdentity] = [:]
+        var identitiesByOrderedName: [String: TLSIdentity] = [:]
         var failed: [String] = []
         for (name, certificate) in published.certificates {
             if before[name] == certificate, let same = known[name] {
-                identities[name] = same
+                identitiesByOrderedName[name] = same
             } else if let identity = TLSIdentity(issued: certificate) {
-                identities[name] = identity
+                identitiesByOrderedName[name] = identity
             } else {
-                identities[name] = known[name]
+                identitiesByOrderedName[name] = known[name]
                 failed.append(name)
             }
         }
         self.state.withLockedValue { state in
             state.published = published
-            state.identities = identities
+            state.identitiesByOrderedName = identitiesByOrderedName
             state.generation += 1
         }
         return failed.sorted()
     }
 
-    private func replaceALPNChallenges(_ responses: [String: String]) {
-        let (known, key) = self.state.withLockedValue { ($0.alpnChallenges, $0.key) }
-        let start = "\(ACMEOrderMachine.ChallengeType.tls.rawValue) "
-        var (alpnChallenges, made) = ([String: (response: String, context: NIOSSLContext)](), key)
-        for (lookupKey, response) in responses where lookupKey.hasPrefix(start) {
+    private func replaceALPNChallenges(_ keyAuthorizations: [String: String]) {
+        let (known, key) = self.state.withLockedValue { ($0.alpnChallengesByServerName, $0.selfSigningKey) }
+        let start = "\(ACMEOrderStateMachine.ChallengeType.tls.rawValue) "
+        var (alpnChallengesByServerName, signingKey) = ([String: (response: String, context: NIOSSLContext)](), key)
+        for (lookupKey, response) in keyAuthorizations where lookupKey.hasPrefix(start) {
             let name = String(lookupKey.dropFirst(start.count))
-            let serverName = IPAddress(name)?.reverseName ?? name
+            let serverName = IPAddress(name)?.reverseDNSName ?? name
             if let same = known[serverName], same.response == response {
-                alpnChallenges[serverName] = same
+                alpnChallengesByServerName[serverName] = same
             } else {
-                made = made ?? SigningKey.generate()
-                alpnChallenges[serverName] = made.flatMap { Self.challengeContext(response, for: name, key: $0) }.map {
+                signingKey = signingKey ?? P256SigningKey.generate()
+                alpnChallengesByServerName[serverName] = signingKey.flatMap {
+                    Self.alpnChallengeContext(keyAuthorization: response, for: name, key: $0)
+                }.map {
                     (response: response, context: $0)
                 }
             }
         }
-        self.state.withLockedValue { [alpnChallenges, made] state in
-            state.alpnChallenges = alpnChallenges
-            state.key = state.key ?? made
+        self.state.withLockedValue { [alpnChallengesByServerName, signingKey] state in
+            state.alpnChallengesByServerName = alpnChallengesByServerName
+            state.selfSigningKey = state.selfSigningKey ?? signingKey
         }
-        self.hasALPNChallenges.store(!alpnChallenges.isEmpty, ordering: .releasing)
+        self.hasALPNChallenges.store(!alpnChallengesByServerName.isEmpty, ordering: .releasing)
     }
 
     /// Builds the TLS context for a TLS-ALPN-01 challenge; returns nil if BoringSSL fails.
-    private static func challengeContext(_ response: String, for name: String, key: SigningKey) -> NIOSSLContext? {
+    private static func alpnChallengeContext(keyAuthorization: String, for name: String, key: P256SigningKey)
+        -> NIOSSLContext?
+    {
         let now = Int(time(nil))
-        let hash = SHA256.hash(Array(response.utf8))
+        let hash = SHA256.hash(Array(keyAuthorization.utf8))
         guard
-            let pem = SelfSignedCertificate.pem(
+            let pem = SelfSignedCertificate.makePEM(
                 names: [.init(text: name)],
                 key: key,
                 validity: now - 86_400...now + 86_400,
@@ -108,7 +112,7 @@ package final class IssuedCertificates: Sendable {
             privateKey: .privateKey(identity.key)
         )
         tls.minimumTLSVersion = .tlsv12
-        tls.applicationProtocols = [self.challengeProtocol]
+        tls.applicationProtocols = [self.challengeALPNProtocol]
         return try? NIOSSLContext(configuration: tls)
     }
 
@@ -116,8 +120,8 @@ package final class IssuedCertificates: Sendable {
     package var awaitsALPNChallenge: Bool { self.hasALPNChallenges.load(ordering: .acquiring) }
 
     /// Returns the TLS context of the pending TLS-ALPN-01 challenge for an SNI name, if any.
-    package func challengeContext(of name: String) -> NIOSSLContext? {
-        self.state.withLockedValue { $0.alpnChallenges[name]?.context }
+    package func alpnChallengeContext(for name: String) -> NIOSSLContext? {
+        self.state.withLockedValue { $0.alpnChallengesByServerName[name]?.context }
     }
 
     /// Increases whenever the certificates change.
@@ -125,52 +129,57 @@ package final class IssuedCertificates: Sendable {
 
     /// Returns the certificates for `names` in order, followed by a self-signed one for names without any.
     ///
-    /// Names that share a certificate are joined with spaces. Until it is issued, each keeps its previous certificate.
+    /// An element of `names` may list several space-separated domains that share a certificate. Until that certificate
+    /// is issued, each domain keeps its previous one.
     func identities(for names: [String]) -> [TLSIdentity] {
-        let known = self.state.withLockedValue { $0.identities }
-        var identities = names.compactMap { known[$0] }
-        var missing = names.filter { known[$0] == nil }.flatMap { CertificateJob.names(of: $0) }
+        let known = self.state.withLockedValue { $0.identitiesByOrderedName }
+        var identitiesByOrderedName = names.compactMap { known[$0] }
+        var missing = names.filter { known[$0] == nil }.flatMap { ACMEOrderOrAccountJob.splitNames($0) }
         if !missing.isEmpty {
             let substitutes = known.filter { !names.contains($0.key) }.sorted { $0.key < $1.key }.map(\.value)
-            for identity in identities + substitutes where missing.contains(where: identity.names.contains) {
-                missing.removeAll(where: identity.names.contains)
-                if !identities.contains(where: { $0.hasSameContent(as: identity) }) { identities.append(identity) }
+            for identity in identitiesByOrderedName + substitutes
+            where missing.contains(where: identity.coveredNames.contains) {
+                missing.removeAll(where: identity.coveredNames.contains)
+                if !identitiesByOrderedName.contains(where: { $0.hasSameContent(as: identity) }) {
+                    identitiesByOrderedName.append(identity)
+                }
             }
         }
         missing = Array(missing.prefix(Self.maxPlaceholderNames))
-        return identities + (missing.isEmpty ? [] : [self.placeholder(for: missing)].compactMap(\.self))
+        return identitiesByOrderedName
+            + (missing.isEmpty ? [] : [self.selfSignedPlaceholder(for: missing)].compactMap(\.self))
     }
 
     /// A self-signed certificate for a listener without domain names, or nil if BoringSSL cannot create it.
-    var defaultPlaceholder: TLSIdentity? { self.placeholder(for: ["localhost"]) }
+    var defaultSelfSignedCertificate: TLSIdentity? { self.selfSignedPlaceholder(for: ["localhost"]) }
 
-    private func placeholder(for names: [String]) -> TLSIdentity? {
+    private func selfSignedPlaceholder(for names: [String]) -> TLSIdentity? {
         self.state.withLockedValue { state in
-            if let made = state.placeholders[names] { return made }
+            if let cached = state.selfSignedPlaceholders[names] { return cached }
             let now = Int(time(nil))
-            guard let key = state.key ?? SigningKey.generate(),
-                let pem = SelfSignedCertificate.pem(
+            guard let key = state.selfSigningKey ?? P256SigningKey.generate(),
+                let pem = SelfSignedCertificate.makePEM(
                     names: names.map { .init(text: $0) },
                     key: key,
-                    validity: now - 86_400...now + Self.placeholderLifetime
+                    validity: now - 86_400...now + Self.placeholderLifetimeSeconds
                 ),
                 let identity = TLSIdentity(name: "pending", chain: pem, key: key.pem)
             else { return nil }
-            state.key = key
-            // Bound the cache; only the latest placeholders are reused.
-            if state.placeholders.count > 100 { state.placeholders = [:] }
-            state.placeholders[names] = identity
+            state.selfSigningKey = key
+            // Bound the cache of self-signed placeholder certificates; only recent ones are reused.
+            if state.selfSignedPlaceholders.count > 100 { state.selfSignedPlaceholders = [:] }
+            state.selfSignedPlaceholders[names] = identity
             return identity
         }
     }
 
     /// Returns the response to an HTTP-01 challenge token, if any.
     ///
-    /// If `isExpected`, only tokens of this cluster's pending orders get a response.
-    package func keyAuthorization(to token: String, isExpected: Bool) -> String? {
+    /// With `requiresPendingOrder`, only tokens of this cluster's pending orders get a response.
+    package func keyAuthorization(forToken token: String, requiresPendingOrder: Bool) -> String? {
         self.state.withLockedValue { state in
             if let response = state.published.keyAuthorizations[token] { return response }
-            return isExpected ? nil : state.published.thumbprint.map { "\(token).\($0)" }
+            return requiresPendingOrder ? nil : state.published.thumbprint.map { "\(token).\($0)" }
         }
     }
 }

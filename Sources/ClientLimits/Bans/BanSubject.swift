@@ -5,25 +5,29 @@ package import SharedTables
 /// The target of a ban: an IP network, or a client identified by a hashed request attribute such as a header.
 package enum BanSubject: Sendable, Hashable {
     case network(IPNetwork)
-    /// A client identified by a ban rule's `key` setting.
+    /// A client identified by the request attribute, such as a header, that a ban rule's `key` setting names.
     ///
-    /// The setting and its value are hashed, since the value may be secret.
+    /// Only a hash of the attribute and its value is stored, since the value may be secret.
     case key(UInt64)
 
-    /// The ``SharedTableKey`` kinds for bans of one client address and of a hashed request attribute.
+    /// The type tags in a ban's table key for a single client address and for a hashed request attribute.
     ///
-    /// Bans of other networks use the prefix length as their kind.
+    /// A ban of any other network uses its prefix length as the tag.
     static let (clientKind, keyKind): (UInt8, UInt8) = (254, 255)
-    private static let keyPrefix = "key-"
+    private static let hashedKeyPrefix = "key-"
 
-    /// The subject for one client: a single address or an IPv6 /64.
-    package init(client address: IPAddress) { self = .network(IPNetwork(address, prefix: address.clientPrefixLength)) }
+    /// Creates the ban target for one client: a single address or an IPv6 /64.
+    package init(client address: IPAddress) {
+        self = .network(IPNetwork(address, prefixLength: address.clientPrefixLength))
+    }
 
     /// Parses the format of ``text``.
     ///
     /// A bare address means a single client.
     package init?(_ text: String) {
-        if text.hasPrefix(Self.keyPrefix), let hash = UInt64(text.dropFirst(Self.keyPrefix.count), radix: 16) {
+        if text.hasPrefix(Self.hashedKeyPrefix),
+            let hash = UInt64(text.dropFirst(Self.hashedKeyPrefix.count), radix: 16)
+        {
             self = .key(hash)
         } else if let address = IPAddress(text) {
             self.init(client: address)
@@ -39,14 +43,15 @@ package enum BanSubject: Sendable, Hashable {
         switch key.kind {
         case Self.keyKind: self = .key(key.low)
         case Self.clientKind: self.init(client: address)
-        default: self = .network(IPNetwork(address, prefix: Int(key.kind) - (address.isIPv4 ? 96 : 0)))
+        default: self = .network(IPNetwork(address, prefixLength: Int(key.kind) - (address.isIPv4 ? 96 : 0)))
         }
     }
 
     package var text: String {
         switch self {
-        case .network(let network): network.text + (network.prefix == 128 && !network.address.isIPv4 ? "/128" : "")
-        case .key(let hash): Self.keyPrefix + String(hash, radix: 16)
+        case .network(let network):
+            network.text + (network.prefixLength == 128 && !network.address.isIPv4 ? "/128" : "")
+        case .key(let hash): Self.hashedKeyPrefix + String(hash, radix: 16)
         }
     }
 
@@ -54,45 +59,49 @@ package enum BanSubject: Sendable, Hashable {
         switch self {
         case .key(let hash): return SharedTableKey(high: 0, low: hash, kind: Self.keyKind)
         case .network(let network):
-            let kind = self == Self(client: network.address) ? Self.clientKind : UInt8(network.prefix)
+            let kind = self == Self(client: network.address) ? Self.clientKind : UInt8(network.prefixLength)
             return SharedTableKey(high: network.address.high, low: network.address.low, kind: kind)
         }
     }
 }
 
 /// The details of a ban that operators see, stored in the ban's shared table entry.
-package struct BanInfo: Packable, Sendable, Equatable {
-    /// The escalation level, counting consecutive rule bans from 1; 0 for a manual ban.
-    package var level = 0
+package struct BanInfo: BinaryPackable, Sendable, Equatable {
+    /// The number of consecutive automatic bans of this client, including this one; 0 for a manual ban.
+    package var escalationLevel = 0
     package var reason = ""
     /// The node that created the ban.
-    package var origin = ""
-    /// The ban's duration in milliseconds, or 0 for an unban or an entry of release 52edda9d.
-    package var duration: UInt64 = 0
+    package var createdByNode = ""
+    /// The ban's duration in milliseconds; 0 for an unban, or if written by the older release 52edda9d, which omits it.
+    package var durationMilliseconds: UInt64 = 0
 
     package init() {}
 
-    package init(level: Int, reason: String, origin: String, duration: UInt64) {
-        (self.level, self.reason, self.origin, self.duration) = (level, reason, origin, duration)
+    package init(escalationLevel: Int, reason: String, createdByNode: String, durationMilliseconds: UInt64) {
+        (self.escalationLevel, self.reason, self.createdByNode, self.durationMilliseconds) = (
+            escalationLevel, reason, createdByNode, durationMilliseconds
+        )
     }
 
-    package init(_ entry: SharedTableEntry) { self = Packer.value(Self.self, in: entry.content) ?? Self() }
+    package init(_ entry: SharedTableEntry) { self = BinaryPacker.decode(Self.self, in: entry.content) ?? Self() }
 
-    package mutating func pack(_ packer: inout Packer) {
-        packer.number(&level)
-        packer.string(&reason)
-        packer.string(&origin)
-        packer.number(&duration)
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packInteger(&escalationLevel)
+        packer.packString(&reason)
+        packer.packString(&createdByNode)
+        packer.packInteger(&durationMilliseconds)
     }
 }
 
 extension SharedTableValue {
-    /// The entry that applies to a ban's subject: the longest active ban, or else the rate limit.
+    /// The entry to enforce for a client or network: its longest active ban, or else its manual rate limit.
     func activeBan(now: UInt64) -> SharedTableEntry? {
         var found = self.latest.isActiveBan(now: now) ? self.latest : nil
-        for entry in self.earlier where entry.isActiveBan(now: now) {
-            // Rate limits are manual, so only the oldest entry can be one.
-            if let found, entry.inlineValue != 0 || found.inlineValue == 0 && found.end >= entry.end { continue }
+        for entry in self.earlierEntries where entry.isActiveBan(now: now) {
+            // Prefer a full ban to a rate limit (an entry with a nonzero `inlineValue`), and among full bans the one that ends last.
+            if let found, entry.inlineValue != 0 || found.inlineValue == 0 && found.validUntil >= entry.validUntil {
+                continue
+            }
             found = entry
         }
         return found
@@ -101,7 +110,8 @@ extension SharedTableValue {
 
 extension SharedTableEntry {
     fileprivate func isActiveBan(now: UInt64) -> Bool {
-        // An unban of release 52edda9d ends at its write time, which may be in this node's future.
-        self.end > now && (self.end != self.time || BanInfo(self).duration > 0)
+        // The older release 52edda9d stores an unban as a ban that ends at its write time. Exclude those, since they
+        // would look active on a node whose clock is behind.
+        self.validUntil > now && (self.validUntil != self.writtenAt || BanInfo(self).durationMilliseconds > 0)
     }
 }

@@ -9,11 +9,11 @@ import Synchronization
 /// Times are Unix milliseconds. An entry's `inlineValue` is a rate limit in requests per minute, or 0 for a full ban.
 package final class BanTable: Sendable {
     /// How long after a ban expires a repeat offender still gets a longer ban, in milliseconds.
-    private static let escalationPeriod: UInt64 = 86_400_000
+    private static let escalationPeriodMilliseconds: UInt64 = 86_400_000
 
-    private struct RuleState {
-        var offenses = OffenseCounts()
-        /// Whether offenses and automatic bans stay on this node.
+    private struct OffenseTrackingState {
+        var offenses = BanRuleOffenseCounts()
+        /// Whether offenses and automatic bans stay local to this node, because a configuration rollout may still be rolled back.
         var isProvisional = false
     }
 
@@ -21,19 +21,19 @@ package final class BanTable: Sendable {
     package let clientBans: SharedTable
     /// Manual bans of whole networks, looked up once per prefix length in use.
     package let networkBans: SharedTable
-    /// The automatic bans created under an uncommitted revision, which are neither replicated nor saved.
+    /// The automatic bans created while a configuration rollout is uncommitted; they are neither replicated nor saved.
     private let provisionalBans: SharedTable
-    /// Counts rollbacks, so that a request that began under a rolled-back rule cannot trigger a ban.
-    let rollbackCount = Atomic<UInt8>(0)
+    /// Counts configuration rollbacks, so that a request that began under a rolled-back ban rule cannot trigger a ban.
+    let configurationRollbackCount = Atomic<UInt8>(0)
     private let prefixLengthCache = Mutex<(changes: UInt64, all: [Int])>((0, []))
-    private let ruleState = Mutex(RuleState())
-    private let blocklists = Mutex<[String: IPBlocklist]>([:])
-    private let createdBans = Mutex<(count: Int, untold: [SharedTableRecord])>((0, []))
-    private let node: String
+    private let offenseTrackingState = Mutex(OffenseTrackingState())
+    private let blocklistsBySource = Mutex<[String: IPBlocklist]>([:])
+    private let createdBans = Mutex<(count: Int, unlogged: [SharedTableRecord])>((0, []))
+    private let nodeName: String
 
-    package init(node: String, seed: UInt64 = .random(in: 1 ... .max)) {
+    package init(nodeName: String, seed: UInt64 = .random(in: 1 ... .max)) {
         func makeClientTable() -> SharedTable { SharedTable(entries: 192_000, bytes: 64 << 20, seed: seed) }
-        (self.node, self.clientBans, self.provisionalBans) = (node, makeClientTable(), makeClientTable())
+        (self.nodeName, self.clientBans, self.provisionalBans) = (nodeName, makeClientTable(), makeClientTable())
         self.networkBans = SharedTable(entries: 16_384, bytes: 8 << 20, seed: seed)
     }
 
@@ -46,25 +46,25 @@ package final class BanTable: Sendable {
         key.kind >= BanSubject.clientKind ? self.clientBans : self.networkBans
     }
 
-    /// The shared and provisional entries for a key, including those that have ended.
-    package func value(for key: SharedTableKey) -> SharedTableValue? {
+    /// Returns the replicated and the provisional (node-local) bans of a client or network, including expired ones.
+    package func banEntries(for key: SharedTableKey) -> SharedTableValue? {
         guard let provisional = self.provisionalBans.value(for: key) else { return self.table(of: key).value(for: key) }
         return self.clientBans.value(for: key)?.merging(provisional) ?? provisional
     }
 
-    /// Responds to a member that is about to ban or unban a subject.
-    package func handleLookup(_ key: SharedTableKey) -> SharedTablePage {
-        SharedTablePage(self.value(for: key).map { [SharedTableRecord(key, $0.latest)] } ?? [])
+    /// Returns this node's latest ban entry for a client or network to a member that is about to ban or unban it.
+    package func respondToPeerLookup(_ key: SharedTableKey) -> SharedTablePage {
+        SharedTablePage(self.banEntries(for: key).map { [SharedTableRecord(key, $0.latest)] } ?? [])
     }
 
-    /// Passes the active entry of each subject to `body`, in batches.
-    package func forEachActiveBatch(now: UInt64, _ body: ([SharedTableRecord]) -> Void) {
+    /// Passes each client's or network's active ban or rate limit to `body`, in batches.
+    package func forEachBatchOfActiveBans(now: UInt64, _ body: ([SharedTableRecord]) -> Void) {
         for table in [self.clientBans, self.networkBans, self.provisionalBans] {
             table.forEachBatch { records in
                 var active: [SharedTableRecord] = []
                 for record in records where record.key != active.last?.key {
                     if table === self.provisionalBans, self.clientBans[record.key] != nil { continue }
-                    guard let entry = self.value(for: record.key)?.activeBan(now: now) else { continue }
+                    guard let entry = self.banEntries(for: record.key)?.activeBan(now: now) else { continue }
                     active.append(SharedTableRecord(record.key, entry))
                 }
                 body(active)
@@ -73,20 +73,22 @@ package final class BanTable: Sendable {
     }
 
     /// The active ban or rate limit for a client or network, if any.
-    package func entry(of subject: BanSubject, now: @autoclosure () -> UInt64) -> SharedTableEntry? {
-        self.value(for: subject.key)?.activeBan(now: now())
+    package func activeBanOrRateLimit(of subject: BanSubject, now: @autoclosure () -> UInt64) -> SharedTableEntry? {
+        self.banEntries(for: subject.key)?.activeBan(now: now())
     }
 
-    /// The active entry for an address.
+    /// The active ban or rate limit for an IP address.
     ///
-    /// A ban takes precedence over a limit, and a client entry over a network entry.
+    /// A ban takes precedence over a rate limit, and an entry for the client over one for its network.
     package func activeRecord(for address: IPAddress, now: @autoclosure () -> UInt64) -> SharedTableRecord? {
         let client = BanSubject(client: address)
-        var found = self.entry(of: client, now: now()).map { SharedTableRecord(client.key, $0) }
+        var found = self.activeBanOrRateLimit(of: client, now: now()).map { SharedTableRecord(client.key, $0) }
         guard self.networkBans.writeCount != 0 else { return found }
-        for length in self.prefixLengths where found?.entry.inlineValue != 0 && (length > 96 || !address.isIPv4) {
-            let network = BanSubject.network(IPNetwork(address, prefix: length - (address.isIPv4 ? 96 : 0)))
-            guard let entry = self.entry(of: network, now: now()), found == nil || entry.inlineValue == 0 else {
+        for length in self.bannedNetworkPrefixLengths
+        where found?.entry.inlineValue != 0 && (length > 96 || !address.isIPv4) {
+            let network = BanSubject.network(IPNetwork(address, prefixLength: length - (address.isIPv4 ? 96 : 0)))
+            guard let entry = self.activeBanOrRateLimit(of: network, now: now()), found == nil || entry.inlineValue == 0
+            else {
                 continue
             }
             found = SharedTableRecord(network.key, entry)
@@ -94,7 +96,7 @@ package final class BanTable: Sendable {
         return found
     }
 
-    private var prefixLengths: [Int] {
+    private var bannedNetworkPrefixLengths: [Int] {
         let changes = self.networkBans.writeCount
         return self.prefixLengthCache.withLock { prefixLengthCache in
             guard prefixLengthCache.changes != changes else { return prefixLengthCache.all }
@@ -105,9 +107,11 @@ package final class BanTable: Sendable {
         }
     }
 
-    /// The blocklist for a source, which is empty until first loaded.
-    package func blocklist(_ source: BanList) -> IPBlocklist {
-        self.blocklists.withLock { blocklists in
+    /// Returns the IP blocklist for a configured file or URL.
+    ///
+    /// The list is empty until first loaded.
+    package func blocklist(_ source: IPBlocklistSource) -> IPBlocklist {
+        self.blocklistsBySource.withLock { blocklists in
             let list = blocklists[source.location] ?? IPBlocklist()
             blocklists[source.location] = list
             return list
@@ -122,93 +126,125 @@ package final class BanTable: Sendable {
     package func setBan(
         _ subject: BanSubject,
         until end: UInt64,
-        limit: Int = 0,
+        rateLimit limit: Int = 0,
         reason: String,
         superseding remoteEntries: [SharedTableEntry] = [],
         now: UInt64
     ) -> SharedTableRecord {
-        // An unban ends at time 0, which has passed on every member's clock.
-        var entry = SharedTableEntry(time: now, end: end > now ? end : 0, expiry: end)
+        // Store an unban with end time 0, so that it is in the past on every member despite clock skew.
+        var entry = SharedTableEntry(writtenAt: now, validUntil: end > now ? end : 0, retainedUntil: end)
         (entry.inlineValue, entry.isManual) = (UInt32(clamping: limit), true)
-        entry.content = Packer.bytes(
-            BanInfo(level: 0, reason: reason, origin: self.node, duration: max(end, now) - now)
+        entry.content = BinaryPacker.encode(
+            BanInfo(
+                escalationLevel: 0,
+                reason: reason,
+                createdByNode: self.nodeName,
+                durationMilliseconds: max(end, now) - now
+            )
         )
-        for other in remoteEntries { entry.order(after: other) }
-        if let provisional = self.provisionalBans[subject.key] { entry.order(after: provisional) }
+        for other in remoteEntries { entry.advanceTimestamps(past: other) }
+        if let provisional = self.provisionalBans[subject.key] { entry.advanceTimestamps(past: provisional) }
         return SharedTableRecord(subject.key, self.table(of: subject.key).update(subject.key) { _ in entry } ?? entry)
     }
 
     // MARK: Uncommitted revisions
 
-    /// Keeps new offenses and automatic bans on this node.
-    package func beginProvisionalBans() { self.ruleState.withLock { $0.isProvisional = true } }
+    /// Stops replicating new offenses and automatic bans until the rollout is committed or rolled back.
+    package func beginProvisionalBans() { self.offenseTrackingState.withLock { $0.isProvisional = true } }
 
-    /// Shares the provisional bans with the cluster, and resumes sharing new bans.
+    /// Replicates the bans created while the rollout was uncommitted, and resumes replicating new bans.
     package func commitProvisionalBans(now: UInt64) {
-        guard self.ruleState.withLock({ exchange(&$0.isProvisional, with: false) }) else { return }
-        self.provisionalBans.forEachBatch { self.clientBans.publish($0, now: now) }
+        guard self.offenseTrackingState.withLock({ exchange(&$0.isProvisional, with: false) }) else { return }
+        self.provisionalBans.forEachBatch { self.clientBans.mergeAndReplicate($0, now: now) }
         self.provisionalBans.removeExpired(now: .max)
     }
 
-    /// Lifts the provisional bans, forgets all offenses, and resumes sharing new bans.
+    /// Lifts the bans created during an uncommitted rollout, clears all offenses, and resumes replicating new bans.
     package func discardProvisionalBans() {
-        self.ruleState.withLock { state in
+        self.offenseTrackingState.withLock { state in
             guard state.isProvisional else { return }
-            state = RuleState()
-            self.rollbackCount.wrappingAdd(1, ordering: .relaxed)
+            state = OffenseTrackingState()
+            self.configurationRollbackCount.wrappingAdd(1, ordering: .relaxed)
         }
         self.provisionalBans.removeExpired(now: .max)
     }
 
     // MARK: Rules
 
-    /// Counts an offense at this node, unless it repeats a rejected credential.
-    func recordOffense(of candidate: BanCandidate, credential: Int?, now: UInt64) {
-        var (one, rule) = (OffenseReport(), candidate.rule)
-        (one.ruleID, one.subject, one.count, one.window) = (rule.id, candidate.subject.key, 1, rule.windowMilliseconds)
-        self.ruleState.withLock { state in
-            guard candidate.rollbackCount == self.rollbackCount.load(ordering: .relaxed) else { return }
-            if let credential, !state.offenses.insert(credential: credential, of: one, now: now) { return }
-            self.add(one, by: candidate, to: &state, now: now)
+    /// Counts an offense against a ban rule, unless the client resent a wrong password or token that was already counted.
+    func recordOffense(of offender: BanRuleOffenseTracker, credentialHash credential: Int?, now: UInt64) {
+        var (one, rule) = (BanRuleOffenseReport(), offender.rule)
+        (one.ruleID, one.subject, one.count, one.windowMilliseconds) = (
+            rule.id, offender.subjectToBan.key, 1, rule.windowMilliseconds
+        )
+        self.offenseTrackingState.withLock { state in
+            guard offender.configurationRollbacksAtStart == self.configurationRollbackCount.load(ordering: .relaxed)
+            else { return }
+            if let credential, !state.offenses.recordCredentialIfNew(hash: credential, of: one, now: now) {
+                return
+            }
+            self.addOffenses(one, by: offender, to: &state, now: now)
         }
-        self.clientBans.signalUpdate()
+        self.clientBans.signalLocalChange()
     }
 
     /// Counts offenses reported by another node.
-    package func receive(_ offenses: [OffenseReport], now: UInt64) {
-        for some in offenses { self.ruleState.withLock { self.add(some, by: nil, to: &$0, now: now) } }
+    package func receive(_ offenses: [BanRuleOffenseReport], now: UInt64) {
+        for some in offenses {
+            self.offenseTrackingState.withLock { self.addOffenses(some, by: nil, to: &$0, now: now) }
+        }
     }
 
-    private func add(_ offenses: OffenseReport, by candidate: BanCandidate?, to state: inout RuleState, now: UInt64) {
-        let value = self.value(for: offenses.subject)
+    private func addOffenses(
+        _ offenses: BanRuleOffenseReport,
+        by tracker: BanRuleOffenseTracker?,
+        to state: inout OffenseTrackingState,
+        now: UInt64
+    ) {
+        let value = self.banEntries(for: offenses.subject)
         // A rate-limited client that keeps offending can still be banned.
         guard value?.activeBan(now: now)?.inlineValue != 0 else { return }
         let previous = value?.latest
-        let since = previous?.inlineValue == 0 ? previous?.time ?? 0 : 0
-        guard let offender = state.offenses.add(offenses, by: candidate, since: since, now: now) else { return }
-        let level = min(32, previous.map { $0.end &+ Self.escalationPeriod > now ? BanInfo($0).level : 0 } ?? 0) + 1
-        let duration = offender.rule.banDuration(level: level)
-        var entry = SharedTableEntry(time: now, end: now + duration, expiry: now + duration + Self.escalationPeriod)
-        entry.content = Packer.bytes(
-            BanInfo(level: level, reason: offender.reason, origin: self.node, duration: duration)
+        let since = previous?.inlineValue == 0 ? previous?.writtenAt ?? 0 : 0
+        guard let offender = state.offenses.add(offenses, by: tracker, lastBanChangeAt: since, now: now) else { return }
+        let level =
+            min(
+                32,
+                previous.map {
+                    $0.validUntil &+ Self.escalationPeriodMilliseconds > now ? BanInfo($0).escalationLevel : 0
+                } ?? 0
+            ) + 1
+        let duration = offender.rule.banDuration(escalationLevel: level)
+        var entry = SharedTableEntry(
+            writtenAt: now,
+            validUntil: now + duration,
+            retainedUntil: now + duration + Self.escalationPeriodMilliseconds
         )
-        if let previous { entry.order(after: previous) }
+        entry.content = BinaryPacker.encode(
+            BanInfo(
+                escalationLevel: level,
+                reason: offender.banReason,
+                createdByNode: self.nodeName,
+                durationMilliseconds: duration
+            )
+        )
+        if let previous { entry.advanceTimestamps(past: previous) }
         let record = SharedTableRecord(offenses.subject, entry)
         if state.isProvisional {
             self.provisionalBans.merge([record], now: now)
         } else {
-            self.clientBans.publish([record], now: now)
+            self.clientBans.mergeAndReplicate([record], now: now)
         }
         self.createdBans.withLock { createdBans in
             createdBans.count += 1
-            if createdBans.untold.count < 10 { createdBans.untold.append(record) }
+            if createdBans.unlogged.count < 10 { createdBans.unlogged.append(record) }
         }
     }
 
     /// Removes and returns the local offenses not yet reported to other members.
-    package func takeUnreportedOffenses() -> [OffenseReport] {
-        self.ruleState.withLock { state in
-            let offenses = state.offenses.takeUnreported()
+    package func takeUnreportedOffenses() -> [BanRuleOffenseReport] {
+        self.offenseTrackingState.withLock { state in
+            let offenses = state.offenses.takeUnreportedOffenses()
             return state.isProvisional ? [] : offenses
         }
     }
@@ -216,8 +252,8 @@ package final class BanTable: Sendable {
     /// The first ten bans created by rules on this node since the last call, for logging.
     package func takeNewBans() -> [SharedTableRecord] {
         self.createdBans.withLock { createdBans in
-            defer { createdBans.untold = [] }
-            return createdBans.untold
+            defer { createdBans.unlogged = [] }
+            return createdBans.unlogged
         }
     }
 
@@ -225,12 +261,12 @@ package final class BanTable: Sendable {
     package var createdBanCount: Int { self.createdBans.withLock { $0.count } }
 
     /// Removes expired offenses, and blocklists that are not in `sources`.
-    package func sweep(keeping sources: [BanList], now: UInt64) {
-        self.ruleState.withLock { $0.offenses.removeExpired(now: now) }
+    package func removeExpired(keepingBlocklists sources: [IPBlocklistSource], now: UInt64) {
+        self.offenseTrackingState.withLock { $0.offenses.removeExpired(now: now) }
         self.provisionalBans.removeExpired(now: now)
-        self.blocklists.withLock { blocklists in
+        self.blocklistsBySource.withLock { blocklists in
             for (location, list) in blocklists
-            where list.count > 0 && !sources.contains(where: { $0.location == location }) {
+            where list.entryCount > 0 && !sources.contains(where: { $0.location == location }) {
                 blocklists[location] = nil
             }
         }

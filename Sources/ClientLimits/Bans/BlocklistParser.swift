@@ -8,14 +8,14 @@ struct BlocklistParser {
     private static let maxWarnings = 10
 
     private(set) var ranges: [BlocklistSnapshot.Range] = []
-    /// Describes the entries that do not take full effect.
+    /// Warnings about blocklist entries that were ignored or only partly applied.
     private(set) var warnings: [String] = []
     private var warningCount = 0
     /// The number of the current line, or nil in a JSON document.
     private var lineNumber: Int?
 
     init(_ bytes: [UInt8]) throws(IPBlocklist.LoadError) {
-        let bytes = TextFile.normalized(bytes)
+        let bytes = TextFileNormalizer.normalized(bytes)
         if !self.addJSON(bytes[...]) { try self.addLines(bytes) }
         if self.warningCount > Self.maxWarnings {
             self.warnings.append("\(self.warningCount - Self.maxWarnings) more entries are ignored")
@@ -54,12 +54,12 @@ struct BlocklistParser {
     private mutating func addJSON(_ bytes: ArraySlice<UInt8>) -> Bool {
         guard let first = bytes.first(where: { $0 > 32 }), "[{n".utf8.contains(first), JSONLimits.isWithinLimits(bytes),
             let value = try? JSONDecoder().decode(
-                BlocklistJSONValue?.self,
+                JSONBlocklistAddresses?.self,
                 from: Data(String(decoding: bytes, as: UTF8.self).utf8)
-            ) ?? BlocklistJSONValue()
+            ) ?? JSONBlocklistAddresses()
         else { return false }
         for text in value.addresses {
-            if let range = Self.range(of: text.trimmed[...]) {
+            if let range = Self.parseAddressRange(text.trimmed[...]) {
                 self.add(range)
             } else {
                 self.warn(
@@ -81,7 +81,8 @@ struct BlocklistParser {
         self.add(range)
         var (others, rest) = ([Range](), words)
         while let other = Self.takeRange(from: &rest) { others.append(other) }
-        // Beside other text, a second address may be the attack's target. A wildcard mask starts with a zero.
+        // Block the addresses after the first only if the line contains nothing else, since in free text one may be an
+        // attack's victim. A word such as 0.0.0.255 is a wildcard mask, not an address.
         if rest.isEmpty, !words.contains(where: { $0.hasPrefix("0.") }) {
             for other in others { self.add(other) }
             words = []
@@ -89,19 +90,19 @@ struct BlocklistParser {
         let ignored = words + columns.dropFirst().flatMap { Self.words(of: $0).prefix(1) }
         let isShortRange = words.first?.hasPrefix("-") == true && Int(words.prefix(2).joined()) != nil
         if isShortRange || ignored.contains(where: Self.resemblesAddress) {
-            self.warn("only the first entry is used; write one IP address, network or range per line")
+            self.warn("only the first entry on this line is used; write one IP address, network or range per line")
         }
         return true
     }
 
     private static func resemblesAddress(_ word: Substring) -> Bool {
-        self.range(of: word) != nil || word.first?.isNumber == true && word.count(where: { $0 == "." }) >= 3
+        self.parseAddressRange(word) != nil || word.first?.isNumber == true && word.count(where: { $0 == "." }) >= 3
     }
 
     /// Adds a row with a column such as `Ip:192.0.2.1` or `Range:192.0.2.0/24`.
     private mutating func addCrowdSecRow(_ words: ArraySlice<Substring>) -> Bool {
         guard let column = words.first(where: { $0.hasPrefix("Ip:") || $0.hasPrefix("Range:") }),
-            let range = Self.range(of: column.drop { $0 != ":" }.dropFirst())
+            let range = Self.parseAddressRange(column.drop { $0 != ":" }.dropFirst())
         else { return false }
         if words.contains("ban") || !words.contains("captcha") { self.add(range) }
         return true
@@ -116,7 +117,9 @@ struct BlocklistParser {
         return text.utf8.split { $0 <= 32 || $0 == UInt8(ascii: ",") || $0 == UInt8(ascii: "\"") }.map { Substring($0) }
     }
 
-    /// Removes the first entry, which spans several words if it has a netmask or spaces around `-` or `/`.
+    /// Parses and removes the first address range in `words`.
+    ///
+    /// A range spans several words if it has a netmask or spaces around `-` or `/`.
     private static func takeRange(from words: inout ArraySlice<Substring>) -> Range? {
         guard let first = words.first else { return nil }
         var candidates = [(text: first, count: 1)]
@@ -129,7 +132,7 @@ struct BlocklistParser {
             }
         }
         for (text, count) in candidates {
-            guard let range = self.range(of: text) else { continue }
+            guard let range = self.parseAddressRange(text) else { continue }
             words = words.dropFirst(count)
             return range
         }
@@ -137,7 +140,7 @@ struct BlocklistParser {
     }
 
     /// Parses an address, a network with a prefix length or a netmask, or `FIRST-LAST`.
-    private static func range(of text: Substring) -> Range? {
+    private static func parseAddressRange(_ text: Substring) -> Range? {
         if let network = IPNetwork(text) { return Range(network) }
         guard let separator = text.firstIndex(where: { $0 == "-" || $0 == "/" }),
             let left = IPAddress(text[..<separator]), let right = IPAddress(text[separator...].dropFirst()),
@@ -146,7 +149,7 @@ struct BlocklistParser {
         if text[separator] == "/" {
             let prefix = right.v4.nonzeroBitCount
             return right.isIPv4 && prefix + right.v4.trailingZeroBitCount == 32
-                ? Range(IPNetwork(left, prefix: prefix)) : nil
+                ? Range(IPNetwork(left, prefixLength: prefix)) : nil
         }
         var range = Range()
         (range.first, range.last) = ((left.high, left.low), (right.high, right.low))
@@ -154,8 +157,8 @@ struct BlocklistParser {
     }
 }
 
-/// The addresses in a Spamhaus JSON entry, or in CrowdSec's decisions, alerts and streams.
-private struct BlocklistJSONValue: Decodable {
+/// The IP addresses in one JSON value of a Spamhaus or CrowdSec blocklist.
+private struct JSONBlocklistAddresses: Decodable {
     var addresses: [String] = []
 
     private enum CodingKeys: String, CodingKey {
@@ -165,7 +168,7 @@ private struct BlocklistJSONValue: Decodable {
     init() {}
 
     init(from decoder: any Decoder) throws {
-        if let all = try? decoder.singleValueContainer().decode([BlocklistJSONValue].self) {
+        if let all = try? decoder.singleValueContainer().decode([JSONBlocklistAddresses].self) {
             self.addresses = all.flatMap(\.addresses)
         } else if let text = try? decoder.singleValueContainer().decode(String.self) {
             self.addresses = [text]
@@ -175,14 +178,15 @@ private struct BlocklistJSONValue: Decodable {
                 throw DecodingError.dataCorrupted(.init(codingPath: [], debugDescription: "not a blocklist entry"))
             }
             for key in [CodingKeys.decisions, .new] {
-                self.addresses += try object.decodeIfPresent(BlocklistJSONValue.self, forKey: key)?.addresses ?? []
+                self.addresses += try object.decodeIfPresent(JSONBlocklistAddresses.self, forKey: key)?.addresses ?? []
             }
-            // Skip CrowdSec's captcha and simulated decisions.
+            // Skip CrowdSec entries that are not real bans, such as captcha challenges and those made in simulation mode.
             let isBan = try object.decodeIfPresent(String.self, forKey: .type).map { $0.lowercased() == "ban" } ?? true
             guard isBan, try object.decodeIfPresent(Bool.self, forKey: .simulated) != true else { return }
             if let network = try object.decodeIfPresent(String.self, forKey: .cidr) { self.addresses.append(network) }
             guard let value = try object.decodeIfPresent(String.self, forKey: .value) else { return }
-            // A client can choose a user name that looks like an address. The scope prefix makes the entry invalid.
+            // A CrowdSec entry may target a user name that looks like an IP address. Unless its scope is `ip` or
+            // `range`, prepend the scope so that the value does not parse as an address.
             let scope = (try? object.decode(String.self, forKey: .scope)) ?? "ip"
             self.addresses.append(["ip", "range"].contains(scope.lowercased()) ? value : "\(scope) \(value)")
         }

@@ -2,9 +2,9 @@ package import Base
 import HTTPWire
 
 /// The parsed contents of a blocklist, as searched, stored and sent to members.
-package struct BlocklistSnapshot: Packable, Sendable, Equatable {
+package struct BlocklistSnapshot: BinaryPackable, Sendable, Equatable {
     /// An inclusive range of addresses.
-    package struct Range: Packable, Sendable, Equatable {
+    package struct Range: BinaryPackable, Sendable, Equatable {
         var first: (UInt64, UInt64) = (0, 0)
         var last: (UInt64, UInt64) = (0, 0)
 
@@ -19,26 +19,26 @@ package struct BlocklistSnapshot: Packable, Sendable, Equatable {
             left.first == right.first && left.last == right.last
         }
 
-        package mutating func pack(_ packer: inout Packer) {
-            packer.number(&self.first.0)
-            packer.number(&self.first.1)
-            packer.number(&self.last.0)
-            packer.number(&self.last.1)
+        package mutating func pack(_ packer: inout BinaryPacker) {
+            packer.packInteger(&self.first.0)
+            packer.packInteger(&self.first.1)
+            packer.packInteger(&self.last.0)
+            packer.packInteger(&self.last.1)
         }
     }
 
     /// When these contents were first downloaded, in Unix milliseconds, or 0 if they were not downloaded.
-    package var downloadTime: UInt64 = 0
-    /// The number of entries that the ranges were merged from.
+    package var downloadedAtUnixMilliseconds: UInt64 = 0
+    /// The number of blocklist entries before they were merged into IP ranges.
     var entryCount = 0
-    /// Sorted, disjoint ranges.
+    /// The blocked IP address ranges, sorted and disjoint.
     package var ranges: [Range] = []
 
     package init() {}
 
-    package mutating func pack(_ packer: inout Packer) {
-        packer.number(&self.downloadTime)
-        packer.number(&self.entryCount)
-        packer.list(&self.ranges)
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packInteger(&self.downloadedAtUnixMilliseconds)
+        packer.packInteger(&self.entryCount)
+        packer.packList(&self.ranges)
     }
 }

@@ -14,16 +14,18 @@ package final class IPBlocklist: Sendable {
 
     package init() {}
 
-    package var count: Int { self.contents.withLock { $0.entryCount } }
+    package var entryCount: Int { self.contents.withLock { $0.entryCount } }
 
-    /// Describes the entries that did not take full effect when the list was last loaded.
+    /// Warnings about entries that were ignored or only partly applied when the blocklist was last loaded.
     package var warnings: [String] { self.parserWarnings.withLock { $0 } }
 
     package var snapshot: BlocklistSnapshot { self.contents.withLock { $0 } }
 
-    /// Replaces the entries with a stored or a member's copy, if that copy is newer.
-    package func adopt(_ snapshot: BlocklistSnapshot) {
-        self.contents.withLock { if snapshot.downloadTime > $0.downloadTime { $0 = snapshot } }
+    /// Replaces the blocklist with a snapshot from disk or from another cluster member, if the snapshot is newer.
+    package func replaceIfNewer(_ snapshot: BlocklistSnapshot) {
+        self.contents.withLock {
+            if snapshot.downloadedAtUnixMilliseconds > $0.downloadedAtUnixMilliseconds { $0 = snapshot }
+        }
     }
 
     package func contains(_ address: IPAddress) -> Bool {
@@ -37,7 +39,7 @@ package final class IPBlocklist: Sendable {
     /// Replaces the entries with those parsed from `bytes`.
     ///
     /// Keeps the old ones if it throws.
-    package func read(_ bytes: [UInt8]) throws(LoadError) {
+    package func replaceEntries(_ bytes: [UInt8]) throws(LoadError) {
         let snapshot = try self.parse(bytes)
         self.contents.withLock { $0 = snapshot }
     }
@@ -45,16 +47,16 @@ package final class IPBlocklist: Sendable {
     /// Replaces the entries with those of a response body.
     ///
     /// A blank body changes nothing, and is an error if the list has entries.
-    package func read(download bytes: [UInt8], now: UInt64) throws(LoadError) {
+    package func replaceEntries(download bytes: [UInt8], now: UInt64) throws(LoadError) {
         let previous = self.snapshot
         guard bytes.trimmingPrefix("\u{FEFF}".utf8).contains(where: { $0 > 32 }) else {
             if previous.entryCount == 0 { return }
             throw LoadError(message: "returned an empty body; to clear the list, serve a comment such as '# empty'")
         }
         var next = try self.parse(bytes)
-        next.downloadTime = previous.downloadTime
-        guard next != previous || previous.downloadTime == 0 else { return }
-        next.downloadTime = max(now, previous.downloadTime &+ 1)
+        next.downloadedAtUnixMilliseconds = previous.downloadedAtUnixMilliseconds
+        guard next != previous || previous.downloadedAtUnixMilliseconds == 0 else { return }
+        next.downloadedAtUnixMilliseconds = max(now, previous.downloadedAtUnixMilliseconds &+ 1)
         self.contents.withLock { [next] in $0 = next }
     }
 
@@ -74,29 +76,30 @@ package final class IPBlocklist: Sendable {
         return snapshot
     }
 
-    /// Loads the list from a file.
-    ///
-    /// Blocks.
-    package func read(file path: String) throws(LoadError) {
+    /// Loads the blocklist from a file, blocking the calling thread.
+    package func replaceEntries(file path: String) throws(LoadError) {
         let bytes: [UInt8]
         do throws(FileReadError) {
-            bytes = try FileContents(path: path, maxSize: BanList.maxSize, isRegular: true).bytes
+            bytes = try FileContents(path: path, maxSize: IPBlocklistSource.maxListBytes, requiresRegularFile: true)
+                .bytes
         } catch {
-            throw LoadError(message: "cannot be read: \(error.text)")
+            throw LoadError(message: "cannot be read: \(error.reason)")
         }
-        guard bytes.count <= BanList.maxSize else {
-            throw LoadError(message: "is larger than \(BanList.maxSize >> 20) MiB; split it into several lists")
+        guard bytes.count <= IPBlocklistSource.maxListBytes else {
+            throw LoadError(
+                message: "is larger than \(IPBlocklistSource.maxListBytes >> 20) MiB; split it into several lists"
+            )
         }
-        try self.read(bytes)
+        try self.replaceEntries(bytes)
     }
 
-    package static func problems(ofFile path: String) -> [FileProblem] {
+    package static func problems(ofFile path: String) -> [ReferencedFileDiagnostic] {
         do throws(LoadError) {
             let list = IPBlocklist()
-            try list.read(file: path)
-            return list.warnings.map { FileProblem("\(path): \($0)", isWarning: true) }
+            try list.replaceEntries(file: path)
+            return list.warnings.map { ReferencedFileDiagnostic("\(path): \($0)", isWarning: true) }
         } catch {
-            return [FileProblem("\(path): \(error.message)")]
+            return [ReferencedFileDiagnostic("\(path): \(error.message)")]
         }
     }
 }

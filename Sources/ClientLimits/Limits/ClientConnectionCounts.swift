@@ -4,112 +4,114 @@ import Synchronization
 ///
 /// Only clients with open connections have an entry, so entries never outnumber connections.
 ///
-/// To save traffic, a node reports only clients that have reached half of its even share of their limit, and requests
-/// the other nodes' counts for them. A client at its limit exceeds half a share on some node, so all nodes know its
-/// total by then.
+/// To save traffic, a node reports a client, and requests the other nodes' counts for it, only once the client has
+/// `limit / nodeCount / 2` local connections. A client passes that threshold on at least one node before it reaches the
+/// limit, so all nodes know its total by then.
 package final class ClientConnectionCounts: Sendable {
     /// One node's connection count for a client.
     package struct Report: Sendable, Equatable {
         /// The hash that identifies the client, equal on all nodes.
-        package var key: UInt64
+        package var clientHash: UInt64
         /// The client's connections on the reporting node.
-        package var count: UInt32
-        /// Whether the other nodes should report their counts for this client.
-        package var requestsCounts: Bool
+        package var connectionCount: UInt32
+        /// Whether the other nodes should report their connection counts for this client.
+        package var requestsPeerCounts: Bool
 
-        package init(key: UInt64, count: UInt32, requestsCounts: Bool) {
-            self.key = key
-            self.count = count
-            self.requestsCounts = requestsCounts
+        package init(clientHash: UInt64, connectionCount: UInt32, requestsPeerCounts: Bool) {
+            self.clientHash = clientHash
+            self.connectionCount = connectionCount
+            self.requestsPeerCounts = requestsPeerCounts
         }
     }
 
     private static let shardBits: UInt64 = 6
-    /// The maximum number of clients stored per remote node.
-    ///
-    /// Nodes report fewer than this.
+    /// The maximum number of per-client connection counts stored for each other node, which is more than any node reports.
     private static let maxRemoteClients = 1 << 16
 
     /// A separately locked subset of the clients, to reduce contention between event loops.
     private final class Shard: Sendable {
-        let clients = Mutex(ClientCountShard())
+        let clients = Mutex(ClientConnectionCountShard())
     }
 
     private let shards = (0..<(1 << ClientConnectionCounts.shardBits)).map { _ in Shard() }
-    /// How many nodes share the limits, this one included.
-    private let nodeCount = Atomic(1)
-    /// The latest report for each client, by node.
-    private let remoteReports = Mutex<[String: [UInt64: Report]]>([:])
+    /// The number of nodes that share the per-client connection limits, including this one.
+    private let clusterSize = Atomic(1)
+    /// The connection counts that other nodes last reported, by node name and client hash.
+    private let remoteReportsByNode = Mutex<[String: [UInt64: Report]]>([:])
 
     package init() {}
 
-    private func shard(of key: UInt64) -> Shard { self.shards[Int(key >> (64 - Self.shardBits))] }
+    private func shard(forClient key: UInt64) -> Shard { self.shards[Int(key >> (64 - Self.shardBits))] }
 
     // MARK: Connections
 
     /// Counts one more connection of a client, unless it has reached the limit; returns whether it was counted.
-    func acquire(_ key: UInt64, limit: Int) -> Bool {
-        let nodeCount = self.nodeCount.load(ordering: .relaxed)
-        return self.shard(of: key).clients.withLock { $0.acquire(key, limit: limit, nodeCount: nodeCount) }
+    func tryAcquire(_ clientHash: UInt64, limit: Int) -> Bool {
+        let nodeCount = self.clusterSize.load(ordering: .relaxed)
+        return self.shard(forClient: clientHash).clients.withLock {
+            $0.tryAcquire(clientHash, limit: limit, clusterSize: nodeCount)
+        }
     }
 
-    /// Releases a counted connection.
-    func release(_ key: UInt64) { self.shard(of: key).clients.withLock { $0.release(key) } }
+    /// Decrements a client's connection count.
+    func release(_ clientHash: UInt64) { self.shard(forClient: clientHash).clients.withLock { $0.release(clientHash) } }
 
-    var clientCount: Int { self.shards.reduce(0) { $0 + $1.clients.withLock { $0.count } } }
+    var clientCount: Int { self.shards.reduce(0) { $0 + $1.clients.withLock { $0.clientCount } } }
 
     // MARK: Other nodes
 
-    /// Sets the number of nodes that share the limits, including this one.
-    package func share(among nodeCount: Int) {
-        guard self.nodeCount.exchange(nodeCount, ordering: .relaxed) != nodeCount else { return }
-        for shard in self.shards { shard.clients.withLock { $0.rescheduleReports(nodeCount: nodeCount) } }
+    /// Sets the number of nodes that share the per-client connection limits, including this one.
+    package func setClusterSize(_ nodeCount: Int) {
+        guard self.clusterSize.exchange(nodeCount, ordering: .relaxed) != nodeCount else { return }
+        for shard in self.shards { shard.clients.withLock { $0.recheckClientsToReport(clusterSize: nodeCount) } }
     }
 
     /// Returns the per-client connection counts that other nodes need to enforce the limits.
     ///
-    /// Returns up to `most` clients, preferring those with the most connections.
-    package func reports(atMost most: Int) -> [Report] {
-        let nodeCount = self.nodeCount.load(ordering: .relaxed)
+    /// Returns up to `maxCount` clients, preferring those with the most connections.
+    package func reportsForPeers(maxClients maxCount: Int) -> [Report] {
+        let nodeCount = self.clusterSize.load(ordering: .relaxed)
         guard nodeCount > 1 else { return [] }
         var reports: [Report] = []
-        for shard in self.shards { shard.clients.withLock { $0.collectReports(&reports, nodeCount: nodeCount) } }
-        guard reports.count > most else { return reports }
-        reports.sort { $0.count > $1.count }
-        // Sort by key to keep the order mostly stable between reports.
-        return reports.prefix(most).sorted { $0.key < $1.key }
+        for shard in self.shards { shard.clients.withLock { $0.collectReports(&reports, clusterSize: nodeCount) } }
+        guard reports.count > maxCount else { return reports }
+        reports.sort { $0.connectionCount > $1.connectionCount }
+        // Sort by client hash to keep the order mostly stable between reports.
+        return reports.prefix(maxCount).sorted { $0.clientHash < $1.clientHash }
     }
 
-    /// Applies another node's absolute counts.
+    /// Applies the per-client connection counts of another node, which are totals rather than deltas.
     ///
     /// A count of 0 removes the client.
     package func receive(_ reports: [Report], from node: String) {
         guard !reports.isEmpty else { return }
-        self.remoteReports.withLock { remoteReports in
+        self.remoteReportsByNode.withLock { remoteReportsByNode in
             // Take the node's reports out of the dictionary before mutating them, to avoid copy-on-write.
-            var known = remoteReports.removeValue(forKey: node) ?? [:]
+            var known = remoteReportsByNode.removeValue(forKey: node) ?? [:]
             for report in reports {
-                let (before, after) = (known[report.key], report.count > 0 ? report : nil)
+                let (before, after) = (known[report.clientHash], report.connectionCount > 0 ? report : nil)
                 guard before != after, before != nil || known.count < Self.maxRemoteClients else { continue }
-                known[report.key] = after
-                self.replaceRemoteReport(before, by: after, of: report.key)
+                known[report.clientHash] = after
+                self.replaceRemoteReport(before, with: after, forClient: report.clientHash)
             }
-            if !known.isEmpty { remoteReports[node] = known }
+            if !known.isEmpty { remoteReportsByNode[node] = known }
         }
     }
 
-    /// Removes the counts of a node that has left.
-    package func removeNodeCounts(_ node: String) {
-        self.remoteReports.withLock { remoteReports in
-            for report in (remoteReports.removeValue(forKey: node) ?? [:]).values {
-                self.replaceRemoteReport(report, by: nil, of: report.key)
+    /// Removes the per-client connection counts reported by a node that has left the cluster.
+    package func removeCounts(reportedByNode node: String) {
+        self.remoteReportsByNode.withLock { remoteReportsByNode in
+            for report in (remoteReportsByNode.removeValue(forKey: node) ?? [:]).values {
+                self.replaceRemoteReport(report, with: nil, forClient: report.clientHash)
             }
         }
     }
 
-    private func replaceRemoteReport(_ old: Report?, by new: Report?, of key: UInt64) {
-        let nodeCount = self.nodeCount.load(ordering: .relaxed)
-        self.shard(of: key).clients.withLock { $0.replaceRemoteReport(old, by: new, of: key, nodeCount: nodeCount) }
+    private func replaceRemoteReport(_ old: Report?, with new: Report?, forClient key: UInt64) {
+        let nodeCount = self.clusterSize.load(ordering: .relaxed)
+        self.shard(forClient: key).clients.withLock {
+            $0.replaceRemoteReport(old, with: new, forClient: key, clusterSize: nodeCount)
+        }
     }
 }
 
@@ -117,13 +119,13 @@ package final class ClientConnectionCounts: Sendable {
 ///
 /// It must be released exactly once.
 package struct ClientConnectionSlot: Sendable {
-    private let key: UInt64
+    private let clientHash: UInt64
     private let counts: ClientConnectionCounts
 
-    init(key: UInt64, in counts: ClientConnectionCounts) {
-        self.key = key
+    init(clientHash: UInt64, in counts: ClientConnectionCounts) {
+        self.clientHash = clientHash
         self.counts = counts
     }
 
-    package func release() { self.counts.release(self.key) }
+    package func release() { self.counts.release(self.clientHash) }
 }

@@ -8,16 +8,16 @@ package import Routing
 package final class RateLimiter: Sendable {
     private let bucket: TokenBucket
     /// The request attribute that selects a bucket, such as the client address.
-    package let limitKey: LimitKey
+    package let keyExtractor: LimitKeyExtractor
     /// The clients exempt from this limit.
     private let exemptAddresses: AddressSet
-    /// The hash seed that keeps this limit's buckets apart from those of other limits.
+    /// The hash seed that keeps this limit's token buckets apart from those of other limits.
     ///
-    /// It is equal only on nodes with the same limit, since tokens of different limits are not comparable.
+    /// It depends on the rate and burst, so nodes share token usage only if they configure the limit identically.
     private let hashSeed: UInt64
-    /// The seed for OPTIONS requests.
+    /// The hash seed that gives OPTIONS requests separate token buckets.
     ///
-    /// They use separate buckets so that CORS preflights do not consume the actual request's tokens.
+    /// A CORS preflight thus does not consume the actual request's tokens.
     private let preflightHashSeed: UInt64
     private let table: TokenBucketTable
 
@@ -26,11 +26,11 @@ package final class RateLimiter: Sendable {
     /// `owner` identifies the listener or route.
     init(_ limit: RateLimit, owner: String, table: TokenBucketTable) {
         self.bucket = TokenBucket(limit)
-        self.limitKey = LimitKey(limit.key)
-        self.exemptAddresses = AddressSet(limit.except)
+        self.keyExtractor = LimitKeyExtractor(limit.bucketKey)
+        self.exemptAddresses = AddressSet(limit.exemptAddresses)
         let period = limit.period.nanoseconds
-        self.hashSeed = XXH64.hash("\(owner) \(limit.requests) \(period) \(limit.burst)")
-        self.preflightHashSeed = XXH64.hash("OPTIONS \(owner) \(limit.requests) \(period) \(limit.burst)")
+        self.hashSeed = XXH64.hash("\(owner) \(limit.requestsPerPeriod) \(period) \(limit.burst)")
+        self.preflightHashSeed = XXH64.hash("OPTIONS \(owner) \(limit.requestsPerPeriod) \(period) \(limit.burst)")
         self.table = table
     }
 
@@ -38,16 +38,18 @@ package final class RateLimiter: Sendable {
     ///
     /// Returns nil if the request is allowed; otherwise the nanoseconds until the next token.
     package func takeTokenOrDelay(for request: RequestView, now: UInt64) -> UInt64? {
-        guard !self.isExempt(request.client.address), let key = self.limitKey.value(of: request) else { return nil }
+        guard !self.isExempt(request.client.address), let key = self.keyExtractor.keyHash(of: request) else {
+            return nil
+        }
         let seed = request.parser.request.method == .options ? self.preflightHashSeed : self.hashSeed
-        return self.table.take(from: self.bucket, key: WeightedSplit.remixHashKey(key ^ seed), now: now)
+        return self.table.takeTokenOrDelay(from: self.bucket, key: WeightedSplit.remixHashKey(key ^ seed), now: now)
     }
 
     /// Takes a token for a TCP connection or UDP session, by client address.
     func takeTokenOrDelay(for address: IPAddress?, now: UInt64) -> UInt64? {
         guard !self.isExempt(address) else { return nil }
-        let key = WeightedSplit.remixHashKey(self.limitKey.value(of: address) ^ self.hashSeed)
-        return self.table.take(from: self.bucket, key: key, now: now)
+        let key = WeightedSplit.remixHashKey(self.keyExtractor.keyHash(of: address) ^ self.hashSeed)
+        return self.table.takeTokenOrDelay(from: self.bucket, key: key, now: now)
     }
 
     private func isExempt(_ address: IPAddress?) -> Bool {
@@ -57,51 +59,74 @@ package final class RateLimiter: Sendable {
 
 /// Creates the rate limiters and client concurrency limiters of one listener.
 package struct LimiterFactory: Sendable {
-    private let listener: String
-    private let table: TokenBucketTable
+    private let listenerName: String
+    private let tokenBuckets: TokenBucketTable
     private let connectionCounts: ClientConnectionCounts
-    package let bans: ListenerBans?
+    package let banEnforcer: ListenerBanEnforcer?
 
-    /// Creates a factory for the named listener, whose state lives in the given tables.
+    /// Creates a limiter factory for the named listener.
+    ///
+    /// Its limiters keep their state in `tokenBuckets` and `connectionCounts`.
     package init(
-        listener: String,
-        table: TokenBucketTable,
+        listenerName: String,
+        tokenBuckets: TokenBucketTable,
         connectionCounts: ClientConnectionCounts = ClientConnectionCounts(),
-        bans: ListenerBans? = nil
+        bans: ListenerBanEnforcer? = nil
     ) {
-        self.bans = bans
-        self.listener = listener
-        self.table = table
+        self.banEnforcer = bans
+        self.listenerName = listenerName
+        self.tokenBuckets = tokenBuckets
         self.connectionCounts = connectionCounts
     }
 
     /// The limits of the listener, or of the named route, in evaluation order.
-    package func limits(_ rate: RateLimit?, _ clients: ClientLimit?, bans: [BanRule] = [], route: String? = nil)
+    package func makeLimits(
+        _ rateLimit: RateLimit?,
+        _ concurrencyLimit: ClientConcurrencyLimit?,
+        bans: [BanRule] = [],
+        route: String? = nil
+    )
         -> [RequestLimit]
     {
-        let rate = self.makeLimiter(rate, route: route).map(RequestLimit.rate)
-        let clients = self.makeLimiter(clients, route: route).map(RequestLimit.clients)
-        // Bans come first because they count the other limits' rejections.
-        return (self.bans?.limits(bans, owner: self.ownerName(route)) ?? []) + [rate, clients].compactMap(\.self)
+        let rateLimit = self.makeLimiter(rateLimit, route: route).map(RequestLimit.rate)
+        let concurrencyLimit = self.makeLimiter(concurrencyLimit, route: route).map(RequestLimit.clients)
+        // Ban rules come first, so that they can count rejections by the rate and client limits as offenses.
+        return (self.banEnforcer?.compileBanRules(bans, scopeName: self.limitScopeName(forRoute: route)) ?? [])
+            + [rateLimit, concurrencyLimit].compactMap(\.self)
     }
 
-    /// The limits of the route at an index of its group, in evaluation order.
-    package func limits(of route: Route, at index: Int) -> [RequestLimit] {
-        self.limits(route.rateLimit, route.clientLimit, bans: route.bans, route: route.limitScope ?? "\(index)")
+    /// Returns a route's ban rules, rate limit and client limit, in evaluation order.
+    ///
+    /// `routeIndex` is the route's position, which identifies its counters if the route has no name for them.
+    package func makeLimits(for route: Route, routeIndex: Int) -> [RequestLimit] {
+        self.makeLimits(
+            route.rateLimit,
+            route.clientLimit,
+            bans: route.banRules,
+            route: route.limitCounterName ?? "\(routeIndex)"
+        )
     }
 
     /// The rate limiter of the listener or the named route, if one is configured.
     package func makeLimiter(_ limit: RateLimit?, route: String? = nil) -> RateLimiter? {
-        limit.map { RateLimiter($0, owner: self.ownerName(route), table: self.table) }
+        limit.map { RateLimiter($0, owner: self.limitScopeName(forRoute: route), table: self.tokenBuckets) }
     }
 
     /// The concurrency limiter of the listener or the named route, if one is configured.
-    package func makeLimiter(_ limit: ClientLimit?, route: String? = nil) -> ClientLimiter? {
-        limit.map { ClientLimiter($0, owner: self.ownerName(route), connectionCounts: self.connectionCounts) }
+    package func makeLimiter(_ limit: ClientConcurrencyLimit?, route: String? = nil) -> ClientConcurrencyLimiter? {
+        limit.map {
+            ClientConcurrencyLimiter(
+                $0,
+                owner: self.limitScopeName(forRoute: route),
+                connectionCounts: self.connectionCounts
+            )
+        }
     }
 
     /// A unique name for the listener or route that a limit belongs to.
     ///
     /// The separator is a space, which listener names cannot contain.
-    private func ownerName(_ route: String?) -> String { route.map { "\(self.listener) \($0)" } ?? self.listener }
+    private func limitScopeName(forRoute route: String?) -> String {
+        route.map { "\(self.listenerName) \($0)" } ?? self.listenerName
+    }
 }

@@ -12,32 +12,33 @@ struct TokenBucket: Sendable, Equatable {
         case empty(wait: UInt64)
     }
 
-    /// The cap on `fillTime`: above any real configuration, and low enough that sums cannot overflow.
-    private static let maxFillTime: UInt64 = 1 << 58
+    /// The cap on `fullRefillNanoseconds`: above any real configuration, and low enough that sums cannot overflow.
+    private static let maxFullRefillNanoseconds: UInt64 = 1 << 58
 
-    /// The time to refill one token.
+    /// The time to refill one token, in nanoseconds.
     let tokenRefillInterval: UInt64
-    /// The time to refill an empty bucket.
-    let fillTime: UInt64
+    /// The time to refill an empty bucket, in nanoseconds.
+    let fullRefillNanoseconds: UInt64
 
     init(_ limit: RateLimit) {
-        self.tokenRefillInterval = max(1, limit.period.nanoseconds / UInt64(limit.requests))
+        self.tokenRefillInterval = max(1, limit.period.nanoseconds / UInt64(limit.requestsPerPeriod))
         let (fillTime, overflow) = self.tokenRefillInterval.multipliedReportingOverflow(by: UInt64(limit.burst))
-        self.fillTime = overflow ? Self.maxFillTime : min(fillTime, Self.maxFillTime)
+        self.fullRefillNanoseconds =
+            overflow ? Self.maxFullRefillNanoseconds : min(fillTime, Self.maxFullRefillNanoseconds)
     }
 
     /// Creates a bucket of `count` tokens that refills in one minute.
     init(perMinute count: UInt64) {
         self.tokenRefillInterval = max(1, 60_000_000_000 / count)
-        self.fillTime = self.tokenRefillInterval * count
+        self.fullRefillNanoseconds = self.tokenRefillInterval * count
     }
 
     /// Takes a token.
     ///
     /// A `fullAt` in the past means that the bucket is full.
-    func take(fullAt: UInt64, now: UInt64) -> Result {
+    func takeToken(bucketFullAt fullAt: UInt64, now: UInt64) -> Result {
         let next = max(fullAt, now) + self.tokenRefillInterval
-        guard next - now > self.fillTime else { return .taken(fullAt: next) }
-        return .empty(wait: next - now - self.fillTime)
+        guard next - now > self.fullRefillNanoseconds else { return .taken(fullAt: next) }
+        return .empty(wait: next - now - self.fullRefillNanoseconds)
     }
 }

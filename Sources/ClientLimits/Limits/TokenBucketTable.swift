@@ -9,35 +9,37 @@ import Synchronization
 ///
 /// Races during eviction are benign: they give away one token, or create a duplicate bucket that is soon evicted.
 package final class TokenBucketTable: Sendable {
-    /// The set associativity: the number of keys that fit in a cache line.
-    private static let entriesPerSet = 8
-    /// The cap on the refill time that a member's report can cause: one week, in nanoseconds.
-    private static let maxRefillTime: UInt64 = 7 * 86_400 * 1_000_000_000
+    /// The number of token buckets in each set of the hash table, chosen so that their keys fill one cache line.
+    private static let bucketsPerHashTableSet = 8
+    /// The longest time that a token bucket can take to refill after other nodes' usage is deducted: one week, in nanoseconds.
+    private static let maxRefillNanoseconds: UInt64 = 7 * 86_400 * 1_000_000_000
 
-    private let setCount: Int
-    /// A secret mixed into the set index, so that clients cannot craft keys that evict others.
+    private let hashTableSetCount: Int
+    /// A secret that randomizes each key's position in the table, so that clients cannot craft keys that evict others' buckets.
     private let salt: UInt64
     /// Each entry's bucket key; 0 if the entry is free.
     private nonisolated(unsafe) let bucketKeys: UnsafeMutablePointer<Atomic<UInt64>>
-    /// The time at which each entry's bucket will be full.
-    private nonisolated(unsafe) let fullAt: UnsafeMutablePointer<Atomic<UInt64>>
-    /// Each entry's consumption not yet reported to other nodes, as refill time in nanoseconds.
-    private nonisolated(unsafe) let unreportedUsage: UnsafeMutablePointer<Atomic<UInt64>>
+    /// The time at which each entry's token bucket will be full, in monotonic nanoseconds.
+    private nonisolated(unsafe) let bucketFullTimes: UnsafeMutablePointer<Atomic<UInt64>>
+    /// For each bucket, the consumed tokens not yet reported to other nodes, expressed as the nanoseconds needed to refill them.
+    private nonisolated(unsafe) let unreportedUsageNanoseconds: UnsafeMutablePointer<Atomic<UInt64>>
     private let hasUnreportedUsage = Atomic<Bool>(false)
 
-    /// Creates a table of `sets` × 8 buckets.
+    /// Creates a table of `hashTableSetCount` × 8 token buckets.
     ///
     /// The default of 131,072 buckets uses at most 3 MiB.
     package init(setCount: Int = 16_384, salt: UInt64 = 0) {
-        self.setCount = setCount
+        self.hashTableSetCount = setCount
         self.salt = salt
-        self.bucketKeys = Self.allocateZeroed(setCount * Self.entriesPerSet)
-        self.fullAt = Self.allocateZeroed(setCount * Self.entriesPerSet)
-        self.unreportedUsage = Self.allocateZeroed(setCount * Self.entriesPerSet)
+        self.bucketKeys = Self.allocateZeroed(setCount * Self.bucketsPerHashTableSet)
+        self.bucketFullTimes = Self.allocateZeroed(setCount * Self.bucketsPerHashTableSet)
+        self.unreportedUsageNanoseconds = Self.allocateZeroed(setCount * Self.bucketsPerHashTableSet)
     }
 
     deinit {
-        for column in [self.bucketKeys, self.fullAt, self.unreportedUsage] { free(UnsafeMutableRawPointer(column)) }
+        for column in [self.bucketKeys, self.bucketFullTimes, self.unreportedUsageNanoseconds] {
+            free(UnsafeMutableRawPointer(column))
+        }
     }
 
     /// Allocates zeroed memory.
@@ -57,21 +59,24 @@ package final class TokenBucketTable: Sendable {
     ///   - key: A hash that is distinct across limits, barring collisions.
     ///   - now: The monotonic time in nanoseconds.
     /// - Returns: Nil on success; otherwise the nanoseconds until the next token.
-    func take(from bucket: TokenBucket, key: UInt64, now: UInt64) -> UInt64? {
+    func takeTokenOrDelay(from bucket: TokenBucket, key: UInt64, now: UInt64) -> UInt64? {
         let entry = self.entryIndex(of: key, now: now)
-        var seen = (self.fullAt + entry).pointee.load(ordering: .relaxed)
+        var seen = (self.bucketFullTimes + entry).pointee.load(ordering: .relaxed)
         while true {
-            switch bucket.take(fullAt: seen, now: now) {
+            switch bucket.takeToken(bucketFullAt: seen, now: now) {
             case .empty(let wait):
                 return wait
             case .taken(let next):
-                let (isDone, current) = (self.fullAt + entry).pointee.weakCompareExchange(
+                let (isDone, current) = (self.bucketFullTimes + entry).pointee.weakCompareExchange(
                     expected: seen,
                     desired: next,
                     ordering: .relaxed
                 )
                 if isDone {
-                    (self.unreportedUsage + entry).pointee.wrappingAdd(bucket.tokenRefillInterval, ordering: .relaxed)
+                    (self.unreportedUsageNanoseconds + entry).pointee.wrappingAdd(
+                        bucket.tokenRefillInterval,
+                        ordering: .relaxed
+                    )
                     if !self.hasUnreportedUsage.load(ordering: .relaxed) {
                         self.hasUnreportedUsage.store(true, ordering: .relaxed)
                     }
@@ -84,14 +89,14 @@ package final class TokenBucketTable: Sendable {
 
     // MARK: Other nodes
 
-    /// Deducts tokens consumed on another node, given as their refill time.
-    package func chargeRemoteUsage(_ nanoseconds: UInt64, key: UInt64, now: UInt64) {
+    /// Deducts tokens consumed on another node from a key's bucket; `nanoseconds` is the time needed to refill them.
+    package func chargeRemoteUsage(refillNanoseconds nanoseconds: UInt64, key: UInt64, now: UInt64) {
         let entry = self.entryIndex(of: key, now: now)
-        var seen = (self.fullAt + entry).pointee.load(ordering: .relaxed)
+        var seen = (self.bucketFullTimes + entry).pointee.load(ordering: .relaxed)
         while true {
-            let end = now + Self.maxRefillTime
-            let next = min(min(max(seen, now), end) + min(nanoseconds, Self.maxRefillTime), end)
-            let (isDone, current) = (self.fullAt + entry).pointee.weakCompareExchange(
+            let end = now + Self.maxRefillNanoseconds
+            let next = min(min(max(seen, now), end) + min(nanoseconds, Self.maxRefillNanoseconds), end)
+            let (isDone, current) = (self.bucketFullTimes + entry).pointee.weakCompareExchange(
                 expected: seen,
                 desired: next,
                 ordering: .relaxed
@@ -109,13 +114,13 @@ package final class TokenBucketTable: Sendable {
     /// - Returns: Each key with the refill time of its consumed tokens.
     package func takeUnreportedUsage(atMost count: Int, now: UInt64) -> [(key: UInt64, nanoseconds: UInt64)] {
         guard self.hasUnreportedUsage.exchange(false, ordering: .relaxed) else { return [] }
-        // Sorted by ascending consumption.
+        // The token buckets to report to other nodes, in ascending order of tokens consumed.
         var chosen: [(entry: Int, taken: UInt64)] = []
-        for entry in 0..<self.setCount * Self.entriesPerSet {
-            let taken = (self.unreportedUsage + entry).pointee.load(ordering: .relaxed)
+        for entry in 0..<self.hashTableSetCount * Self.bucketsPerHashTableSet {
+            let taken = (self.unreportedUsageNanoseconds + entry).pointee.load(ordering: .relaxed)
             guard taken > 0 else { continue }
-            guard (self.fullAt + entry).pointee.load(ordering: .relaxed) > now else {
-                (self.unreportedUsage + entry).pointee.store(0, ordering: .relaxed)
+            guard (self.bucketFullTimes + entry).pointee.load(ordering: .relaxed) > now else {
+                (self.unreportedUsageNanoseconds + entry).pointee.store(0, ordering: .relaxed)
                 continue
             }
             if chosen.count == count {
@@ -126,31 +131,33 @@ package final class TokenBucketTable: Sendable {
             chosen.insert((entry, taken), at: chosen.firstIndex { $0.taken >= taken } ?? chosen.count)
         }
         return chosen.map { entry, _ in
-            let taken = (self.unreportedUsage + entry).pointee.exchange(0, ordering: .relaxed)
+            let taken = (self.unreportedUsageNanoseconds + entry).pointee.exchange(0, ordering: .relaxed)
             return ((self.bucketKeys + entry).pointee.load(ordering: .relaxed), taken)
         }
     }
 
     // MARK: Entries
 
-    /// Finds or allocates the entry for a key.
+    /// Returns the index of a key's token bucket, allocating one if needed.
     private func entryIndex(of key: UInt64, now: UInt64) -> Int {
         let key = max(1, key)
-        let first = Int(WeightedSplit.remixHashKey(key ^ self.salt) % UInt64(self.setCount)) * Self.entriesPerSet
+        let first =
+            Int(WeightedSplit.remixHashKey(key ^ self.salt) % UInt64(self.hashTableSetCount))
+            * Self.bucketsPerHashTableSet
         while true {
-            for entry in first..<first + Self.entriesPerSet
+            for entry in first..<first + Self.bucketsPerHashTableSet
             where (self.bucketKeys + entry).pointee.load(ordering: .relaxed) == key { return entry }
-            let taken = self.evictionCandidate(from: first)
+            let taken = self.evictionCandidate(inSetStartingAt: first)
             let owner = (self.bucketKeys + taken).pointee.load(ordering: .relaxed)
-            let (isMine, _) = (self.bucketKeys + taken).pointee.compareExchange(
+            let (isClaimed, _) = (self.bucketKeys + taken).pointee.compareExchange(
                 expected: owner,
                 desired: key,
                 ordering: .relaxed
             )
-            guard isMine else { continue }
-            // The evicted entry's counters are usually zero already, and concurrent requests for this bucket may have
-            // set them.
-            let (fullAt, unreportedUsage) = (self.fullAt + taken, self.unreportedUsage + taken)
+            guard isClaimed else { continue }
+            // Reset the counters left by the evicted bucket. Skip those that are already clear, since a needless store
+            // could erase a concurrent request's update for the new key.
+            let (fullAt, unreportedUsage) = (self.bucketFullTimes + taken, self.unreportedUsageNanoseconds + taken)
             if fullAt.pointee.load(ordering: .relaxed) > now { fullAt.pointee.store(0, ordering: .relaxed) }
             if unreportedUsage.pointee.load(ordering: .relaxed) > 0 {
                 unreportedUsage.pointee.store(0, ordering: .relaxed)
@@ -159,11 +166,11 @@ package final class TokenBucketTable: Sendable {
         }
     }
 
-    /// The entry in a set whose bucket will be full soonest.
-    private func evictionCandidate(from first: Int) -> Int {
-        var (best, bestTime) = (first, UInt64.max)
-        for entry in first..<first + Self.entriesPerSet {
-            let time = (self.fullAt + entry).pointee.load(ordering: .relaxed)
+    /// Returns the token bucket to evict from one set of the hash table: the bucket that will be full soonest.
+    private func evictionCandidate(inSetStartingAt firstIndex: Int) -> Int {
+        var (best, bestTime) = (firstIndex, UInt64.max)
+        for entry in firstIndex..<firstIndex + Self.bucketsPerHashTableSet {
+            let time = (self.bucketFullTimes + entry).pointee.load(ordering: .relaxed)
             if time < bestTime { (best, bestTime) = (entry, time) }
         }
         return best

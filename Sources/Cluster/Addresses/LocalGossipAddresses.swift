@@ -4,16 +4,16 @@ import NIOCore
 
 /// This node's bound and advertised gossip addresses.
 struct LocalGossipAddresses: Sendable {
-    /// The address bound to, with its port.
-    let bound: SocketAddress
+    /// The address and port to which the gossip socket is bound.
+    let boundAddress: SocketAddress
     /// The address at which others reach this node.
-    let advertised: PeerAddress
+    let advertisedAddress: PeerAddress
     /// The advertised address of the other IP version, if any.
-    let secondary: PeerAddress?
-    /// Why ``advertised`` was chosen.
+    let secondaryAdvertisedAddress: PeerAddress?
+    /// Why ``advertisedAddress`` was chosen.
     let selectionReason: SelectionReason
 
-    /// The reasons to choose an address, from the weakest to the strongest.
+    /// Why an address was chosen to be advertised, from lowest to highest priority.
     enum SelectionReason: Comparable {
         /// The source address of the default route, or the fallback on a host without a network.
         case defaultRoute
@@ -34,18 +34,18 @@ struct LocalGossipAddresses: Sendable {
         seeds: [PeerAddress],
         isOnThisHost: (PeerAddress) -> Bool = { $0.isLoopback }
     ) {
-        self.bound = bound
+        self.boundAddress = bound
         let port = UInt16(clamping: bound.port ?? 0)
         if let advertise {
             guard let address = Self.withPort(advertise, port) else { return nil }
-            self.advertised = address
-            self.secondary = nil
+            self.advertisedAddress = address
+            self.secondaryAdvertisedAddress = nil
             self.selectionReason = .configured
             return
         }
         if let address = PeerAddress(bound), !address.isUnspecified {
-            self.advertised = address
-            self.secondary = nil
+            self.advertisedAddress = address
+            self.secondaryAdvertisedAddress = nil
             self.selectionReason = .configured
             return
         }
@@ -54,62 +54,73 @@ struct LocalGossipAddresses: Sendable {
             Self.sourceAddresses(towards: seeds, port: port, isIPv4: isIPv4).first { !$0.isLoopback }
         }
         if let address = sources(seeds.filter { !isOnThisHost($0) }) {
-            self.advertised = address
+            self.advertisedAddress = address
             self.selectionReason = .routeToSeed
         } else if let address = sources(seeds.filter(isOnThisHost)) {
-            self.advertised = address
+            self.advertisedAddress = address
             self.selectionReason = .localSeed
-        } else if let address = Self.defaultRouteSource(port: port, isIPv4: isIPv4) {
-            self.advertised = address
+        } else if let address = Self.defaultRouteSourceAddress(port: port, isIPv4: isIPv4) {
+            self.advertisedAddress = address
             self.selectionReason = .defaultRoute
         } else {
             return nil
         }
-        guard !isIPv4, !self.advertised.isLoopback else {
-            self.secondary = nil
+        guard !isIPv4, !self.advertisedAddress.isLoopback else {
+            self.secondaryAdvertisedAddress = nil
             return
         }
-        let isFirstIPv4 = self.advertised.isIPv4
+        let isFirstIPv4 = self.advertisedAddress.isIPv4
         let others = seeds.filter { !isOnThisHost($0) && $0.isIPv4 != isFirstIPv4 }
-        self.secondary =
+        self.secondaryAdvertisedAddress =
             Self.sourceAddresses(towards: others, port: port, isIPv4: false).first { !$0.isLoopback && !$0.isLinkLocal }
-            ?? HostAddress.otherFamilyAddress(of: self.advertised, among: HostAddress.all())
+            ?? HostInterfaceAddress.otherFamilyAddress(of: self.advertisedAddress, among: HostInterfaceAddress.all())
     }
 
-    init(bound: SocketAddress, advertised: PeerAddress, secondary: PeerAddress? = nil, selectionReason: SelectionReason)
-    {
-        self.bound = bound
-        self.advertised = advertised
-        self.secondary = secondary
+    init(
+        bound: SocketAddress,
+        advertised: PeerAddress,
+        secondaryAdvertised: PeerAddress? = nil,
+        selectionReason: SelectionReason
+    ) {
+        self.boundAddress = bound
+        self.advertisedAddress = advertised
+        self.secondaryAdvertisedAddress = secondaryAdvertised
         self.selectionReason = selectionReason
     }
 
-    /// All addresses to advertise; older releases know the first only.
-    var allAdvertised: [PeerAddress] { [self.advertised] + [self.secondary].compactMap { $0 } }
+    /// All gossip addresses to advertise, the primary first; members on older releases use only the primary.
+    var allAdvertisedAddresses: [PeerAddress] {
+        [self.advertisedAddress] + [self.secondaryAdvertisedAddress].compactMap { $0 }
+    }
 
     /// The advertised addresses, formatted for display.
-    var displayString: String { self.allAdvertised.map(\.displayString).joined(separator: ", ") }
+    var displayString: String { self.allAdvertisedAddresses.map(\.displayString).joined(separator: ", ") }
 
     /// The IP versions that the socket can send to.
     var ipVersions: IPVersions {
-        guard let bound = PeerAddress(self.bound) else { return [] }
-        if self.bound.protocol == .inet6, bound.isUnspecified { return .all }
+        guard let bound = PeerAddress(self.boundAddress) else { return [] }
+        if self.boundAddress.protocol == .inet6, bound.isUnspecified { return .all }
         return bound.isIPv4 ? .v4 : .v6
     }
 
     /// Merges these newly chosen addresses with the previous ones, which are kept while still valid.
     ///
     /// A host may have several suitable addresses, and members should not flap between them.
-    func preferringPrevious(_ before: LocalGossipAddresses, hostAddresses: Set<[UInt8]>) -> LocalGossipAddresses {
-        let isLost = before.isAdvertisedAddressUnusable(among: hostAddresses)
+    func preferringPrevious(_ previous: LocalGossipAddresses, hostAddresses: Set<[UInt8]>) -> LocalGossipAddresses {
+        let isLost = previous.isAdvertisedAddressUnusable(among: hostAddresses)
         let first =
-            (isLost ? self.advertised.isLoopback : self.selectionReason <= before.selectionReason) ? before : self
+            (isLost ? self.advertisedAddress.isLoopback : self.selectionReason <= previous.selectionReason)
+            ? previous : self
         // The secondary advertised address must have a different IP version from the primary one.
-        let kept = [before.secondary, before.advertised].compactMap { $0 }.filter { hostAddresses.contains($0.bytes) }
+        let kept = [previous.secondaryAdvertisedAddress, previous.advertisedAddress].compactMap { $0 }.filter {
+            hostAddresses.contains($0.bytes)
+        }
         return LocalGossipAddresses(
-            bound: self.bound,
-            advertised: first.advertised,
-            secondary: (kept + self.allAdvertised).first { $0.isIPv4 != first.advertised.isIPv4 && !$0.isLoopback },
+            bound: self.boundAddress,
+            advertised: first.advertisedAddress,
+            secondaryAdvertised: (kept + self.allAdvertisedAddresses).first {
+                $0.isIPv4 != first.advertisedAddress.isIPv4 && !$0.isLoopback
+            },
             selectionReason: first.selectionReason
         )
     }
@@ -117,28 +128,29 @@ struct LocalGossipAddresses: Sendable {
     /// Whether the primary advertised address is no longer assigned to this host, or is loopback and so unreachable
     /// from other hosts.
     func isAdvertisedAddressUnusable(among hostAddresses: Set<[UInt8]>) -> Bool {
-        self.advertised.isLoopback || !hostAddresses.isEmpty && !hostAddresses.contains(self.advertised.bytes)
+        self.advertisedAddress.isLoopback
+            || !hostAddresses.isEmpty && !hostAddresses.contains(self.advertisedAddress.bytes)
     }
 
     /// Whether the socket is bound to all of this host's addresses.
-    private var isWildcard: Bool { PeerAddress(self.bound)?.isUnspecified ?? true }
+    private var isBoundToWildcard: Bool { PeerAddress(self.boundAddress)?.isUnspecified ?? true }
 
     /// Whether an address can be sent to from the socket.
     func canReach(_ address: PeerAddress) -> Bool { self.ipVersions.canReach(address) }
 
     /// The address to pass to the socket for sending to a member; nil when the socket cannot reach it.
-    func destination(_ address: PeerAddress) -> SocketAddress? {
+    func socketAddress(forSendingTo address: PeerAddress) -> SocketAddress? {
         guard !address.isUnspecified, self.canReach(address) else { return nil }
-        return self.bound.protocol == .inet6 ? address.mappedSocketAddress : address.socketAddress
+        return self.boundAddress.protocol == .inet6 ? address.dualStackSocketAddress : address.socketAddress
     }
 
     func isLocal(_ address: PeerAddress, hostAddresses: Set<[UInt8]>) -> Bool {
-        if self.allAdvertised.contains(address) || address == PeerAddress(self.bound) { return true }
-        guard self.isWildcard, self.bound.port == Int(address.port) else { return false }
+        if self.allAdvertisedAddresses.contains(address) || address == PeerAddress(self.boundAddress) { return true }
+        guard self.isBoundToWildcard, self.boundAddress.port == Int(address.port) else { return false }
         return address.isLoopback || hostAddresses.contains(address.bytes)
     }
 
-    static func hostAddresses() -> Set<[UInt8]> { Set(HostAddress.all().map(\.bytes)) }
+    static func hostAddresses() -> Set<[UInt8]> { Set(HostInterfaceAddress.all().map(\.bytes)) }
 
     private static func withPort(_ address: SocketAddress, _ port: UInt16) -> PeerAddress? {
         var address = address
@@ -147,8 +159,9 @@ struct LocalGossipAddresses: Sendable {
     }
 
     /// The source address of the default route; the loopback address on a host without any network.
-    private static func defaultRouteSource(port: UInt16, isIPv4: Bool) -> PeerAddress? {
-        // Addresses reserved for documentation (RFC 5737, RFC 3849): the default route leads there, and nothing is sent to them.
+    private static func defaultRouteSourceAddress(port: UInt16, isIPv4: Bool) -> PeerAddress? {
+        // Use documentation addresses (RFC 5737, RFC 3849) as destinations, since they match only the default route. No
+        // packet is sent.
         let elsewhere = [
             PeerAddress(bytes: [192, 0, 2, 1], port: 1),
             PeerAddress(bytes: [0x20, 0x01, 0x0D, 0xB8] + [UInt8](repeating: 0, count: 11) + [1], port: 1),

@@ -23,7 +23,7 @@ extension PeerAddress {
 
     var isIPv4: Bool { self.bytes.count == 4 }
 
-    /// Whether it is the unspecified address, which no node can have.
+    /// Whether this is the unspecified address (`0.0.0.0` or `::`), which no node can have.
     var isUnspecified: Bool { self.bytes.allSatisfy { $0 == 0 } }
 
     /// Whether it is a link-local address, which is valid on one network link only.
@@ -32,7 +32,7 @@ extension PeerAddress {
             ? self.bytes[0] == 169 && self.bytes[1] == 254 : self.bytes[0] == 0xFE && self.bytes[1] & 0xC0 == 0x80
     }
 
-    /// The socket address in this address's own family.
+    /// The equivalent `SocketAddress`, without mapping IPv4 to IPv6.
     var socketAddress: SocketAddress {
         if self.isIPv4 {
             var address = sockaddr_in()
@@ -41,13 +41,17 @@ extension PeerAddress {
             withUnsafeMutableBytes(of: &address.sin_addr) { $0.copyBytes(from: self.bytes) }
             return SocketAddress(address)
         }
-        return Self.v6(self.bytes, port: self.port, scope: self.scope)
+        return Self.makeIPv6SocketAddress(self.bytes, port: self.port, scope: self.scope)
     }
 
-    /// The address for an IPv6 socket that is open to both families: an IPv4 address is mapped.
-    var mappedSocketAddress: SocketAddress {
+    /// The destination address for a dual-stack socket, with IPv4 converted to an IPv4-mapped IPv6 address.
+    var dualStackSocketAddress: SocketAddress {
         guard self.isIPv4 else { return self.socketAddress }
-        return Self.v6([UInt8](repeating: 0, count: 10) + [0xFF, 0xFF] + self.bytes, port: self.port, scope: 0)
+        return Self.makeIPv6SocketAddress(
+            [UInt8](repeating: 0, count: 10) + [0xFF, 0xFF] + self.bytes,
+            port: self.port,
+            scope: 0
+        )
     }
 
     /// The address formatted for display.
@@ -55,7 +59,7 @@ extension PeerAddress {
         self.socketAddress.displayString
     }
 
-    private static func v6(_ bytes: [UInt8], port: UInt16, scope: UInt32) -> SocketAddress {
+    private static func makeIPv6SocketAddress(_ bytes: [UInt8], port: UInt16, scope: UInt32) -> SocketAddress {
         var address = sockaddr_in6()
         address.sin6_family = sa_family_t(AF_INET6)
         address.sin6_port = port.bigEndian

@@ -8,9 +8,9 @@ struct SeedDiagnostics {
         case noResponse
         /// The seed uses a key that this node does not have.
         case keyMismatch
-        /// The seed uses this node's key, but its packets fail authentication.
+        /// The seed has this node's key, but its packets fail authentication, which indicates a different cluster name.
         case clusterMismatch
-        /// TCP connections fail.
+        /// TCP connections to the seed fail.
         case unreachable
         /// The seed accepts connections but sends nothing.
         case timedOut
@@ -20,7 +20,7 @@ struct SeedDiagnostics {
         case ipVersionMismatch
 
         /// The problem that a dropped packet or frame indicates about its sender, if any.
-        init?(_ reason: PacketDropReason, _ transport: TrafficCount.Transport) {
+        init?(_ reason: PacketDropReason, _ transport: GossipTrafficCount.Transport) {
             switch reason {
             case .unknownKey, .unsealed: self = .keyMismatch
             case .badSeal: self = .clusterMismatch
@@ -30,7 +30,7 @@ struct SeedDiagnostics {
         }
     }
 
-    /// How long attempts must keep failing before they are reported.
+    /// How long attempts to contact a seed must keep failing before the problem is reported.
     let gracePeriod: Duration
 
     private struct FailureRecord {
@@ -54,7 +54,7 @@ struct SeedDiagnostics {
             return failuresByAddress[address] = FailureRecord(problem: problem, firstFailedAt: now, lastFailedAt: now)
         }
         contact.lastFailedAt = now
-        // A key or cluster mismatch is more specific than a missing response.
+        // Do not overwrite a known key or cluster name mismatch with the less specific "no response".
         let isLessSpecific =
             problem == .noResponse && (contact.problem == .keyMismatch || contact.problem == .clusterMismatch)
         if !isLessSpecific { contact.problem = problem }
@@ -66,7 +66,7 @@ struct SeedDiagnostics {
         for address in failuresByAddress.keys where isLive(address) { failuresByAddress[address] = nil }
     }
 
-    /// The problem at an address, if it has outlasted the grace period.
+    /// Returns why the seed at this address cannot be contacted; nil unless it has been failing for the whole grace period.
     func problem(at address: PeerAddress) -> Problem? {
         failuresByAddress[address].flatMap { $0.lastFailedAt - $0.firstFailedAt >= self.gracePeriod ? $0.problem : nil }
     }

@@ -3,11 +3,11 @@ import Logging
 
 /// Determines and logs why seeds have not joined.
 final class SeedProblemReporter {
-    /// The latest view, which shows the seeds that have joined.
+    /// The latest cluster view, which shows the seeds that have joined.
     var view: ClusterView?
-    /// This node's instance number on its host.
-    var instance: Int
-    private let monitor: AddressMonitor
+    /// This node's number among the Apus instances on its host.
+    var localInstanceNumber: Int
+    private let addressMonitor: GossipAddressMonitor
     private let settings: ClusterSettings
     private let logger: Logger
     /// The number of connections that were closed without a response, by member address.
@@ -16,16 +16,17 @@ final class SeedProblemReporter {
     /// The seed problems that were last logged.
     private var loggedSeedProblems: [ClusterReport.Problem] = []
 
-    init(_ monitor: AddressMonitor, settings: ClusterSettings, logger: Logger) {
-        (self.monitor, self.settings, self.logger) = (monitor, settings, logger)
-        self.instance = Int(settings.metadata.instance)
+    init(_ monitor: GossipAddressMonitor, settings: ClusterSettings, logger: Logger) {
+        (self.addressMonitor, self.settings, self.logger) = (monitor, settings, logger)
+        self.localInstanceNumber = Int(settings.metadata.instance)
         self.seedDiagnostics = SeedDiagnostics(gracePeriod: settings.seedLookupOptions.gracePeriod)
     }
 
-    /// Warns that a member accepts requests but never responds, probably because it cannot decrypt them.
+    /// Counts a request that got no response, and warns that the member probably cannot decrypt this node's requests.
     ///
-    /// Logged once until a member responds, and not for the first request, since the other node may still be starting.
-    func recordMissingResponse(by address: PeerAddress, keyID: String?) {
+    /// The first failure is ignored, since the member may still be starting. The warning is not repeated until a member
+    /// has responded.
+    func recordMissingResponse(from address: PeerAddress, keyID: String?) {
         self.missingResponseCounts[address, default: 0] += 1
         guard self.missingResponseCounts[address] == 2, self.missingResponseCounts.values.count(where: { $0 >= 2 }) == 1
         else {
@@ -44,12 +45,12 @@ final class SeedProblemReporter {
     }
 
     /// Records that another member has responded.
-    func recordResponse() { self.missingResponseCounts = [:] }
+    func resetMissingResponseCounts() { self.missingResponseCounts = [:] }
 
-    /// Records how an exchange with a possible seed ended.
-    func record(_ end: OutboundExchange.Outcome, hasValidResponse: Bool, at address: PeerAddress) {
-        switch end {
-        // The drop reason has already been recorded.
+    /// Records the outcome of a gossip TCP request to an address that may belong to a seed.
+    func record(_ outcome: OutboundGossipHandler.Outcome, hasValidResponse: Bool, at address: PeerAddress) {
+        switch outcome {
+        // Record only success here. For an invalid response, the reason was recorded when it was dropped.
         case .responded, .dropped: if hasValidResponse { self.recordSeedContact(nil, at: address) }
         case .noResponse: self.recordSeedContact(.noResponse, at: address)
         case .timeout(isConnected: true): self.recordSeedContact(.timedOut, at: address)
@@ -62,17 +63,19 @@ final class SeedProblemReporter {
     /// Nil means success.
     func recordSeedContact(_ problem: SeedDiagnostics.Problem?, at address: PeerAddress) {
         // Track only seed addresses: source addresses can be spoofed, and only seed problems are reported.
-        guard let seed = self.monitor.seeds.resolvedAddresses.first(where: address.isSameEndpoint) else { return }
+        guard let seed = self.addressMonitor.seeds.resolvedAddresses.first(where: address.isSameEndpoint) else {
+            return
+        }
         self.seedDiagnostics.record(problem, at: seed, now: .uptime)
     }
 
-    /// The seeds that have not joined, with the reasons.
+    /// The seeds that have not joined the cluster, with the reasons.
     ///
-    /// A name may resolve to several nodes. While one is a member, the others may be starting or gone, so only key and
-    /// cluster mismatches are reported.
-    var missingSeeds: [ClusterReport.Problem] {
-        self.monitor.seeds.all.flatMap { seed, addresses, failure -> [ClusterReport.Problem] in
-            let name = Self.name(of: seed)
+    /// A seed's host name may resolve to several nodes. If one of them has joined, the others may just be starting or
+    /// gone, so they are reported only for a wrong key or cluster name.
+    var failingSeeds: [ClusterReport.Problem] {
+        self.addressMonitor.seeds.lookupResultsBySeed.flatMap { seed, addresses, failure -> [ClusterReport.Problem] in
+            let name = Self.hostAndPort(of: seed)
             if let failure {
                 guard Duration.uptime - failure.firstFailedAt >= self.seedDiagnostics.gracePeriod else { return [] }
                 let text =
@@ -90,32 +93,35 @@ final class SeedProblemReporter {
         }
     }
 
-    private static func name(of seed: ClusterSettings.Seed) -> String {
+    private static func hostAndPort(of seed: ClusterSettings.Seed) -> String {
         seed.host.contains(":") ? "[\(seed.host)]:\(seed.port)" : "\(seed.host):\(seed.port)"
     }
 
     /// The problem at a seed address, or nil if none is known or a live member is there.
     private func seedProblem(at address: PeerAddress) -> SeedDiagnostics.Problem? {
-        let isReachable = self.monitor.addresses?.canReach(address) ?? true
+        let isReachable = self.addressMonitor.addresses?.canReach(address) ?? true
         guard let problem = isReachable ? self.seedDiagnostics.problem(at: address) : .ipVersionMismatch,
-            !self.hasLiveMember(address)
+            !self.hasLiveMember(at: address)
         else { return nil }
-        // Instances on one host list each other as seeds, and not all of them need to be running.
+        // Do not report a stopped Apus instance on this host: instances list each other as seeds, but not all need to be running.
         let isStoppedLocalInstance =
-            problem == .unreachable && self.instance > 0 && self.monitor.seeds.isOnThisHost(address)
+            problem == .unreachable && self.localInstanceNumber > 0 && self.addressMonitor.seeds.isOnThisHost(address)
         return isStoppedLocalInstance ? nil : problem
     }
 
-    private func hasLiveMember(_ address: PeerAddress) -> Bool {
-        self.view?.liveMembers.contains { ([$0.address] + $0.otherAddresses).contains(where: address.isSameEndpoint) }
+    private func hasLiveMember(at address: PeerAddress) -> Bool {
+        self.view?.liveMembers.contains {
+            ([$0.address] + $0.alternateAddresses).contains(where: address.isSameEndpoint)
+        }
             ?? false
     }
 
     /// Logs changes in the set of missing seeds.
     func logSeedChanges() {
-        // A problem from before a seed joined must not be blamed for a later outage.
+        // Clear the recorded errors of seeds that have joined, so that they are not reported as the cause of a later
+        // outage.
         self.seedDiagnostics.clearProblems(where: self.hasLiveMember)
-        let missing = self.missingSeeds
+        let missing = self.failingSeeds
         guard missing != self.loggedSeedProblems else { return }
         for seed in missing where !self.loggedSeedProblems.contains(seed) {
             self.logger.warning(
@@ -123,8 +129,9 @@ final class SeedProblemReporter {
                 metadata: ["seed": "\(seed.name)"]
             )
         }
-        for (seed, addresses, _) in self.monitor.seeds.all where addresses.contains(where: self.hasLiveMember) {
-            let name = Self.name(of: seed)
+        for (seed, addresses, _) in self.addressMonitor.seeds.lookupResultsBySeed
+        where addresses.contains(where: self.hasLiveMember) {
+            let name = Self.hostAndPort(of: seed)
             guard self.loggedSeedProblems.contains(where: { $0.name == name }),
                 !missing.contains(where: { $0.name == name })
             else { continue }

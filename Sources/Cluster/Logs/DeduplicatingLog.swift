@@ -5,34 +5,34 @@ import Logging
 ///
 /// An ongoing error thus produces two lines, and a packet flood cannot fill the disk.
 struct DeduplicatingLog {
-    /// An error counts as resolved after this long.
+    /// How long an error must not recur before it counts as resolved.
     ///
-    /// Most ongoing errors recur every few seconds, and failed lookups every 30.
+    /// Most ongoing errors recur every few seconds, and failed DNS lookups every 30 seconds.
     static let quietPeriod = Duration.seconds(60)
     /// An ongoing error is logged again after this time.
     static let reminderInterval = Duration.seconds(3_600)
-    /// The number of packet sources that are logged separately; all others share lines.
-    static let maxSources = 16
+    /// The maximum number of source addresses whose dropped packets are logged separately; the rest are aggregated.
+    static let maxSourceAddresses = 16
 
     enum Kind: Hashable {
         /// A packet or frame from this address was dropped.
-        case dropped(PacketDropReason, TrafficCount.Transport, source: [UInt8])
+        case dropped(PacketDropReason, GossipTrafficCount.Transport, source: [UInt8])
         /// A connection was refused, broke, or took too long.
-        case connection(TrafficCounters.Outcome)
-        /// The kernel refused to send.
+        case connection(GossipTrafficCounters.Outcome)
+        /// The kernel rejected an outgoing gossip packet.
         case sendFailed
-        /// A name could not be looked up.
+        /// A seed's host name could not be resolved.
         case lookup
-        /// The socket's address cannot reach any seed.
+        /// No seed is reachable from the address to which the gossip socket is bound.
         case seedsUnreachable
-        /// Overrides could not be saved.
+        /// Backend overrides could not be saved to disk.
         case persistence
-        /// Gossip restarted with a later epoch, or could not because no later epoch is valid.
+        /// Gossip restarted with a later epoch (the node's announced start time), or failed to because the epoch is at its maximum.
         case epochChange
         case socket
     }
 
-    private struct Line {
+    private struct DeduplicatedMessage {
         var loggedAt: Duration
         var lastOccurredAt: Duration
         var suppressedCount = 0
@@ -41,7 +41,7 @@ struct DeduplicatingLog {
     }
 
     private let logger: Logger
-    private var lines: [Kind: Line] = [:]
+    private var messagesByKind: [Kind: DeduplicatedMessage] = [:]
 
     init(_ logger: Logger) {
         self.logger = logger
@@ -56,20 +56,25 @@ struct DeduplicatingLog {
         now: Duration
     ) {
         let kind = self.deduplicationKey(kind)
-        if let line = self.lines[kind], now - line.loggedAt < Self.reminderInterval,
+        if let line = self.messagesByKind[kind], now - line.loggedAt < Self.reminderInterval,
             now - line.lastOccurredAt < Self.quietPeriod
         {
-            self.lines[kind]?.lastOccurredAt = now
-            self.lines[kind]?.suppressedCount += 1
+            self.messagesByKind[kind]?.lastOccurredAt = now
+            self.messagesByKind[kind]?.suppressedCount += 1
             return
         }
-        let suppressed = self.lines[kind]?.suppressedCount ?? 0
-        self.logger.log(level: level, message, metadata: Self.add(suppressed, to: metadata))
-        self.lines[kind] = Line(loggedAt: now, lastOccurredAt: now, message: message, metadata: metadata)
+        let suppressed = self.messagesByKind[kind]?.suppressedCount ?? 0
+        self.logger.log(level: level, message, metadata: Self.addingSuppressedCount(suppressed, to: metadata))
+        self.messagesByKind[kind] = DeduplicatedMessage(
+            loggedAt: now,
+            lastOccurredAt: now,
+            message: message,
+            metadata: metadata
+        )
     }
 
     /// Logs a failure to save backend overrides to disk.
-    mutating func logSaveFailure(_ reason: String, now: Duration) {
+    mutating func logOverrideSaveFailure(_ reason: String, now: Duration) {
         self.write(
             .persistence,
             .error,
@@ -79,25 +84,30 @@ struct DeduplicatingLog {
         )
     }
 
-    /// Logs the errors that have stopped, with their suppressed counts.
+    /// Logs a summary of each repeated error that has stopped occurring, with the number of suppressed messages.
     mutating func flush(now: Duration) {
-        for (kind, line) in self.lines where now - line.lastOccurredAt >= Self.quietPeriod {
-            self.lines[kind] = nil
+        for (kind, line) in self.messagesByKind where now - line.lastOccurredAt >= Self.quietPeriod {
+            self.messagesByKind[kind] = nil
             guard line.suppressedCount > 0 else { continue }
-            self.logger.notice("resolved: \(line.message)", metadata: Self.add(line.suppressedCount, to: line.metadata))
+            self.logger.notice(
+                "resolved: \(line.message)",
+                metadata: Self.addingSuppressedCount(line.suppressedCount, to: line.metadata)
+            )
         }
     }
 
     /// The key under which a log message is deduplicated.
     ///
-    /// It omits the source address once ``maxSources`` is reached.
+    /// It omits the source address once ``maxSourceAddresses`` is reached.
     private func deduplicationKey(_ kind: Kind) -> Kind {
-        guard case .dropped(let dropReason, let transport, _) = kind, self.lines[kind] == nil else { return kind }
-        let sources = self.lines.keys.count { if case .dropped = $0 { true } else { false } }
-        return sources < Self.maxSources ? kind : .dropped(dropReason, transport, source: [])
+        guard case .dropped(let dropReason, let transport, _) = kind, self.messagesByKind[kind] == nil else {
+            return kind
+        }
+        let sources = self.messagesByKind.keys.count { if case .dropped = $0 { true } else { false } }
+        return sources < Self.maxSourceAddresses ? kind : .dropped(dropReason, transport, source: [])
     }
 
-    private static func add(_ suppressed: Int, to metadata: Logger.Metadata) -> Logger.Metadata {
+    private static func addingSuppressedCount(_ suppressed: Int, to metadata: Logger.Metadata) -> Logger.Metadata {
         suppressed > 0 ? metadata.merging(["suppressed": "\(suppressed)"]) { $1 } : metadata
     }
 }

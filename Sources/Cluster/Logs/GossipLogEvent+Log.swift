@@ -37,7 +37,7 @@ extension GossipLogEvent {
                 metadata: ["advertise": "\(address.displayString)"]
             )
         case .blocked(let failure, let member, let isEverywhere):
-            logger.warning(failure.explanation(isEverywhere: isEverywhere), metadata: member.logMetadata)
+            logger.warning(failure.explanation(affectsAllMembers: isEverywhere), metadata: member.logMetadata)
         case .unblocked(let failure, let member):
             logger.notice(failure.recoveryMessage, metadata: member.logMetadata)
         case .inboundTCPBlocked(let member):
@@ -58,7 +58,30 @@ extension GossipLogEvent {
                 metadata: member.logMetadata
             )
         case .limitReached(let limit):
-            logger.warning("cluster limit reached: some data was dropped", metadata: ["limit": "\(limit)"])
+            logger.warning(
+                "gossip limit exceeded: some cluster data was dropped",
+                metadata: ["limit": "\(limit.rawValue)", "remedy": "\(limit.remedy)"]
+            )
+        case .clockSkew(let member):
+            logger.warning(
+                "member's clock is ahead of this node's clock",
+                metadata: ["member": "\(member)", "remedy": "synchronize the hosts' clocks with NTP"]
+            )
+        }
+    }
+}
+
+extension GossipProtocolLimit {
+    /// The advice to log when the limit is exceeded.
+    fileprivate var remedy: String {
+        switch self {
+        case .members: "run fewer nodes, or split the cluster"
+        case .overrides: "clear unused overrides with 'apus overrides remove'"
+        case .additions: "copy the backends added at run time into the configuration, then run 'apus overrides remove'"
+        case .nameLength: "shorten the name of the pool or backend"
+        case .healthReports: "check fewer backends, or add nodes to share the health checks"
+        case .relayedLoad: "use fewer backends, or split the cluster"
+        case .transferSize: "use fewer backends and overrides, or split the cluster"
         }
     }
 }

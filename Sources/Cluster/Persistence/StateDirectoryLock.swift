@@ -17,7 +17,7 @@ final class StateDirectoryLock: Sendable {
     /// Takes a shared lock on the directory, using blocking I/O.
     ///
     /// - Returns: Whether another running node already uses the directory. False if the system cannot tell.
-    func acquire() -> Bool {
+    func acquireAndDetectOtherNodes() -> Bool {
         self.release()
         let descriptor = open(self.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard descriptor >= 0 else { return false }

@@ -9,7 +9,7 @@ package struct ClusterReport: Sendable {
         package var address: String
         package var metadata: MemberMetadata
         package var isTCPOnly: Bool
-        /// The member's ``GossipProtocol`` number, or nil until it announces one.
+        /// The member's gossip protocol version, or nil until it announces one.
         package var protocolNumber: UInt8?
         /// The time since the member's last message.
         ///
@@ -17,12 +17,14 @@ package struct ClusterReport: Sendable {
         package var timeSinceLastSeen: Duration?
         /// The time since the member died or left, or nil while it is live.
         package var timeSinceGone: Duration?
-        /// The member's in-flight exchanges, from its last load report.
+        /// The member's in-flight request count, from its last load report.
         package var inFlight: Int
-        /// The member's open client connections from shared sockets, from its last load report.
+        /// The member's last reported number of open client connections on listening sockets that its host's instances share.
         package var connections: Int
-        /// The member's last reported counter of accepted connections; see ``LoadReport/accepted``.
-        package var accepted: Int
+        /// The member's last reported count of connections accepted from listening sockets that its host's instances share.
+        ///
+        /// The counter wraps around; 0 means that the member uses no shared socket.
+        package var acceptCounter: Int
         /// The member's backend selections per second over all pools, from its last load report.
         package var requestsPerSecond: Double
         /// Whether this member is the reporting node.
@@ -34,9 +36,9 @@ package struct ClusterReport: Sendable {
         /// The ``kind`` value for a seed whose host name does not resolve.
         static let unresolvedNameKind = "unknown_name"
         /// All kinds of seed problem.
-        package static let seedKinds = SeedDiagnostics.Problem.allCases.map(\.name) + [Self.unresolvedNameKind]
+        package static let seedProblemKinds = SeedDiagnostics.Problem.allCases.map(\.name) + [Self.unresolvedNameKind]
         /// All kinds of member connectivity problem.
-        package static let memberKinds = MemberLinkProblem.allCases.map(\.rawValue)
+        package static let memberProblemKinds = MemberConnectivityProblem.allCases.map(\.rawValue)
 
         /// The seed as configured (`HOST:PORT`), or the member's name.
         package var name: String
@@ -46,30 +48,30 @@ package struct ClusterReport: Sendable {
     }
 
     package var clusterName: String
-    /// The ID of the sealing key, or nil in insecure mode.
+    /// The ID of the key that encrypts outgoing gossip, or nil in insecure mode.
     package var keyID: String?
     /// Whether gossip traffic is neither encrypted nor authenticated.
     package var isInsecure: Bool { self.keyID == nil }
     /// Whether the node has joined the cluster.
     package var isJoined: Bool
     /// Whether there is no other live member, though seeds are configured.
-    package var isAlone: Bool
+    package var hasNoLivePeers: Bool
     /// Whether the node is alone despite having seeds on other hosts or seeds that do not resolve.
-    package var isIsolated: Bool
+    package var isIsolatedFromRemoteSeeds: Bool
     /// The seeds that have been failing for a while.
-    package var missingSeeds: [Problem]
+    package var failingSeeds: [Problem]
     /// The live members to which some traffic is blocked.
-    package var blockedMembers: [Problem]
-    /// The lowest protocol number of the node and all live members; see ``GossipProtocol``.
-    package var commonProtocol: UInt8
+    package var memberConnectivityProblems: [Problem]
+    /// The lowest gossip protocol version among all live members, including this node.
+    package var lowestGossipProtocolVersion: UInt8
     /// All known members, including this node, sorted by name.
     ///
     /// Empty before the service runs.
     package var members: [Member]
     /// The active backend overrides, sorted by pool, backend and property.
     package var overrides: [BackendOverride]
-    /// Received and sent traffic since the start; always the same entries, in the same order.
-    package var traffic: [TrafficCount]
+    /// Gossip traffic totals since startup, with one entry per direction, transport and outcome, in a fixed order.
+    package var traffic: [GossipTrafficCount]
     /// The number of senders for which replay protection state is kept.
-    package var trackedSenderCount: Int
+    package var replayProtectedSenderCount: Int
 }

@@ -20,7 +20,7 @@ final class GossipTimer: @unchecked Sendable {
         (self.eventLoop, self.onExpiry) = (eventLoop, onExpiry)
     }
 
-    /// Discards the requested time.
+    /// Cancels the requested wake-up.
     func cancel() { self.wakeAt = nil }
 
     func wake(at time: Duration) {

@@ -2,11 +2,11 @@ import Glibc
 import NIOCore
 import NIOPosix
 
-/// The UDP socket: read by a channel, written by system calls.
+/// The gossip UDP socket, which reads through a NIO channel but writes with direct system calls.
 ///
-/// A channel closes itself when the kernel refuses a single datagram, for example because one member's address has no route. With
-/// system calls a failure concerns only its datagram. Nothing is queued: what the kernel does not take at once is lost, as
-/// packets on the network can be.
+/// A channel closes itself when the kernel rejects a single datagram, for example because one member's address has no
+/// route. A failed system call affects only its datagram. Nothing is queued: a datagram that the kernel cannot accept
+/// at once is dropped.
 ///
 /// Confined to its event loop.
 final class GossipSocket: @unchecked Sendable {
@@ -28,9 +28,10 @@ final class GossipSocket: @unchecked Sendable {
 
     /// The number of datagrams read by one system call.
     private static let datagramsPerRead = 16
-    /// The buffer size for each datagram: more than any valid packet has, so that longer ones are recognized.
+    /// The receive buffer size per datagram; it exceeds the largest valid packet, so that oversized ones can be detected.
     private static let datagramBufferSize = 2_048
-    /// The socket receive buffer size, enough for the gossip of a full mesh while this process stalls for a second.
+    /// The socket receive buffer size in bytes, enough to hold the gossip from all members during a one-second process
+    /// stall.
     private static let receiveBufferSize: CInt = 1 << 20
 
     /// Opens and binds the socket, or throws ``Failure``.

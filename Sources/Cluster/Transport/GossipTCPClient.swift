@@ -6,48 +6,51 @@ import NIOPosix
 ///
 /// Confined to its event loop.
 final class GossipTCPClient {
-    /// The concurrency limit: the gossip machine's 16 exchanges, plus a join and a state transfer.
-    static let maxExchanges = 18
+    /// The default limit on concurrent gossip TCP requests.
+    ///
+    /// The gossip state machine issues up to 16 ordinary requests, plus one to join the cluster and one to synchronize
+    /// its state.
+    static let maxConcurrentRequests = 18
 
-    private let maxExchanges: Int
+    private let maxConcurrentRequests: Int
     private let eventLoop: any EventLoop
     private let maxFrameSize: Int
     private let timeout: TimeAmount
-    private var exchanges: [OutboundExchange] = []
+    private var exchanges: [OutboundGossipHandler] = []
 
     init(
-        maxExchanges: Int = GossipTCPClient.maxExchanges,
+        maxConcurrentRequests: Int = GossipTCPClient.maxConcurrentRequests,
         maxFrameSize: Int,
         timeout: TimeAmount,
         eventLoop: any EventLoop
     ) {
-        self.maxExchanges = maxExchanges
+        self.maxConcurrentRequests = maxConcurrentRequests
         self.maxFrameSize = maxFrameSize
         self.timeout = timeout
         self.eventLoop = eventLoop
     }
 
-    /// Starts an exchange.
+    /// Connects to a member, sends one gossip request and reads the response.
     ///
     /// - Parameters:
     ///   - address: The member's address.
-    ///   - request: The sealed request.
+    ///   - request: The encrypted request.
     ///   - timeout: The timeout, or nil for the default.
-    ///   - precheck: Returns a reason to drop the response, given its header.
+    ///   - validateResponseHeader: Returns a reason to drop the response, given its header.
     ///   - completion: Called once with the result, unless ``cancelAll()`` comes first.
-    /// - Returns: False if too many exchanges are in progress.
+    /// - Returns: False if too many requests are in progress.
     func startExchange(
         to address: SocketAddress,
         request: [UInt8],
         timeout: TimeAmount? = nil,
-        precheck: @escaping ([UInt8]) -> PacketDropReason?,
-        completion: @escaping (OutboundExchange.Outcome) -> Void
+        validateResponseHeader: @escaping ([UInt8]) -> PacketDropReason?,
+        completion: @escaping (OutboundGossipHandler.Outcome) -> Void
     ) -> Bool {
-        guard self.exchanges.count < self.maxExchanges else { return false }
-        let exchange = OutboundExchange(
+        guard self.exchanges.count < self.maxConcurrentRequests else { return false }
+        let exchange = OutboundGossipHandler(
             request: request,
-            frame: FrameBuffer(maxSize: self.maxFrameSize, headerSize: SealHeader.maxSize),
-            precheck: precheck
+            frame: GossipFrameDecoder(maxSize: self.maxFrameSize, headerSize: SealedMessageHeader.maxSize),
+            precheck: validateResponseHeader
         )
         exchange.completion = { [weak self, weak exchange] end in
             self?.exchanges.removeAll { $0 === exchange }
@@ -68,12 +71,12 @@ final class GossipTCPClient {
         return true
     }
 
-    /// Ends all exchanges and reports them as failed.
+    /// Ends all pending gossip TCP requests and reports them as failed.
     func failAll() {
         for exchange in self.exchanges { exchange.complete(.failed) }
     }
 
-    /// Ends all exchanges without calling their completions.
+    /// Aborts all pending gossip TCP requests without calling their completion handlers.
     func cancelAll() {
         let exchanges = self.exchanges
         self.exchanges = []

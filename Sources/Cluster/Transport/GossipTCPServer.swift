@@ -17,13 +17,13 @@ final class GossipTCPServer: @unchecked Sendable {
 
     struct Callbacks {
         /// Returns a reason to drop a request, given its header.
-        var precheck: ([UInt8]) -> PacketDropReason?
+        var validateHeader: ([UInt8]) -> PacketDropReason?
         /// Returns the response to a request, or nil to close the connection.
         var respond: ([UInt8], SocketAddress?) -> [UInt8]?
         /// Called when a request is dropped, with the reason, the peer address and the number of bytes read.
         var onRequestDropped: (PacketDropReason, SocketAddress?, Int) -> Void
         /// A connection ended without a request: refused, broken or timed out.
-        var onConnectionFailed: (TrafficCounters.Outcome, SocketAddress?, Int) -> Void
+        var onConnectionFailed: (GossipTrafficCounters.Outcome, SocketAddress?, Int) -> Void
         /// Reports whether a response was written, and its size.
         var onResponseWritten: (Bool, Int) -> Void
     }
@@ -34,7 +34,7 @@ final class GossipTCPServer: @unchecked Sendable {
     private let eventLoop: any EventLoop
     private var channel: (any Channel)?
     /// The open connections, the oldest first.
-    private var connections: [InboundExchange] = []
+    private var connections: [InboundGossipHandler] = []
     private var bufferedBytes = 0
 
     init(callbacks: Callbacks, maxFrameSize: Int, timeout: TimeAmount, eventLoop: any EventLoop) {
@@ -58,7 +58,7 @@ final class GossipTCPServer: @unchecked Sendable {
             bootstrap
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    try channel.pipeline.syncOperations.addHandler(InboundExchange(server: self))
+                    try channel.pipeline.syncOperations.addHandler(InboundGossipHandler(server: self))
                 }
             }
             .bind(to: address)
@@ -73,7 +73,7 @@ final class GossipTCPServer: @unchecked Sendable {
     }
 
     /// Registers a new connection, evicting an older one if the connection limit is reached.
-    func addConnection(_ connection: InboundExchange) {
+    func addConnection(_ connection: InboundGossipHandler) {
         self.connections.append(connection)
         guard self.connections.count > Self.maxConnections else { return }
         let index = self.connections.firstIndex { !$0.isResponding } ?? self.connections.count - 1
@@ -83,7 +83,7 @@ final class GossipTCPServer: @unchecked Sendable {
     }
 
     /// Removes a connection that has ended.
-    func removeConnection(_ connection: InboundExchange) {
+    func removeConnection(_ connection: InboundGossipHandler) {
         self.connections.removeAll { $0 === connection }
         self.bufferedBytes -= connection.bufferedBytes
     }
@@ -91,7 +91,7 @@ final class GossipTCPServer: @unchecked Sendable {
     /// Counts bytes of an incomplete request; if there are too many, closes the connection that holds the most.
     ///
     /// - Returns: Whether this connection may continue.
-    func reserveBufferBytes(_ count: Int, by connection: InboundExchange) -> Bool {
+    func reserveBufferBytes(_ count: Int, by connection: InboundGossipHandler) -> Bool {
         self.bufferedBytes += count
         while self.bufferedBytes > self.maxFrameSize * Self.maxBufferedFrames {
             let largest = self.connections.max { $0.bufferedBytes < $1.bufferedBytes }

@@ -18,56 +18,56 @@ final class GossipTransport: @unchecked Sendable {
     private let settings: ClusterSettings
     private let eventLoop: any EventLoop
     private let logger: Logger
-    private var sealer: PacketSealer
-    private var opener: PacketOpener
-    private var recorder: TrafficRecorder
+    private var encryptor: GossipPacketEncryptor
+    private var decryptor: GossipPacketDecryptor
+    private var trafficRecorder: GossipTrafficRecorder
     private(set) var socket: GossipSocket?
-    private lazy var server = self.makeTCPServer()
+    private lazy var tcpServer = self.makeTCPServer()
 
     init(
         _ local: MemberIdentity,
         settings: ClusterSettings,
-        security: ClusterSecurity,
+        security: GossipEncryptionMode,
         eventLoop: any EventLoop,
         logger: Logger
     ) {
         (self.settings, self.eventLoop, self.logger) = (settings, eventLoop, logger)
-        self.recorder = TrafficRecorder(logger: logger)
-        let maxTransfer = settings.gossip.maxTransferBytes
-        self.sealer = PacketSealer(
+        self.trafficRecorder = GossipTrafficRecorder(logger: logger)
+        let maxTransfer = settings.gossip.maxTCPPayloadBytes
+        self.encryptor = GossipPacketEncryptor(
             localIdentity: local,
             cluster: settings.clusterName,
             security: security,
-            maxTransfer: maxTransfer
+            maxTransferBytes: maxTransfer
         )
-        self.opener = PacketOpener(
+        self.decryptor = GossipPacketDecryptor(
             localIdentity: local,
             cluster: settings.clusterName,
             security: security,
-            maxTransfer: maxTransfer
+            maxTransferBytes: maxTransfer
         )
     }
 
     /// The ID of the key that encrypts messages, or nil in an insecure cluster.
-    var keyID: String? { self.sealer.keyID?.description }
-    var trackedSenderCount: Int { self.opener.senderCount }
-    var traffic: TrafficCounters { self.recorder.counters }
+    var keyID: String? { self.encryptor.keyID?.description }
+    var replayProtectedSenderCount: Int { self.decryptor.senderCount }
+    var traffic: GossipTrafficCounters { self.trafficRecorder.counters }
     private var isReceiving: Bool { self.delegate?.isReceiving == true }
 
-    /// Logs the failures that have stopped.
-    func flushLog() { self.recorder.flushLog() }
+    /// Logs a summary of each repeated transport error that has stopped occurring.
+    func flushLog() { self.trafficRecorder.flushLog() }
 
-    /// Continues under a new identity.
+    /// Switches the transport to a new member identity for this node.
     func restart(as local: MemberIdentity) {
-        self.sealer.restart(as: local)
-        self.opener.restart(as: local)
+        self.encryptor.switchIdentity(to: local)
+        self.decryptor.switchIdentity(to: local)
     }
 
     /// Replaces the cluster keys used to encrypt and decrypt gossip traffic.
     func replaceKeys(_ ring: KeyRing) {
-        let before = self.sealer.keyID
-        self.sealer.replaceKeys(ring)
-        self.opener.replaceKeys(ring)
+        let before = self.encryptor.keyID
+        self.encryptor.replaceKeys(ring)
+        self.decryptor.replaceKeys(ring)
         let metadata: Logger.Metadata = ["key_id": "\(ring.sealingKey.id)", "keys": "\(ring.keys.count)"]
         if before != ring.sealingKey.id {
             self.logger.notice("active cluster key changed", metadata: metadata)
@@ -76,9 +76,13 @@ final class GossipTransport: @unchecked Sendable {
         }
     }
 
-    private func drop(_ reason: PacketDropReason, _ transport: TrafficCount.Transport, source: PeerAddress?, bytes: Int)
-    {
-        self.recorder.drop(reason, transport, source: source, bytes: bytes)
+    private func dropMessage(
+        _ reason: PacketDropReason,
+        _ transport: GossipTrafficCount.Transport,
+        source: PeerAddress?,
+        bytes: Int
+    ) {
+        self.trafficRecorder.recordDrop(reason, transport, source: source, bytes: bytes)
         if let source, reason != .fromSelf { self.delegate?.droppedMessage(reason, transport, from: source) }
     }
 
@@ -87,26 +91,28 @@ final class GossipTransport: @unchecked Sendable {
     /// Opens both sockets on one address and port.
     ///
     /// - Returns: The address, with the port that the kernel chose.
-    func openSockets(at wanted: SocketAddress) -> EventLoopFuture<SocketAddress> {
-        self.openSockets(at: wanted, attemptsLeft: wanted.port == 0 ? Self.maxBindAttempts : 1)
+    func openSockets(at requestedAddress: SocketAddress) -> EventLoopFuture<SocketAddress> {
+        self.openSockets(at: requestedAddress, attemptsLeft: requestedAddress.port == 0 ? Self.maxBindAttempts : 1)
     }
 
-    private func openSockets(at wanted: SocketAddress, attemptsLeft: Int) -> EventLoopFuture<SocketAddress> {
+    private func openSockets(at requestedAddress: SocketAddress, attemptsLeft: Int) -> EventLoopFuture<SocketAddress> {
         let socket: GossipSocket
         do {
-            socket = try GossipSocket(binding: wanted)
+            socket = try GossipSocket(binding: requestedAddress)
         } catch {
-            return self.eventLoop.makeFailedFuture(ClusterError(binding: wanted, error))
+            return self.eventLoop.makeFailedFuture(ClusterError(binding: requestedAddress, error))
         }
         let address = socket.localAddress
         self.socket = socket
-        return self.server.listen(on: address).flatMap {
+        return self.tcpServer.listen(on: address).flatMap {
             socket.startReading(on: self.eventLoop) { DatagramHandler(transport: self) }
         }.map { address }.flatMapError { error in
             socket.close()
-            self.server.close()
-            guard attemptsLeft > 1 else { return self.eventLoop.makeFailedFuture(ClusterError(binding: wanted, error)) }
-            return self.openSockets(at: wanted, attemptsLeft: attemptsLeft - 1)
+            self.tcpServer.close()
+            guard attemptsLeft > 1 else {
+                return self.eventLoop.makeFailedFuture(ClusterError(binding: requestedAddress, error))
+            }
+            return self.openSockets(at: requestedAddress, attemptsLeft: attemptsLeft - 1)
         }
     }
 
@@ -116,7 +122,7 @@ final class GossipTransport: @unchecked Sendable {
             return
         }
         self.socket?.close()
-        self.recorder.socketFailed()
+        self.trafficRecorder.socketFailed()
         self.eventLoop.scheduleTask(in: Self.socketReopenDelay) {
             guard self.isReceiving else { return }
             guard let socket = try? GossipSocket(binding: address) else { return self.reopenSocket() }
@@ -128,7 +134,7 @@ final class GossipTransport: @unchecked Sendable {
     }
 
     func close() {
-        self.server.close()
+        self.tcpServer.close()
         self.socket?.close()
     }
 
@@ -138,39 +144,39 @@ final class GossipTransport: @unchecked Sendable {
         let count = datagram.data.readableBytes
         guard self.isReceiving, let source = PeerAddress(datagram.remoteAddress)
         else { return }
-        // A packet that is too long was truncated by the read, so it is not worth copying.
-        guard count <= PacketSealer.maxPacketSize else {
-            return self.drop(.oversized, .udp, source: source, bytes: count)
+        // Drop an oversized packet before copying its bytes, which the read may have truncated anyway.
+        guard count <= GossipPacketEncryptor.maxPacketSize else {
+            return self.dropMessage(.oversized, .udp, source: source, bytes: count)
         }
-        switch self.opener.openPacket(Array(datagram.data.readableBytesView), now: .uptime) {
+        switch self.decryptor.openPacket(Array(datagram.data.readableBytesView), now: .uptime) {
         case .opened(let payload, _, let mark):
-            self.recorder.counters.count(.in, .udp, .accepted, bytes: count)
+            self.trafficRecorder.counters.record(.in, .udp, .accepted, bytes: count)
             self.delegate?.receivedPacket(payload, from: mark.sender, at: source)
         case .superseded(let sender, let newest):
-            self.drop(.superseded, .udp, source: source, bytes: count)
-            self.delegate?.receivedStalePacket(from: sender, newest: newest, source: source, size: count)
+            self.dropMessage(.superseded, .udp, source: source, bytes: count)
+            self.delegate?.receivedStalePacket(from: sender, newestIdentity: newest, source: source, size: count)
         case .dropped(let reason):
-            self.drop(reason, .udp, source: source, bytes: count)
+            self.dropMessage(reason, .udp, source: source, bytes: count)
         }
     }
 
     func send(_ payload: [UInt8], to address: PeerAddress, from local: LocalGossipAddresses?) {
-        // The unspecified address is a placeholder for seeds that are not known yet (``SeedTable``).
+        // The unspecified address is a placeholder for seeds that are not known yet (``SeedAddressTable``).
         guard !address.isUnspecified else { return }
-        guard let target = local?.destination(address) else {
+        guard let target = local?.socketAddress(forSendingTo: address) else {
             // The socket does not support this address's IP version. The gossip state machine has already logged that.
-            return self.recorder.counters.count(.out, .udp, .failed, bytes: payload.count)
+            return self.trafficRecorder.counters.record(.out, .udp, .failed, bytes: payload.count)
         }
-        guard let packet = self.sealer.sealPacket(payload) else {
+        guard let packet = self.encryptor.sealPacket(payload) else {
             return self.sendFailed(to: address, errno: EMSGSIZE, bytes: payload.count)
         }
         let error = self.socket?.send(packet, to: target) ?? EBADF
         guard error == 0 else { return self.sendFailed(to: address, errno: error, bytes: packet.count) }
-        self.recorder.counters.count(.out, .udp, .sent, bytes: packet.count)
+        self.trafficRecorder.counters.record(.out, .udp, .sent, bytes: packet.count)
     }
 
     private func sendFailed(to address: PeerAddress, errno: CInt, bytes: Int) {
-        self.recorder.sendFailed(to: address, errno: errno, bytes: bytes)
+        self.trafficRecorder.sendFailed(to: address, errno: errno, bytes: bytes)
         self.delegate?.sendFailed(to: address)
     }
 
@@ -185,50 +191,54 @@ final class GossipTransport: @unchecked Sendable {
         client: GossipTCPClient,
         timeout: TimeAmount? = nil,
         countsRejection: Bool = true,
-        completion: @escaping @Sendable (OutboundExchange.Outcome, Response?) -> Void
+        completion: @escaping @Sendable (OutboundGossipHandler.Outcome, Response?) -> Void
     ) -> Bool {
-        guard let (request, messageID) = self.sealer.sealRequest(payload) else { return false }
+        guard let (request, messageID) = self.encryptor.sealRequest(payload) else { return false }
         let didStart = client.startExchange(
             to: address.socketAddress,
             request: request,
             timeout: timeout,
-            precheck: { [weak self] in self?.opener.validateFrameHeader($0, as: .response, respondingTo: messageID) },
+            validateResponseHeader: { [weak self] in
+                self?.decryptor.validateFrameHeader($0, as: .response, respondingTo: messageID)
+            },
             completion: { [weak self] in
-                completion($0, self?.response(of: $0, to: messageID, from: address, requestSize: request.count))
+                completion($0, self?.decryptResponse(in: $0, to: messageID, from: address, requestSize: request.count))
             }
         )
-        if !didStart, countsRejection { self.recorder.counters.count(.out, .tcp, .failed, bytes: request.count) }
+        if !didStart, countsRejection {
+            self.trafficRecorder.counters.record(.out, .tcp, .failed, bytes: request.count)
+        }
         return didStart
     }
 
     /// Decrypts an exchange's response and counts the traffic.
     ///
     /// Returns nil if there is no valid response.
-    private func response(
-        of end: OutboundExchange.Outcome,
+    private func decryptResponse(
+        in exchangeOutcome: OutboundGossipHandler.Outcome,
         to messageID: SealedMessageID,
         from address: PeerAddress,
         requestSize: Int
     ) -> Response? {
         var reply: Response?
-        switch end {
+        switch exchangeOutcome {
         case .responded(let frame):
-            self.recorder.counters.count(.out, .tcp, .sent, bytes: requestSize)
-            let opening = self.opener.openResponse(frame, to: messageID)
+            self.trafficRecorder.counters.record(.out, .tcp, .sent, bytes: requestSize)
+            let opening = self.decryptor.openResponse(frame, to: messageID)
             if case .opened(let payload, _, let messageID) = opening {
-                self.recorder.counters.count(.in, .tcp, .accepted, bytes: frame.count)
+                self.trafficRecorder.counters.record(.in, .tcp, .accepted, bytes: frame.count)
                 self.delegate?.receivedResponse(from: messageID.sender)
                 reply = (payload, messageID.sender)
             } else if let reason = opening.dropReason {
-                self.drop(reason, .tcp, source: address, bytes: frame.count)
+                self.dropMessage(reason, .tcp, source: address, bytes: frame.count)
             }
         case .dropped(let reason, let bytes):
-            self.recorder.counters.count(.out, .tcp, .sent, bytes: requestSize)
-            self.drop(reason, .tcp, source: address, bytes: bytes)
+            self.trafficRecorder.counters.record(.out, .tcp, .sent, bytes: requestSize)
+            self.dropMessage(reason, .tcp, source: address, bytes: bytes)
         case .failed, .noResponse:
-            self.recorder.counters.count(.out, .tcp, .failed, bytes: requestSize)
+            self.trafficRecorder.counters.record(.out, .tcp, .failed, bytes: requestSize)
         case .timeout:
-            self.recorder.counters.count(.out, .tcp, .timeout, bytes: requestSize)
+            self.trafficRecorder.counters.record(.out, .tcp, .timeout, bytes: requestSize)
         }
         return reply
     }
@@ -236,7 +246,7 @@ final class GossipTransport: @unchecked Sendable {
     /// The timeout for inbound gossip TCP connections.
     ///
     /// It exceeds the client's usual timeout, so that the client closes first.
-    var inboundConnectionTimeout: TimeAmount { TimeAmount(self.settings.gossip.exchangeTimeout * 2) }
+    var inboundConnectionTimeout: TimeAmount { TimeAmount(self.settings.gossip.tcpRequestTimeout * 2) }
 
     /// Creates the server that handles other members' requests; all of it runs on the event loop, so nothing may block.
     ///
@@ -244,34 +254,42 @@ final class GossipTransport: @unchecked Sendable {
     private func makeTCPServer() -> GossipTCPServer {
         GossipTCPServer(
             callbacks: GossipTCPServer.Callbacks(
-                precheck: { [weak self] in self?.opener.validateFrameHeader($0, as: .request, respondingTo: nil) },
-                respond: { [weak self] in self?.response($0, from: $1.flatMap { PeerAddress($0) }) },
+                validateHeader: { [weak self] in
+                    self?.decryptor.validateFrameHeader($0, as: .request, respondingTo: nil)
+                },
+                respond: { [weak self] in self?.respond(to: $0, from: $1.flatMap { PeerAddress($0) }) },
                 onRequestDropped: { [weak self] reason, source, bytes in
-                    self?.drop(reason, .tcp, source: source.flatMap { PeerAddress($0) }, bytes: bytes)
+                    self?.dropMessage(reason, .tcp, source: source.flatMap { PeerAddress($0) }, bytes: bytes)
                 },
                 onConnectionFailed: { [weak self] outcome, source, bytes in
-                    self?.recorder.connectionEnded(outcome, source: source.flatMap { PeerAddress($0) }, bytes: bytes)
+                    self?.trafficRecorder.recordIncompleteRequest(
+                        outcome,
+                        source: source.flatMap { PeerAddress($0) },
+                        bytes: bytes
+                    )
                 },
                 onResponseWritten: { [weak self] isWritten, bytes in
-                    self?.recorder.counters.count(.out, .tcp, isWritten ? .sent : .failed, bytes: bytes)
+                    self?.trafficRecorder.counters.record(.out, .tcp, isWritten ? .sent : .failed, bytes: bytes)
                 }
             ),
-            maxFrameSize: PacketSealer.maxFrameSize(maxTransfer: self.settings.gossip.maxTransferBytes),
+            maxFrameSize: GossipPacketEncryptor.maxFrameSize(maxTransferBytes: self.settings.gossip.maxTCPPayloadBytes),
             timeout: self.inboundConnectionTimeout,
             eventLoop: self.eventLoop
         )
     }
 
-    private func response(_ frame: [UInt8], from source: PeerAddress?) -> [UInt8]? {
+    private func respond(to requestFrame: [UInt8], from source: PeerAddress?) -> [UInt8]? {
         guard self.isReceiving else { return nil }
-        let opening = self.opener.openRequest(frame)
+        let opening = self.decryptor.openRequest(requestFrame)
         guard case .opened(let payload, _, let messageID) = opening else {
-            if let reason = opening.dropReason { self.drop(reason, .tcp, source: source, bytes: frame.count) }
+            if let reason = opening.dropReason {
+                self.dropMessage(reason, .tcp, source: source, bytes: requestFrame.count)
+            }
             return nil
         }
-        self.recorder.counters.count(.in, .tcp, .accepted, bytes: frame.count)
+        self.trafficRecorder.counters.record(.in, .tcp, .accepted, bytes: requestFrame.count)
         return self.delegate?.respond(to: payload, from: messageID.sender) {
-            self.sealer.sealResponse($0, to: messageID)
+            self.encryptor.sealResponse($0, to: messageID)
         }
     }
 }
@@ -294,7 +312,7 @@ private final class DatagramHandler: ChannelInboundHandler {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        // The error concerns a single datagram; after a fatal one the channel closes itself.
+        // Ignore the error: it affects only one datagram, and the channel closes itself after a fatal one.
     }
 }
 

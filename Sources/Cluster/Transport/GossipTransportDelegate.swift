@@ -6,11 +6,16 @@ protocol GossipTransportDelegate: AnyObject {
     var isReceiving: Bool { get }
 
     func receivedPacket(_ payload: [UInt8], from sender: MemberIdentity, at source: PeerAddress)
-    /// Handles a packet whose sender has an outdated epoch.
-    func receivedStalePacket(from sender: MemberIdentity, newest: MemberIdentity, source: PeerAddress, size: Int)
+    /// Handles a packet from an outdated process, whose node name now belongs to the later process `newest`.
+    func receivedStalePacket(
+        from sender: MemberIdentity,
+        newestIdentity newest: MemberIdentity,
+        source: PeerAddress,
+        size: Int
+    )
     /// Returns the response to a request, encrypted with `seal`, or nil to close the connection.
     func respond(to payload: [UInt8], from sender: MemberIdentity, seal: ([UInt8]) -> [UInt8]?) -> [UInt8]?
     func receivedResponse(from sender: MemberIdentity)
-    func droppedMessage(_ reason: PacketDropReason, _ transport: TrafficCount.Transport, from source: PeerAddress)
+    func droppedMessage(_ reason: PacketDropReason, _ transport: GossipTrafficCount.Transport, from source: PeerAddress)
     func sendFailed(to address: PeerAddress)
 }

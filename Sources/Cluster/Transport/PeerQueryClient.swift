@@ -12,7 +12,7 @@ package struct PeerQueryReply: Sendable, Equatable {
         case unsupported
     }
 
-    package var member: String
+    package var memberName: String
     package var outcome: Outcome
 }
 
@@ -27,32 +27,33 @@ final class PeerQueryClient: @unchecked Sendable {
     private let transport: GossipTransport
     private let settings: ClusterSettings
     private let eventLoop: any EventLoop
-    private let client: GossipTCPClient
+    private let tcpClient: GossipTCPClient
     private var isStopped = false
 
     init(transport: GossipTransport, settings: ClusterSettings, eventLoop: any EventLoop) {
         (self.transport, self.settings, self.eventLoop) = (transport, settings, eventLoop)
-        self.client = GossipTCPClient(
-            maxExchanges: Self.maxConcurrentQueries,
-            maxFrameSize: PacketSealer.maxFrameSize(maxTransfer: self.settings.gossip.maxTransferBytes),
+        self.tcpClient = GossipTCPClient(
+            maxConcurrentRequests: Self.maxConcurrentQueries,
+            maxFrameSize: GossipPacketEncryptor.maxFrameSize(maxTransferBytes: self.settings.gossip.maxTCPPayloadBytes),
             timeout: Self.peerQueryTimeout,
             eventLoop: self.eventLoop
         )
     }
 
     /// Fails the queries in progress.
-    func failAll() { self.client.failAll() }
+    func failAll() { self.tcpClient.failAll() }
 
     /// Stops sending queries, including those that wait for the concurrency limit.
     func stop() { self.isStopped = true }
 
     /// Queries members, and returns their replies in the same order.
     ///
-    /// `usesLongTimeout` extends the timeout to as long as members keep a connection open.
-    func query(_ members: [ClusterView.Member], _ question: [UInt8], usesLongTimeout: Bool) -> EventLoopFuture<
+    /// `usesLongTimeout` raises the timeout to that of inbound gossip connections, after which the member would close
+    /// anyway.
+    func query(_ members: [ClusterView.Member], _ requestBody: [UInt8], usesLongTimeout: Bool) -> EventLoopFuture<
         [PeerQueryReply]
     > {
-        let payload = PeerQuery.payload(request: question, settings: self.settings.gossip)
+        let payload = PeerQuery.encode(request: requestBody, settings: self.settings.gossip)
         let timeout = usesLongTimeout ? self.transport.inboundConnectionTimeout : Self.peerQueryTimeout
         var replies: [EventLoopFuture<PeerQueryReply>] = []
         for (index, member) in members.enumerated() {
@@ -61,7 +62,7 @@ final class PeerQueryClient: @unchecked Sendable {
             let outcome =
                 before.map { $0.flatMap { _ in self.query(member, payload, timeout) } }
                 ?? self.query(member, payload, timeout)
-            replies.append(outcome.map { PeerQueryReply(member: member.identity.name, outcome: $0) })
+            replies.append(outcome.map { PeerQueryReply(memberName: member.identity.name, outcome: $0) })
         }
         return EventLoopFuture.whenAllSucceed(replies, on: self.eventLoop)
     }
@@ -69,7 +70,7 @@ final class PeerQueryClient: @unchecked Sendable {
     private func query(_ member: ClusterView.Member, _ payload: [UInt8], _ timeout: TimeAmount) -> EventLoopFuture<
         PeerQueryReply.Outcome
     > {
-        guard let number = member.protocolNumber, number >= GossipProtocol.peerQueries else {
+        guard let number = member.protocolNumber, number >= GossipProtocolVersion.firstWithPeerQueries else {
             return self.eventLoop.makeSucceededFuture(member.protocolNumber == nil ? .noResponse : .unsupported)
         }
         guard !self.isStopped else {
@@ -79,13 +80,13 @@ final class PeerQueryClient: @unchecked Sendable {
         let didStart = self.transport.startExchange(
             payload,
             with: member.address,
-            client: self.client,
+            client: self.tcpClient,
             timeout: timeout,
             countsRejection: false
         ) { _, response in
             // Verify the responder's name, since another node may have taken over the member's address.
             let isMember = response?.sender.name == member.identity.name
-            let bytes = isMember ? response.flatMap { PeerQuery.response(in: $0.payload) } : nil
+            let bytes = isMember ? response.flatMap { PeerQuery.decodeResponse(from: $0.payload) } : nil
             promise.succeed(bytes.map(PeerQueryReply.Outcome.responded) ?? .noResponse)
         }
         if !didStart { promise.succeed(.noResponse) }

@@ -6,7 +6,7 @@ package struct ChunkedList<Element: Equatable & Sendable>: RandomAccessCollectio
 {
     private static var chunkSize: Int { 64 }
 
-    /// All chunks but the last are full, and none is empty.
+    /// The elements in fixed-size chunks; all but the last chunk are full, and none is empty.
     private var chunks: [[Element]] = []
 
     package init(_ elements: some Sequence<Element>) {
@@ -46,7 +46,7 @@ package struct ChunkedList<Element: Equatable & Sendable>: RandomAccessCollectio
         var found: [Int] = []
         for (number, chunk) in chunks.enumerated() {
             let former = number < other.chunks.count ? other.chunks[number] : []
-            // Arrays that share their memory are compared by a pointer.
+            // Skipping unchanged chunks is cheap, because arrays that share storage compare by pointer.
             guard chunk != former else { continue }
             for index in chunk.indices where index >= former.count || chunk[index] != former[index] {
                 found.append(number * Self.chunkSize + index)
@@ -58,31 +58,35 @@ package struct ChunkedList<Element: Equatable & Sendable>: RandomAccessCollectio
 
 /// A diff between two lists: the new length and the changed elements.
 package struct ListPatch<Element: Sendable>: Sendable {
-    package let count: Int
-    /// Sorted by index; includes every index past the end of the old list.
+    package let newCount: Int
+    /// The replaced and appended elements, sorted by index.
     package let changes: [(index: Int, element: Element)]
 
-    package init(count: Int, indices: [Int], elements: [Element]) {
-        (self.count, changes) = (count, zip(indices, elements).map { ($0, $1) })
+    package init(newCount: Int, indices: [Int], elements: [Element]) {
+        (self.newCount, changes) = (newCount, zip(indices, elements).map { ($0, $1) })
     }
 
     /// Creates a patch that replaces every element of a list.
     package init(all elements: [Element]) {
-        self.init(count: elements.count, indices: Array(elements.indices), elements: elements)
+        self.init(newCount: elements.count, indices: Array(elements.indices), elements: elements)
     }
 
-    /// Returns the corresponding patch for a parallel list.
+    /// Returns a patch with the same indices and transformed elements, for a list derived from this one.
     package func map<Other>(_ transform: (Element) -> Other) -> ListPatch<Other> {
-        ListPatch<Other>(count: count, indices: changes.map(\.index), elements: changes.map { transform($0.element) })
+        ListPatch<Other>(
+            newCount: newCount,
+            indices: changes.map(\.index),
+            elements: changes.map { transform($0.element) }
+        )
     }
 
-    /// Returns the elements that the patch replaces or truncates; they may reappear at other indices.
+    /// Returns the elements of `list` that applying the patch would overwrite or remove, even if they only move to another index.
     package func replacedElements<Other>(in list: [Other]) -> [Other] {
-        changes.filter { $0.index < list.count }.map { list[$0.index] } + list.dropFirst(count)
+        changes.filter { $0.index < list.count }.map { list[$0.index] } + list.dropFirst(newCount)
     }
 
     package func apply(to list: inout [Element]) {
-        list.removeLast(max(0, list.count - count))
+        list.removeLast(max(0, list.count - newCount))
         for (index, element) in changes {
             if index < list.count { list[index] = element } else { list.append(element) }
         }

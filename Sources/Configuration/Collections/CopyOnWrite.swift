@@ -39,7 +39,7 @@ struct RecentValueInterner<Value: Equatable & Sendable> {
     /// The number of recent values to keep.
     private static var capacity: Int { 32 }
 
-    /// Most recently used first.
+    /// The interned values, most recently used first.
     private var values: [CopyOnWrite<Value>] = []
 
     /// Replaces a value with an equal, recently used one.

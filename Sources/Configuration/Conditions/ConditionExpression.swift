@@ -1,12 +1,12 @@
 /// A boolean combination of conditions from another proxy's configuration.
 package indirect enum ConditionExpression: Hashable {
     case constant(Bool)
-    case condition(Condition)
-    /// The client speaks TLS to the listener.
+    case condition(RequestCondition)
+    /// The client's connection uses TLS.
     case secure
     /// The client has connected to this port.
     case port(Int)
-    /// A condition that Apus has no counterpart for.
+    /// A condition from another proxy's configuration that Apus cannot express.
     case unknown(String)
     case not(ConditionExpression)
     case all([ConditionExpression])
@@ -15,63 +15,64 @@ package indirect enum ConditionExpression: Hashable {
     /// Properties shared by all requests on a listener.
     package struct ListenerInfo: Hashable {
         /// Whether the listener uses TLS.
-        package var isSecure: Bool
+        package var usesTLS: Bool
         /// The listener's port; nil for a Unix socket.
         package var port: Int?
 
-        package init(isSecure: Bool = false, port: Int? = nil) {
-            (self.isSecure, self.port) = (isSecure, port)
+        package init(usesTLS: Bool = false, port: Int? = nil) {
+            (self.usesTLS, self.port) = (usesTLS, port)
         }
     }
 
-    package static func condition(_ subject: Condition.Subject, _ patterns: [Pattern]) -> Self {
-        .condition(Condition(subject: subject, patterns: patterns))
+    package static func condition(_ subject: RequestCondition.Subject, _ patterns: [StringMatchPattern]) -> Self {
+        .condition(RequestCondition(subject: subject, patterns: patterns))
     }
 
-    /// Simplifies the expression for a given listener.
-    package func simplified(_ listener: ListenerInfo) -> Self {
+    /// Simplifies the expression by replacing TLS and port conditions with their constant values on this listener.
+    package func simplified(for listener: ListenerInfo) -> Self {
         switch self {
         case .constant, .condition, .unknown: return self
-        case .secure: return .constant(listener.isSecure)
+        case .secure: return .constant(listener.usesTLS)
         case .port(let port): return .constant(listener.port == port)
-        case .not(let inner): return inner.simplified(listener).negated(listener)
-        case .all(let parts): return Self.joinedOperands(parts, listener, neutral: true)
-        case .any(let parts): return Self.joinedOperands(parts, listener, neutral: false)
+        case .not(let inner): return inner.simplified(for: listener).negated(for: listener)
+        case .all(let parts): return Self.simplifiedAllOrAny(parts, for: listener, isConjunction: true)
+        case .any(let parts): return Self.simplifiedAllOrAny(parts, for: listener, isConjunction: false)
         }
     }
 
-    /// The negated expression, resolved for a listener.
-    private func negated(_ listener: ListenerInfo) -> Self {
+    /// Returns the negation of this expression, simplified using the listener's known port and TLS setting.
+    private func negated(for listener: ListenerInfo) -> Self {
         switch self {
         case .constant(let value): .constant(!value)
         case .condition(let condition): .condition(condition.negated)
         case .not(let inner): inner
         case .secure, .port, .unknown: self
-        case .all(let parts): Self.joinedOperands(parts.map { .not($0) }, listener, neutral: false)
-        case .any(let parts): Self.joinedOperands(parts.map { .not($0) }, listener, neutral: true)
+        case .all(let parts): Self.simplifiedAllOrAny(parts.map { .not($0) }, for: listener, isConjunction: false)
+        case .any(let parts): Self.simplifiedAllOrAny(parts.map { .not($0) }, for: listener, isConjunction: true)
         }
     }
 
-    private static func joinedOperands(_ parts: [Self], _ listener: ListenerInfo, neutral: Bool) -> Self {
+    private static func simplifiedAllOrAny(_ operands: [Self], for listener: ListenerInfo, isConjunction: Bool) -> Self
+    {
         var rest: [Self] = []
-        for part in parts.map({ $0.simplified(listener) }) {
+        for part in operands.map({ $0.simplified(for: listener) }) {
             switch part {
-            case .constant(neutral): continue
-            case .constant: return .constant(!neutral)
-            case .all(let inner) where neutral: rest += inner
-            case .any(let inner) where !neutral: rest += inner
+            case .constant(isConjunction): continue
+            case .constant: return .constant(!isConjunction)
+            case .all(let inner) where isConjunction: rest += inner
+            case .any(let inner) where !isConjunction: rest += inner
             default: rest.append(part)
             }
         }
-        rest = mergedBySubject(rest, areNegated: neutral)
+        rest = mergedBySubject(rest, areNegated: isConjunction)
         guard rest.count != 1 else { return rest[0] }
-        return rest.isEmpty ? .constant(neutral) : neutral ? .all(rest) : .any(rest)
+        return rest.isEmpty ? .constant(isConjunction) : isConjunction ? .all(rest) : .any(rest)
     }
 
-    /// Joins conditions on the same subject into one condition with all their patterns.
-    private static func mergedBySubject(_ parts: [Self], areNegated: Bool) -> [Self] {
+    /// Merges conditions that test the same request property, such as the path, into one condition with all their patterns.
+    private static func mergedBySubject(_ operands: [Self], areNegated: Bool) -> [Self] {
         var merged: [Self] = []
-        for part in parts {
+        for part in operands {
             guard case .condition(let condition) = part, condition.isNegated == areNegated,
                 let index = merged.firstIndex(where: { other in
                     guard case .condition(let other) = other else { return false }
@@ -90,31 +91,35 @@ package indirect enum ConditionExpression: Hashable {
     /// Returns the disjunctive normal form: an OR of lists of ANDed conditions.
     ///
     /// Unsupported conditions are nil. The result is nil if it would exceed ``maxAlternatives`` lists.
-    package func disjunctiveNormalForm(isNegated: Bool = false) -> [[Condition?]]? {
+    package func disjunctiveNormalForm(isNegated: Bool = false) -> [[RequestCondition?]]? {
         switch self {
         case .constant(let value): return value != isNegated ? [[]] : []
         case .condition(let condition): return [[isNegated ? condition.negated : condition]]
         case .secure, .port, .unknown: return [[nil]]
         case .not(let inner): return inner.disjunctiveNormalForm(isNegated: !isNegated)
-        case .all(let parts): return isNegated ? Self.disjunction(parts, isNegated) : Self.conjunction(parts, isNegated)
-        case .any(let parts): return isNegated ? Self.conjunction(parts, isNegated) : Self.disjunction(parts, isNegated)
+        case .all(let parts):
+            return isNegated
+                ? Self.disjunction(of: parts, isNegated: isNegated) : Self.conjunction(of: parts, isNegated: isNegated)
+        case .any(let parts):
+            return isNegated
+                ? Self.conjunction(of: parts, isNegated: isNegated) : Self.disjunction(of: parts, isNegated: isNegated)
         }
     }
 
     private static let maxAlternatives = 64
 
-    private static func disjunction(_ parts: [Self], _ isNegated: Bool) -> [[Condition?]]? {
-        var sum: [[Condition?]] = []
-        for part in parts {
+    private static func disjunction(of operands: [Self], isNegated: Bool) -> [[RequestCondition?]]? {
+        var sum: [[RequestCondition?]] = []
+        for part in operands {
             guard let more = part.disjunctiveNormalForm(isNegated: isNegated) else { return nil }
             sum += more
         }
         return sum.count > maxAlternatives ? nil : sum
     }
 
-    private static func conjunction(_ parts: [Self], _ isNegated: Bool) -> [[Condition?]]? {
-        var product: [[Condition?]] = [[]]
-        for part in parts {
+    private static func conjunction(of operands: [Self], isNegated: Bool) -> [[RequestCondition?]]? {
+        var product: [[RequestCondition?]] = [[]]
+        for part in operands {
             guard let more = part.disjunctiveNormalForm(isNegated: isNegated) else { return nil }
             product = product.flatMap { one in more.map { one + $0 } }
             if product.count > maxAlternatives { return nil }

@@ -1,23 +1,23 @@
-extension Match {
-    /// Returns the keys of `match`.
+extension GeneratedRouteMatch {
+    /// Returns the conditions as the `match` section of a generated configuration.
     ///
-    /// Set `replacesPrefix` if the route rewrites a path prefix, which requires `path_prefix`.
-    package func settings(replacesPrefix: Bool) -> Settings {
+    /// Set `routeRewritesPrefix` if the route rewrites a path prefix, which requires `path_prefix`.
+    package func settings(routeRewritesPrefix: Bool) -> Settings {
         var settings = Settings()
         settings["host"] = Self.scalarOrList(of: hosts)
         settings["sni"] = Self.scalarOrList(of: serverNames)
         settings["tls"] = usesTLS.map { .text("\($0)") }
         switch path {
-        case .any: if replacesPrefix { settings["path_prefix"] = "/" }
+        case .any: if routeRewritesPrefix { settings["path_prefix"] = "/" }
         case .exact(let path): settings["path"] = .text(path)
         case .prefix(let path): settings["path_prefix"] = .text(path)
         case .regex(let expression): settings["path_regex"] = .text(expression)
         }
         settings["methods"] = Self.scalarOrList(of: methods)
-        for value in values { settings[[value.key, value.name]] = value.test.setting }
-        if let client {
-            let networks = Self.scalarOrList(of: client.networks) ?? []
-            settings["client"] = client.isNegated ? ["not": networks] : networks
+        for value in valueConditions { settings[[value.sectionKey, value.name]] = value.test.setting }
+        if let clientAddressCondition {
+            let networks = Self.scalarOrList(of: clientAddressCondition.networks) ?? []
+            settings["client"] = clientAddressCondition.isNegated ? ["not": networks] : networks
         }
         return settings
     }
@@ -29,7 +29,7 @@ extension Match {
     }
 }
 
-extension Match.Test {
+extension GeneratedRouteMatch.Test {
     fileprivate var setting: Setting {
         switch self {
         case .present(let isPresent): ["present": .text("\(isPresent)")]

@@ -1,6 +1,6 @@
 /// A value in a generated Apus configuration.
 package indirect enum Setting: Equatable, Sendable {
-    /// A scalar.
+    /// A scalar value, stored as a string.
     case text(String)
     case list([Setting])
     case mapping(Settings)
@@ -9,7 +9,7 @@ package indirect enum Setting: Equatable, Sendable {
     package var text: String? { if case .text(let text) = self { text } else { nil } }
     /// The elements of a list, or the value itself as the only one.
     package var elements: [Setting] { if case .list(let elements) = self { elements } else { [self] } }
-    /// The keys of a mapping; none for anything else.
+    /// The mapping's entries; empty for a scalar or list.
     package var settings: Settings { if case .mapping(let settings) = self { settings } else { Settings() } }
 }
 
@@ -46,8 +46,10 @@ package struct Settings: Equatable, Sendable {
     ///
     /// Setting it creates the mappings around it; setting nil removes it.
     package subscript(path: String) -> Setting? {
-        get { self[path.split(separator: ".", maxSplits: TenantLimits.maxKeyDepth).map(String.init)] }
-        set { self[path.split(separator: ".", maxSplits: TenantLimits.maxKeyDepth).map(String.init)] = newValue }
+        get { self[path.split(separator: ".", maxSplits: DynamicConfigCostLimits.maxKeyDepth).map(String.init)] }
+        set {
+            self[path.split(separator: ".", maxSplits: DynamicConfigCostLimits.maxKeyDepth).map(String.init)] = newValue
+        }
     }
 
     /// The value at a path whose keys may contain dots, such as header names.

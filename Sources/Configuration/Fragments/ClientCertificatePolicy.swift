@@ -1,21 +1,21 @@
-/// Verifies the client certificates for some SNI names of a listener.
+/// The client certificate (mTLS) verification settings for some of a listener's SNI names.
 ///
-/// The handshake also succeeds without a certificate, and a request may name a host other than the SNI name.
-/// Routes therefore enforce the policy, by matching on ``TLSPseudoHeader`` values.
+/// The handshake alone cannot enforce them: it succeeds without a certificate, and a request's Host may differ from the
+/// SNI name. Routes therefore check the verification result, through ``ClientCertificateVariable`` values.
 package struct ClientCertificatePolicy: Sendable, Hashable {
-    /// The CAs and verification depth; the name identifies the policy.
-    package var trust: SuppliedBackendTLS
+    /// The trusted CAs and the verification depth; its `name` is also the policy's name.
+    package var trustedCASettings: InMemoryBackendTLSMaterial
     /// The CRLs in PEM or DER format; nil skips revocation checks.
     package var crl: [UInt8]?
 
-    package init(trust: SuppliedBackendTLS, crl: [UInt8]?) { (self.trust, self.crl) = (trust, crl) }
+    package init(trust: InMemoryBackendTLSMaterial, crl: [UInt8]?) { (self.trustedCASettings, self.crl) = (trust, crl) }
 }
 
-/// Header names through which conditions and templates read the result of a ``ClientCertificatePolicy``.
+/// Pseudo-headers that expose the result of client certificate verification to route conditions and templates.
 ///
 /// The values always come from the connection, never from the request.
-package enum TLSPseudoHeader: String, Sendable {
-    /// The name of the policy that applied to the handshake.
+package enum ClientCertificateVariable: String, Sendable {
+    /// The name of the client certificate policy that was applied to the TLS handshake.
     case policy = "apus-tls-policy"
     /// `SUCCESS` with a verified certificate, otherwise `NONE`.
     case verification = "apus-tls-verification"

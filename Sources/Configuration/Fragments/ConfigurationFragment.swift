@@ -1,66 +1,78 @@
 /// The configuration contributed by one object of a dynamic source, such as a container or an Ingress.
 package struct ConfigurationFragment: Sendable, Equatable {
-    /// The object's unique, human-readable name, such as `container shop-web-1`.
+    /// The unique, human-readable name of the source container or Kubernetes object, such as `container shop-web-1`.
     package var origin: String
-    /// The object's creation time in Unix seconds; the older fragment wins a conflict.
-    package var creationTime: Int
+    /// The creation time of the container or Kubernetes object, in Unix seconds; the older one wins a conflict.
+    package var createdAtUnixSeconds: Int
     private var sections: Sections
-    package var source = FragmentSource.docker
-    /// Overrides the suffix appended to this fragment's pool names; nil uses the last word of ``origin``.
+    package var source = DynamicConfigSourceKind.docker
+    /// The `SUFFIX` in this fragment's pool names, `POOL@SUFFIX`; nil uses the name of the container or Kubernetes object.
     package var explicitPoolNameSuffix: String?
-    /// The backend list that the source supplies for each pool without `backends`, by pool name.
-    package var backendLists: [String: String] = [:]
-    package var certificates: [SuppliedCertificate] = []
+    /// Maps each pool without a `backends` key to the name of the dynamically updated list that provides its backends.
+    package var backendListNamesByPool: [String: String] = [:]
+    package var certificates: [InMemoryCertificate] = []
     /// The CAs and client certificate for each pool with `tls`, by pool name.
-    package var backendTLSByPool: [String: SuppliedBackendTLS] = [:]
+    package var backendTLSByPool: [String: InMemoryBackendTLSMaterial] = [:]
     /// The hosts that a `tls: auto` listener orders certificates for; nil for all hosts of the routes.
     package var acmeHosts: [String]?
-    /// Maps each regex generated from a path to that path, which determines the route's ownership and rank.
-    package var originalPaths: [String: String] = [:]
-    /// The header and query regexes that stand for negations, so that every occurrence of the value must match them.
-    package var negatedValueRegexes: Set<String> = []
-    /// The placement of each route, in the order of the `listeners` section; empty for the default order.
-    package var routePlacements: [RoutePlacement] = []
-    /// Whether all routes count a client's requests against one limit.
+    /// For each generated path regex, the path as originally written, which is used for conflict detection and route
+    /// ordering.
+    package var originalPathsByRegex: [String: String] = [:]
+    /// The header and query regexes generated from negated conditions.
+    ///
+    /// Every occurrence of a repeated header or parameter must match them.
+    package var regexesFromNegatedConditions: Set<String> = []
+    /// The ordering options of each route, in the order of the `listeners` section; empty for the default order.
+    package var routeOrderingOptions: [RouteOrderingOptions] = []
+    /// For each route, the path and header changes to apply to its `forward_auth` request, in the order of `listeners`.
+    package var changesBeforeForwardAuthByRoute: [RequestChangesBeforeForwardAuth?] = []
+    /// Whether this fragment's routes share their rate and concurrency limit counters, as the routes of one Ingress do.
     package var sharesLimitsAcrossRoutes = false
-    /// See ``Route/keepsClientRequestID``.
+    /// Whether `${request_id}` on this fragment's routes uses the client's `X-Request-ID` header if present.
     package var keepsClientRequestID = false
     /// The client certificate policy of each SNI name that has one.
-    package var clientPolicies: [String: ClientCertificatePolicy] = [:]
-    /// The pool that gets the undecrypted TLS connections for each SNI name.
-    package var passthroughPools: [String: String] = [:]
-    /// Whether the node's operator wrote the fragment, which may then set the listeners' trusted proxies.
-    package var isOperatorOwned = false
-
-    /// Runs of routes with the same match that split its requests, by listener name.
+    package var clientCertificatePoliciesBySNI: [String: ClientCertificatePolicy] = [:]
+    /// The next time, in Unix seconds, at which one of the fragment's certificates or CRLs expires or becomes valid, if any.
     ///
-    /// Each entry maps the index of a run's first route to the positive weights of the run's routes.
-    package var routeWeights: [String: [Int: [Int]]] = [:]
+    /// The Kubernetes translator then recomputes this value, which makes the fragment count as changed and be validated
+    /// again.
+    package var certificateRevalidationTime: Int?
+    /// The pool that gets the undecrypted TLS connections for each SNI name.
+    package var passthroughPoolsBySNI: [String: String] = [:]
+    /// Whether this configuration comes from the node's operator rather than a tenant, and so may set trusted proxies.
+    package var isWrittenByNodeOperator = false
 
-    /// The listeners that the fragment opens.
-    package var dynamicListeners: [DynamicListener] = []
-    /// The ``DynamicListener/template`` of each dynamic listener that gets the routes, by listener name.
+    /// The weighted splits among consecutive routes with the same match, by listener name.
+    ///
+    /// Each entry maps the index of a split's first route to the positive weights of its routes.
+    package var splitWeightsByListener: [String: [Int: [Int]]] = [:]
+
+    /// The additional listeners that this fragment defines, such as those of a Kubernetes Gateway.
+    package var dynamicListeners: [DynamicGatewayListener] = []
+    /// Maps each Gateway listener that serves this fragment's routes to the static listener whose settings it copies.
     ///
     /// If not empty, static listeners get none of the routes.
-    package var listenerTemplates: [String: String] = [:]
+    package var templateListenerNamesByListener: [String: String] = [:]
 
     /// The body of the 503 response from routes whose rules cannot be applied.
-    package static let blockedRouteBody = "The configuration of this site has an error.\n"
+    package static let invalidRouteResponseBody = "The configuration of this site has an error.\n"
 
     /// The fragment's `pools` and `listeners` sections, structured as in the configuration file.
     private enum Sections: Equatable {
         case tree(ConfigurationTree)
-        /// A compact form for sources that have thousands of fragments.
-        case settings(PackedSettings)
+        /// The sections serialized into one buffer, which saves memory with thousands of source objects.
+        case settings(SerializedSettings)
     }
 
-    /// Creates a fragment whose values have source locations.
-    package init(origin: String, creationTime: Int, tree: ConfigurationTree) {
-        (self.origin, self.creationTime, self.sections) = (origin, creationTime, .tree(tree))
+    /// Creates a configuration fragment from a parsed tree, whose values carry source locations for error messages.
+    package init(origin: String, createdAtUnixSeconds: Int, tree: ConfigurationTree) {
+        (self.origin, self.createdAtUnixSeconds, self.sections) = (origin, createdAtUnixSeconds, .tree(tree))
     }
 
-    package init(origin: String, creationTime: Int, settings: Settings) {
-        (self.origin, self.creationTime, self.sections) = (origin, creationTime, .settings(PackedSettings(settings)))
+    package init(origin: String, createdAtUnixSeconds: Int, settings: Settings) {
+        (self.origin, self.createdAtUnixSeconds, self.sections) = (
+            origin, createdAtUnixSeconds, .settings(SerializedSettings(settings))
+        )
     }
 
     package var tree: ConfigurationTree {
@@ -71,29 +83,31 @@ package struct ConfigurationFragment: Sendable, Equatable {
         }
     }
 
-    package var ageSortKey: FragmentAge { FragmentAge(creationTime: creationTime, origin: origin) }
+    package var ageSortKey: ConfigFragmentAgeSortKey {
+        ConfigFragmentAgeSortKey(createdAtUnixSeconds: createdAtUnixSeconds, origin: origin)
+    }
 
     /// The suffix appended to this fragment's pool names after `@`.
     var poolNameSuffix: String {
         explicitPoolNameSuffix
-            ?? NameSyntax.sanitizedName(origin.split(separator: " ").last.map(String.init) ?? "", length: 64)
+            ?? NameSyntax.sanitizedName(origin.split(separator: " ").last.map(String.init) ?? "", maxLength: 64)
     }
 }
 
-/// The sort key of fragments: oldest first, then by origin.
-package struct FragmentAge: Comparable, Sendable {
-    var creationTime: Int
+/// The sort key of configuration fragments: by creation time, oldest first, then by source object name.
+package struct ConfigFragmentAgeSortKey: Comparable, Sendable {
+    var createdAtUnixSeconds: Int
     var origin: String
 
     package static func < (one: Self, other: Self) -> Bool {
-        (one.creationTime, one.origin) < (other.creationTime, other.origin)
+        (one.createdAtUnixSeconds, one.origin) < (other.createdAtUnixSeconds, other.origin)
     }
 }
 
 /// Configuration fragments, keyed by the name of their source object.
-package typealias FragmentTable = ShardedTable<ConfigurationFragment>
+package typealias ConfigurationFragmentTable = CopyOnWriteShardedTable<ConfigurationFragment>
 
-extension FragmentTable {
+extension ConfigurationFragmentTable {
     package init(_ fragments: [ConfigurationFragment]) {
         self.init()
         for fragment in fragments { self[fragment.origin] = fragment }
@@ -101,58 +115,64 @@ extension FragmentTable {
 }
 
 /// A dynamic source of pools and routes; the raw value is its configuration section.
-package enum FragmentSource: String, Sendable, CaseIterable {
+package enum DynamicConfigSourceKind: String, Sendable, CaseIterable {
     case docker, kubernetes
 }
 
-/// The current contribution of one dynamic source.
-package struct SourceState: Sendable, Equatable {
-    package var fragments: FragmentTable
-    /// Errors and warnings about input that the source ignored.
-    package var diagnostics: [FragmentError]
+/// The configuration fragments and errors that one dynamic source, Docker or Kubernetes, currently provides.
+package struct DynamicConfigSourceState: Sendable, Equatable {
+    package var fragments: ConfigurationFragmentTable
+    /// Errors and warnings about Docker or Kubernetes input that was ignored.
+    package var diagnostics: [DynamicConfigDiagnostic]
     /// The error that prevents watching Docker or Kubernetes for changes; nil while the watch works.
     package var watchError: String?
 
-    package init(fragments: [ConfigurationFragment] = [], diagnostics: [FragmentError] = [], watchError: String? = nil)
-    {
-        (self.fragments, self.diagnostics, self.watchError) = (FragmentTable(fragments), diagnostics, watchError)
+    package init(
+        fragments: [ConfigurationFragment] = [],
+        diagnostics: [DynamicConfigDiagnostic] = [],
+        watchError: String? = nil
+    ) {
+        (self.fragments, self.diagnostics, self.watchError) = (
+            ConfigurationFragmentTable(fragments), diagnostics, watchError
+        )
     }
 }
 
-/// A certificate supplied by a dynamic source.
-package struct SuppliedCertificate: Sendable, Hashable {
+/// A TLS certificate and key held in memory rather than in files, such as from a Kubernetes Secret.
+package struct InMemoryCertificate: Sendable, Hashable {
     /// A unique, human-readable name, such as `secret shop/web-tls`.
     package var name: String
     /// PEM: the leaf certificate, then its intermediates.
-    package var chain: [UInt8]
+    package var chainPEM: [UInt8]
     /// The private key in PEM format; never logged.
-    package var key: [UInt8]
-    /// The SNI names to serve the certificate for, regardless of its SANs, so that it cannot capture other hosts.
+    package var privateKeyPEM: [UInt8]
+    /// The SNI names for which the certificate is served; its SANs are ignored, so that it cannot take over other hosts.
     ///
-    /// Empty for a default certificate that also serves its SANs. `.example.com` matches subdomains of any depth.
+    /// If empty, this is a default certificate, which is also served for its SANs. `.example.com` matches subdomains of
+    /// any depth.
     package var hosts: [String]
-    /// Whether the certificate serves clients that match no certificate, in addition to ``hosts``.
+    /// Whether this is also the default certificate, used when no certificate matches the client's SNI name.
     package var isFallback = false
 
-    package init(name: String, chain: [UInt8], key: [UInt8], hosts: [String]) {
-        (self.name, self.chain, self.key, self.hosts) = (name, chain, key, hosts)
+    package init(name: String, chainPEM: [UInt8], privateKeyPEM: [UInt8], hosts: [String]) {
+        (self.name, self.chainPEM, self.privateKeyPEM, self.hosts) = (name, chainPEM, privateKeyPEM, hosts)
     }
 }
 
-/// Backend TLS material supplied by a dynamic source.
-package struct SuppliedBackendTLS: Sendable, Hashable {
-    /// A human-readable name, such as `secret shop/backends`.
+/// In-memory CAs and a client certificate for TLS to backends, such as from a Kubernetes Secret.
+package struct InMemoryBackendTLSMaterial: Sendable, Hashable {
+    /// A human-readable name for the origin of these certificates, such as `secret shop/backends`.
     package var name: String
     /// PEM: the CAs that verify backend certificates; nil leaves verification to the pool's settings.
     package var caCertificates: [UInt8]?
     /// The maximum number of intermediate CAs; nil for no limit.
     package var verifyDepth: Int?
     /// The client certificate presented to backends, if any.
-    package var certificate: SuppliedCertificate?
+    package var clientCertificate: InMemoryCertificate?
     /// DNS names and URIs, one of which a backend's certificate must have; empty verifies the server name instead.
     package var subjectAltNames: [String] = []
     /// Whether a TCP listener uses the pool.
-    package var carriesRawTCP = false
+    package var isUsedByTCPListener = false
 
     package init(name: String) { self.name = name }
 }

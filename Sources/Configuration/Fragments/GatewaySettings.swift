@@ -2,35 +2,43 @@ import Base
 
 /// `kubernetes.gateways`: Gateway API settings.
 package struct GatewaySettings: Sendable, Equatable {
-    /// `NAMESPACE/NAME` of the Service in front of the nodes; each Gateway gets a similar one in that namespace.
+    /// The `NAMESPACE/NAME` of the Kubernetes Service that exposes the Apus nodes.
+    ///
+    /// It is the template for each Gateway's own Service, which is created in the same namespace.
     package var service: String
     /// Annotations for the Gateways' Services; none by default.
-    package var annotations: [String: String] = [:]
+    package var serviceAnnotations: [String: String] = [:]
     /// `spec.controllerName` of the GatewayClasses that are served.
-    package var controller = "apus/gateway"
+    package var controllerName = "apus/gateway"
     /// The range of local ports that Gateway ports are mapped to.
-    package var ports = 20_000..<20_000 + portCount
+    package var localPortRange = 20_000..<20_000 + localPortCount
 
-    private static let portCount = 1_000
-    private static let annotationLimit = 64
+    private static let localPortCount = 1_000
+    private static let maxAnnotations = 64
 
-    /// Parses `kubernetes.gateways`; `taken` lists the addresses that the node already listens on.
-    static func read(_ field: ConfigurationValue, beside taken: [Endpoint]) -> Self? {
-        guard let section = Section(field, keys: ["service", "annotations", "controller", "first_port"]) else {
+    /// Parses `kubernetes.gateways`; `addressesInUse` lists the addresses that the node already listens on.
+    static func read(_ field: ConfigurationValue, addressesInUse: [Endpoint]) -> Self? {
+        guard let section = ConfigurationSection(field, keys: ["service", "annotations", "controller", "first_port"])
+        else {
             return nil
         }
-        let service = section.required("service", "the Service that leads to the nodes, such as apus/apus")
-        var settings = Self(service: service.flatMap(KubernetesSource.readNamespacedName) ?? "")
-        for entry in section.field("annotations")?.namedEntries("annotations", limit: annotationLimit) ?? [] {
-            settings.annotations[entry.name] = entry.field.text()
+        let service = section.requiredField(
+            "service",
+            hintIfMissing: "the Service that exposes the Apus pods, such as apus/apus"
+        )
+        var settings = Self(service: service.flatMap(KubernetesSourceSettings.readNamespacedName) ?? "")
+        for entry in section.field("annotations")?.namedEntries("annotations", limit: maxAnnotations) ?? [] {
+            settings.serviceAnnotations[entry.name] = entry.field.text()
         }
-        settings.controller = section.read("controller", default: settings.controller) { $0.text() }
-        if let first = section.field("first_port")?.integer(in: 1_024...65_536 - portCount) {
-            settings.ports = first..<first + portCount
+        settings.controllerName = section.read("controller", default: settings.controllerName) { $0.text() }
+        if let first = section.field("first_port")?.integer(in: 1_024...65_536 - localPortCount) {
+            settings.localPortRange = first..<first + localPortCount
         }
-        for case .ip(_, let port) in taken where settings.ports.contains(port) {
-            let range = "\(settings.ports.lowerBound) to \(settings.ports.upperBound - 1)"
-            field.fail("needs the ports \(range), but the node listens on \(port); choose another first_port")
+        for case .ip(_, let port) in addressesInUse where settings.localPortRange.contains(port) {
+            let range = "\(settings.localPortRange.lowerBound) to \(settings.localPortRange.upperBound - 1)"
+            field.reportError(
+                "reserves the ports \(range) for Gateways, but the node already listens on \(port); choose another 'first_port'"
+            )
             break
         }
         return settings

@@ -1,12 +1,12 @@
 /// An entry of a mapping whose keys are names, such as `pools`.
-struct NamedConfigurationValue {
+struct ConfigurationMappingEntry {
     var name: String
     var keyLocation: SourceLocation
     var field: ConfigurationValue
 
-    /// Reports an error at the key.
+    /// Reports an error at the source location of the entry's key rather than its value.
     func reportErrorAtKey(_ message: String) {
-        field.report.add(message, path: field.path, at: keyLocation)
+        field.report.addError(message, path: field.keyPath, at: keyLocation)
     }
 }
 
@@ -19,14 +19,14 @@ extension ConfigurationValue {
         return ConfigurationValue(
             value: entry.tree.value,
             location: entry.tree.location,
-            path: DiagnosticText.keyPath(path, key: key),
+            keyPath: DiagnosticFormatter.keyPath(keyPath, appending: key),
             report: report,
             schemaPath: schemaPath(of: key)
         )
     }
 
     /// The 1 to `limit` elements of a list; a single value counts as one element, and an empty list is an error.
-    func list(of what: String, limit: Int) -> [ConfigurationValue] {
+    func list(of elementDescription: String, limit: Int) -> [ConfigurationValue] {
         switch value {
         case .list(let trees) where !trees.isEmpty:
             return enforcingEntryLimit(listElements(trees), to: limit)
@@ -34,26 +34,26 @@ extension ConfigurationValue {
             .plain where !value.isEmpty:
             return [self]
         case .plain, .list, .invalid:
-            failExpecting("a list of \(what)")
+            reportExpected("a list of \(elementDescription)")
             return []
         }
     }
 
     /// The 1 to `limit` entries of a mapping; reports an error and returns none for any other value.
-    func namedEntries(_ what: String, limit: Int) -> [NamedConfigurationValue] {
+    func namedEntries(_ elementDescription: String, limit: Int) -> [ConfigurationMappingEntry] {
         guard case .mapping(let entries) = value, !entries.isEmpty else {
             let remedy = value.isEmpty ? "name at least one, indented below the key" : nil
-            failExpecting("a mapping of \(what)", remedy: remedy)
+            reportExpected("a mapping of \(elementDescription)", remedy: remedy)
             return []
         }
         let fields = entries.map { entry in
-            NamedConfigurationValue(
+            ConfigurationMappingEntry(
                 name: entry.key,
                 keyLocation: entry.keyLocation,
                 field: ConfigurationValue(
                     value: entry.tree.value,
                     location: entry.tree.location,
-                    path: DiagnosticText.keyPath(path, key: entry.key),
+                    keyPath: DiagnosticFormatter.keyPath(keyPath, appending: entry.key),
                     report: report,
                     schemaPath: schemaPath
                 )
@@ -62,7 +62,7 @@ extension ConfigurationValue {
         return enforcingEntryLimit(fields, to: limit)
     }
 
-    /// The schema path of a key in this mapping.
+    /// Returns the dotted path of `key` in this mapping, without user-defined names and list indices.
     func schemaPath(of key: String) -> String { schemaPath.isEmpty ? key : "\(schemaPath).\(key)" }
 
     private func listElements(_ trees: [ConfigurationTree]) -> [ConfigurationValue] {
@@ -70,7 +70,7 @@ extension ConfigurationValue {
             ConfigurationValue(
                 value: tree.value,
                 location: tree.location,
-                path: "\(path)[\(index)]",
+                keyPath: "\(keyPath)[\(index)]",
                 report: report,
                 schemaPath: schemaPath
             )
@@ -79,7 +79,7 @@ extension ConfigurationValue {
 
     private func enforcingEntryLimit<Element>(_ elements: [Element], to limit: Int) -> [Element] {
         guard elements.count > limit else { return elements }
-        fail("must have at most \(limit) entries, got \(elements.count)")
+        reportError("must have at most \(limit) entries, got \(elements.count)")
         return Array(elements.prefix(limit))
     }
 }

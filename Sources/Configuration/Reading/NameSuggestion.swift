@@ -1,19 +1,19 @@
 /// Suggests a correction for a misspelled name.
 enum NameSuggestion {
-    /// A prefix at least this long matches the whole name (`warn`, `leastconn`).
-    private static let minPrefixLength = 3
-    /// Names with a greater edit distance are other words, not typing errors.
+    /// The minimum length at which a prefix counts as an abbreviation of a name, such as `warn` or `leastconn`.
+    private static let minAbbreviationLength = 3
+    /// The maximum edit distance at which a name is treated as a typo of another.
     private static let maxEditDistance = 3
 
-    /// The name closest to `written`, if any is close.
+    /// The name closest to `misspelledName`, if any is close.
     ///
     /// Ignores case, `-` and `_`; up to a third of the letters, at most three, may differ.
-    static func closest(_ written: String, among names: [String]) -> String? {
-        let wanted = normalized(written)
+    static func closest(to misspelledName: String, among names: [String]) -> String? {
+        let wanted = normalized(misspelledName)
         var best: (name: String, distance: Int)?
         for name in names {
             let candidate = normalized(name)
-            if wanted.count >= minPrefixLength, candidate.starts(with: wanted) {
+            if wanted.count >= minAbbreviationLength, candidate.starts(with: wanted) {
                 return name
             }
             guard abs(candidate.count - wanted.count) <= maxEditDistance else { continue }
@@ -38,7 +38,7 @@ enum NameSuggestion {
                 }
                 current.append(cost)
             }
-            // The minimum of two neighbouring rows never falls, so most names are ruled out after a few letters.
+            // Stop early: the edit distance cannot fall below the minimum of the last two matrix rows.
             if min(current.min() ?? 0, last.min() ?? 0) > limit { return nil }
             beforeLast = last
             last = current

@@ -1,7 +1,7 @@
 /// Collects a configuration's errors and warnings, and the regexes and files that remain to be validated.
 final class ValidationReport {
-    /// The maximum number of "did you mean" hints, since each one compares all names.
-    static let hintLimit = 20
+    /// The maximum number of "did you mean" hints per configuration, since each requires a comparison with every valid name.
+    static let maxSpellingHints = 20
 
     /// A configuration file that errors can refer to.
     private struct ConfigurationSourceFile {
@@ -10,135 +10,154 @@ final class ValidationReport {
     }
 
     /// Information about the host and its Apus instances.
-    let host: HostInfo
-    /// Whether the input is a fragment, which may not reference the host's resources.
-    var isFragment: Bool { allowedKeys != nil }
+    let host: LocalMachineInfo
+    /// Whether the input comes from a container or Kubernetes object, which may not reference the host's resources.
+    var isForDynamicSource: Bool { allowedKeys != nil }
     /// The keys that the container or Kubernetes object may set; nil when a file is read.
     let allowedKeys: Set<String>?
     /// The files that were read, indexed by ``SourceLocation/fileIndex``.
-    private var sources: [ConfigurationSourceFile]
+    private var sourceFiles: [ConfigurationSourceFile]
     /// The errors, in the order in which they were found.
     private(set) var errors: [ConfigurationError] = []
     private(set) var warnings: [ConfigurationError] = []
     /// Warnings that are reported only if there are no errors.
     private var deferredWarnings: [ConfigurationError] = []
-    /// Regexes for the caller to compile.
+    /// The regexes to validate after parsing, each with its key path and source location.
     ///
-    /// Storing the `ConfigurationValue` itself would create a reference cycle.
+    /// Storing their `ConfigurationValue`s, which reference this report, would create a reference cycle.
     private var pendingRegexChecks: [(text: String, path: String, location: SourceLocation)] = []
     /// Referenced files for the caller to validate.
-    private var files: [(file: ConfiguredFile, path: String, location: SourceLocation)] = []
+    private var pendingFileChecks: [(file: ReferencedFile, path: String, location: SourceLocation)] = []
     /// The map names that templates may use.
     var mapNames: [String] = []
     /// The dynamic sources that add routes to each listener, by listener name.
-    var sourcesByListener: [String: Set<FragmentSource>] = [:]
-    /// The configuration received by rollout; all files from index `firstSource` on belong to it.
-    private(set) var shared: (part: SharedFragment, firstSource: Int)?
-    private var hintCount = 0
+    var dynamicSourcesByListener: [String: Set<DynamicConfigSourceKind>] = [:]
+    /// The configuration from a cluster-wide rollout, if any, and the index of its first file; all later files belong
+    /// to it.
+    private(set) var rollout: (part: RolloutConfigurationFiles, firstSource: Int)?
+    private var spellingHintCount = 0
 
-    /// Creates an empty report for the main file named `file`.
-    init(file: String, host: HostInfo = HostInfo()) {
+    /// Creates an empty validation report; `file` is the name of the main configuration file.
+    init(file: String, host: LocalMachineInfo = LocalMachineInfo()) {
         self.host = host
         allowedKeys = nil
-        sources = [ConfigurationSourceFile(name: file, text: "")]
+        sourceFiles = [ConfigurationSourceFile(name: file, text: "")]
     }
 
-    /// Creates an empty report for a fragment.
-    init(forFragment origin: String, allowedKeys: Set<String> = AllowedConfigurationKeys.tenant) {
-        host = HostInfo()
+    /// Creates an empty validation report for the configuration from one container or Kubernetes object.
+    init(forFragment origin: String, allowedKeys: Set<String> = AllowedConfigurationKeys.forTenants) {
+        host = LocalMachineInfo()
         self.allowedKeys = allowedKeys
-        sources = [ConfigurationSourceFile(name: origin, text: "")]
+        sourceFiles = [ConfigurationSourceFile(name: origin, text: "")]
     }
 
     /// Registers a file and returns its index.
     func addSourceFile(named name: String) -> Int {
-        sources.append(ConfigurationSourceFile(name: name, text: ""))
-        return sources.count - 1
+        sourceFiles.append(ConfigurationSourceFile(name: name, text: ""))
+        return sourceFiles.count - 1
     }
 
-    /// Attributes all files added from now on to a shared fragment.
-    func beginSharedFragment(_ fragment: SharedFragment) { shared = (fragment, sources.count) }
+    /// Marks all configuration files registered from now on as coming from a rollout.
+    func beginRolloutFiles(_ rolloutFiles: RolloutConfigurationFiles) { rollout = (rolloutFiles, sourceFiles.count) }
 
     /// Stores a file's text, so that lines with errors can be searched for invisible characters.
-    func setSourceText(_ text: String, of source: Int) {
-        sources[source].text = text
+    func setSourceText(_ text: String, ofFileAt fileIndex: Int) {
+        sourceFiles[fileIndex].text = text
     }
 
     /// Formats a location as `FILE:LINE`.
     func formattedLocation(of location: SourceLocation) -> String {
-        "\(sources[location.fileIndex].name):\(location.line)"
+        "\(sourceName(of: location)):\(location.line)"
     }
 
+    /// Returns the name of the file or fragment that contains a location.
+    func sourceName(of location: SourceLocation) -> String { sourceFiles[location.fileIndex].name }
+
     /// Adds an error, by default for the file as a whole.
-    func add(_ message: String, path: String = "", at location: SourceLocation = SourceLocation(line: 1, column: 1)) {
-        let file = sources[location.fileIndex].name
-        errors.append(ConfigurationError(file: file, location: location, path: path, message: message))
+    func addError(
+        _ message: String,
+        path: String = "",
+        at location: SourceLocation = SourceLocation(line: 1, column: 1)
+    ) {
+        let file = sourceFiles[location.fileIndex].name
+        errors.append(ConfigurationError(file: file, location: location, keyPath: path, message: message))
     }
 
     func warn(_ message: String, path: String, at location: SourceLocation) {
-        warnings.append(warning(message, path: path, at: location))
+        warnings.append(makeWarning(message, path: path, at: location))
     }
 
     /// Adds a warning that is given only if there are no errors.
     func warnUnlessErrors(_ message: String, path: String, at location: SourceLocation) {
-        deferredWarnings.append(warning(message, path: path, at: location))
+        deferredWarnings.append(makeWarning(message, path: path, at: location))
     }
 
-    private func warning(_ message: String, path: String, at location: SourceLocation) -> ConfigurationError {
-        let file = sources[location.fileIndex].name
-        return ConfigurationError(file: file, location: location, path: path, message: message, isWarning: true)
+    private func makeWarning(_ message: String, path: String, at location: SourceLocation) -> ConfigurationError {
+        let file = sourceFiles[location.fileIndex].name
+        return ConfigurationError(file: file, location: location, keyPath: path, message: message, isWarning: true)
     }
 
-    /// Returns `; did you mean "x"?`, or `; ` and `otherwise` if no name is close; empty after ``hintLimit`` hints.
-    func hint(for written: String, among names: [String], otherwise: @autoclosure () -> String) -> String {
-        guard hintCount < Self.hintLimit else { return "" }
-        let near = closestName(to: written, among: names)
-        return near.map { "; did you mean \(DiagnosticText.quoted($0))?" } ?? "; " + otherwise()
+    /// Returns an error message suffix that suggests the most similar name, such as `; did you mean "x"?`.
+    ///
+    /// If no name is similar, the suffix contains `otherwise`. It is empty once ``maxSpellingHints`` hints have been
+    /// given.
+    func spellingHint(for misspelledName: String, among names: [String], otherwise: @autoclosure () -> String) -> String
+    {
+        guard spellingHintCount < Self.maxSpellingHints else { return "" }
+        let near = closestName(to: misspelledName, among: names)
+        return near.map { "; did you mean \(DiagnosticFormatter.quoted($0))?" } ?? "; " + otherwise()
     }
 
-    /// The closest name; nil if none is close, or after ``hintLimit`` hints.
-    func closestName(to written: String, among names: [String]) -> String? {
-        hintCount += 1
-        return hintCount <= Self.hintLimit ? NameSuggestion.closest(written, among: names) : nil
+    /// Returns the most similar name for a "did you mean" hint; nil if none is similar, or after ``maxSpellingHints``
+    /// hints.
+    func closestName(to misspelledName: String, among names: [String]) -> String? {
+        spellingHintCount += 1
+        return spellingHintCount <= Self.maxSpellingHints
+            ? NameSuggestion.closest(to: misspelledName, among: names) : nil
     }
 
     /// Queues a regex for validation.
     func deferCheck(regex text: String, at field: ConfigurationValue) {
-        pendingRegexChecks.append((text, field.path, field.location))
+        pendingRegexChecks.append((text, field.keyPath, field.location))
     }
 
-    /// Queues a file for validation.
-    func deferCheck(file: ConfiguredFile, at field: ConfigurationValue) {
-        if isFragment, file.path != nil {
-            field.rejectInFragment()
+    /// Queues a file that the configuration names, such as a certificate, for validation after parsing.
+    func deferCheck(file: ReferencedFile, at field: ConfigurationValue) {
+        if isForDynamicSource, file.path != nil {
+            field.rejectIfFromDynamicSource()
             return
         }
-        // Enforce the rollout's directory restriction here too, since some settings bypass `absolutePath`.
-        if let fragment = field.sharedFragment, let path = file.path, !fragment.localPaths.values.contains(path),
-            field.hostPath(path, in: fragment) == nil
+        // A rolled-out configuration may reference files in only one directory. Check that here too, because some
+        // settings are not parsed with `absolutePath`.
+        if let fragment = field.rolloutFiles, let path = file.path,
+            !fragment.localPathsByRelativePath.values.contains(path),
+            field.resolveRolloutPath(path, in: fragment) == nil
         {
             return
         }
-        files.append((file, field.path, field.location))
+        pendingFileChecks.append((file, field.keyPath, field.location))
     }
 
     /// Validates the queued regexes and files with the callbacks passed to `Configuration.load`.
-    func runDeferredChecks(regex checkRegex: (String) -> String?, file checkFile: (ConfiguredFile) -> [FileProblem]) {
+    func runDeferredChecks(
+        regex checkRegex: (String) -> String?,
+        file checkFile: (ReferencedFile) -> [ReferencedFileDiagnostic]
+    ) {
         for regex in pendingRegexChecks {
             if let problem = checkRegex(regex.text) {
-                add(
-                    "must be a regular expression (PCRE2): \(DiagnosticText.sanitized(problem))",
+                addError(
+                    "must be a regular expression (PCRE2): \(DiagnosticFormatter.sanitized(problem))",
                     path: regex.path,
                     at: regex.location
                 )
             }
         }
-        for (file, path, location) in files {
+        for (file, path, location) in pendingFileChecks {
             if let name = file.path,
                 let directory = host.inaccessibleDirectories.first(where: { name.hasPrefix($0 + "/") })
             {
-                add(
-                    "\(name): the service cannot access \(directory); move the file, for example to /etc/apus",
+                addError(
+                    "\(name): the service cannot access \(directory); move the file, for example to /etc/apus or /srv",
                     path: path,
                     at: location
                 )
@@ -147,7 +166,7 @@ final class ValidationReport {
                 if problem.isWarning {
                     warn(problem.message, path: path, at: location)
                 } else {
-                    add(problem.message, path: path, at: location)
+                    addError(problem.message, path: path, at: location)
                 }
             }
         }
@@ -156,17 +175,19 @@ final class ValidationReport {
     /// Returns all errors in file order, with notes on invisible characters in their lines.
     ///
     /// Without errors, adds the deferred warnings and returns nil.
-    func finish() -> ConfigurationErrors? {
+    func finalizeErrors() -> ConfigurationErrors? {
         guard !errors.isEmpty else {
             warnings += deferredWarnings
             return nil
         }
-        for (number, source) in sources.enumerated() {
+        for (number, source) in sourceFiles.enumerated() {
             let lines = Set(errors.lazy.map(\.location).filter { $0.fileIndex == number }.map(\.line))
-            for problem in HiddenCharacters.problems(in: source.text, onLines: lines).prefix(Self.hintLimit) {
+            for problem in InvisibleCharacterChecker.problems(in: source.text, onLines: lines).prefix(
+                Self.maxSpellingHints
+            ) {
                 var location = problem.location
                 location.fileIndex = number
-                add(problem.message, at: location)
+                addError(problem.message, at: location)
             }
         }
         let order = errors.indices.sorted { left, right in

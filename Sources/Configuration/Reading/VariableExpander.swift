@@ -5,11 +5,11 @@ import Base
 /// Any other `${}` is left unchanged, since it may be a request variable.
 struct VariableExpander {
     /// The maximum size in bytes of a `${file:PATH}` file.
-    static let maxFileSize = 65_536
+    static let maxFileBytes = 65_536
 
     let environment: any ConfigurationEnvironment
     /// The base directory for relative paths: empty, or with a trailing `/`.
-    let directory: String
+    let baseDirectory: String
 
     private struct ExpansionError: Error {
         var message: String
@@ -18,7 +18,7 @@ struct VariableExpander {
     /// Returns the expanded value; reports an error and returns `.invalid` if a variable or file is unavailable.
     func expandedValue(
         of text: String,
-        isPlain: Bool,
+        isPlainScalar: Bool,
         path: String,
         at location: SourceLocation,
         report: ValidationReport
@@ -26,18 +26,18 @@ struct VariableExpander {
         -> ConfigurationTree.Value
     {
         guard text.utf8.contains(UInt8(ascii: "$")), text.contains("${env:") || text.contains("${file:") else {
-            return isPlain ? .plain(text) : .quoted(text)
+            return isPlainScalar ? .plain(text) : .quoted(text)
         }
         do throws(ExpansionError) {
-            let (text, isSecret) = try expand(into: text) { report.warn($0, path: path, at: location) }
-            return isSecret ? .secret(text) : isPlain ? .plain(text) : .quoted(text)
+            let (text, isSecret) = try expandVariables(in: text) { report.warn($0, path: path, at: location) }
+            return isSecret ? .secret(text) : isPlainScalar ? .plain(text) : .quoted(text)
         } catch {
-            report.add(error.message, path: path, at: location)
+            report.addError(error.message, path: path, at: location)
             return .invalid
         }
     }
 
-    private func expand(into text: String, warn: (String) -> Void) throws(ExpansionError) -> (
+    private func expandVariables(in text: String, warn: (String) -> Void) throws(ExpansionError) -> (
         text: String, isSecret: Bool
     ) {
         var rest = text[...]
@@ -49,7 +49,7 @@ struct VariableExpander {
             if name.hasPrefix("env:"), let found = try environmentValue(name.dropFirst(4)) {
                 result += found
             } else if name.hasPrefix("file:"), name.utf8.count > 5 {
-                result += try contents(of: String(name.dropFirst(5)), warn: warn)
+                result += try contents(ofFile: String(name.dropFirst(5)), warn: warn)
                 isSecret = true
             } else {
                 result += rest[start.lowerBound...end]
@@ -60,68 +60,71 @@ struct VariableExpander {
     }
 
     /// The value of `NAME` or `NAME|default`; nil if NAME is not a valid variable name.
-    private func environmentValue(_ written: Substring) throws(ExpansionError) -> String? {
-        let name = String(written.prefix { $0 != "|" })
+    private func environmentValue(_ nameAndDefault: Substring) throws(ExpansionError) -> String? {
+        let name = String(nameAndDefault.prefix { $0 != "|" })
         guard let first = name.unicodeScalars.first, !("0"..."9").contains(first),
             name.unicodeScalars.allSatisfy({ NameSyntax.isAlphanumeric($0) || $0 == "_" })
         else { return nil }
-        guard let value = environment.variable(name) else {
-            guard written.utf8.count > name.utf8.count else {
+        guard let value = environment.environmentVariable(name) else {
+            guard nameAndDefault.utf8.count > name.utf8.count else {
                 let isHidden =
-                    environment is RestrictedConfigurationEnvironment
-                    && !name.hasPrefix(SharedFragment.environmentVariablePrefix)
+                    environment is SandboxedRolloutEnvironment
+                    && !name.hasPrefix(RolloutConfigurationFiles.environmentVariablePrefix)
                 if isHidden {
                     throw ExpansionError(
                         message:
                             "a shared configuration may only read variables that begin with "
-                            + "\(SharedFragment.environmentVariablePrefix); rename it"
+                            + "\(RolloutConfigurationFiles.environmentVariablePrefix); rename it"
                     )
                 }
-                let remedy = "set it, or write ${env:\(DiagnosticText.sanitized(name))|VALUE} to give a default"
+                let remedy = "set it, or write ${env:\(DiagnosticFormatter.sanitized(name))|VALUE} to give a default"
                 throw ExpansionError(
-                    message: "environment variable \(DiagnosticText.sanitized(name)) is not set; \(remedy)"
+                    message: "environment variable \(DiagnosticFormatter.sanitized(name)) is not set; \(remedy)"
                 )
             }
-            return String(written.dropFirst(name.count + 1))
+            return String(nameAndDefault.dropFirst(name.count + 1))
         }
-        try rejectRequestVariables(value, from: name)
+        try rejectRequestVariables(in: value, from: name)
         return value
     }
 
     /// A file's text without its final line break, which editors add.
-    private func contents(of path: String, warn: (String) -> Void) throws(ExpansionError) -> String {
-        let path = path.hasPrefix("/") ? path : directory + path
-        let shown = DiagnosticText.sanitized(path)
+    private func contents(ofFile path: String, warn: (String) -> Void) throws(ExpansionError) -> String {
+        let path = path.hasPrefix("/") ? path : baseDirectory + path
+        let shown = DiagnosticFormatter.sanitized(path)
         let bytes: [UInt8]
-        do throws(UnreadableFile) {
-            bytes = try environment.bytes(of: path)
+        do throws(ConfigurationFileReadError) {
+            bytes = try environment.readFile(at: path)
         } catch {
             switch error {
             case .directory: throw ExpansionError(message: "\(shown) is a directory; name a file in it")
             case .failure(let reason): throw ExpansionError(message: "\(shown) cannot be read: \(reason)")
             }
         }
-        guard bytes.count <= Self.maxFileSize else {
-            throw ExpansionError(message: "\(shown) must be at most \(Quantity.format(bytes: Self.maxFileSize)) long")
+        guard bytes.count <= Self.maxFileBytes else {
+            throw ExpansionError(
+                message: "\(shown) must be at most \(QuantitySyntax.format(bytes: Self.maxFileBytes)) long"
+            )
         }
-        guard var text = try? SourceText.decoded(bytes) else {
+        guard var text = try? YAMLSourceText.decoded(bytes) else {
             throw ExpansionError(message: "\(shown) is not UTF-8 text; save it as UTF-8")
         }
-        // CRLF is a single `Character`.
+        // Remove one trailing line break. Swift treats CRLF as a single `Character`.
         if text.last?.isNewline == true { text.removeLast() }
-        guard !text.isEmpty else { throw ExpansionError(message: "\(shown) is empty; write the text into it") }
-        if text.last?.isWhitespace == true, !text.trimmed.contains(where: \.isNewline) {
-            warn("\(shown) ends with a space or an empty line, which is part of the value; remove it if unintended")
+        guard !text.isEmpty else { throw ExpansionError(message: "\(shown) is empty; put the value in this file") }
+        if text.trimmed != text, !text.trimmed.contains(where: \.isNewline) {
+            let verb = text.last?.isWhitespace == true ? "ends" : "starts"
+            warn("\(shown) \(verb) with a space or an empty line, which is part of the value; remove it if unintended")
         }
-        try rejectRequestVariables(text, from: shown)
+        try rejectRequestVariables(in: text, from: shown)
         return text
     }
 
-    /// Rejects substituted text that looks like a request variable (`${name}`), since substitutions are literal.
-    private func rejectRequestVariables(_ text: String, from name: String) throws(ExpansionError) {
+    /// Throws if text from a file or environment variable contains `${name}`, which would be expanded as a request variable.
+    private func rejectRequestVariables(in text: String, from sourceName: String) throws(ExpansionError) {
         guard Template(text).hasVariables else { return }
         throw ExpansionError(
-            message: "the text of \(name) contains ${}, which would be expanded as a request variable; remove it"
+            message: "the text of \(sourceName) contains ${}, which would be expanded as a request variable; remove it"
         )
     }
 }

@@ -2,34 +2,34 @@ import Base
 
 extension ConfigurationValue {
     /// The maximum number of ranges in a list.
-    private static let rangeLimit = 1_024
+    private static let maxAddressRanges = 1_024
     private static let expectedRangeDescription = "a network such as 10.0.0.0/8 or 2001:db8::/32, an address, or unix"
 
-    /// A list of networks and addresses, or one of them.
+    /// Parses the value as one CIDR range or address, or as a list of them.
     func addressRanges() -> [AddressRange] {
-        list(of: "networks such as 10.0.0.0/8", limit: Self.rangeLimit).compactMap { $0.addressRange() }
+        list(of: "networks such as 10.0.0.0/8", limit: Self.maxAddressRanges).compactMap { $0.addressRange() }
     }
 
     func addressRange() -> AddressRange? {
         guard let text = text(expecting: Self.expectedRangeDescription) else { return nil }
         if text == "unix" { return .unix }
         let parts = text.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
-        guard let literal = ScopedAddress(parts[0]), literal.zone.isEmpty else {
-            failExpecting(
+        guard let literal = ScopedIPAddress(parts[0]), literal.zoneID.isEmpty else {
+            reportExpected(
                 Self.expectedRangeDescription,
-                remedy: DiagnosticText.suggestedList(in: text).map { "write a list: \($0)" }
+                remedy: DiagnosticFormatter.suggestedYAMLList(for: text).map { "write a list: \($0)" }
             )
             return nil
         }
         let bits = literal.bytes.count * 8
         guard parts.count == 2 else { return .network(bytes: literal.bytes, prefix: bits) }
-        guard let prefix = Quantity.unsignedInteger(parts[1]), (0...bits).contains(prefix) else {
-            failExpecting(Self.expectedRangeDescription, remedy: "the prefix length must be 0 to \(bits)")
+        guard let prefix = QuantitySyntax.parseUnsignedInteger(parts[1]), (0...bits).contains(prefix) else {
+            reportExpected(Self.expectedRangeDescription, remedy: "the prefix length must be 0 to \(bits)")
             return nil
         }
-        let network = Self.networkAddress(of: literal.bytes, prefix: prefix)
+        let network = Self.networkAddress(of: literal.bytes, prefixLength: prefix)
         guard network == literal.bytes else {
-            failExpecting(
+            reportExpected(
                 Self.expectedRangeDescription,
                 remedy:
                     "bits after the first \(prefix) must be zero: write \(Self.addressString(of: network))/\(prefix)"
@@ -39,7 +39,7 @@ extension ConfigurationValue {
         return .network(bytes: network, prefix: prefix)
     }
 
-    private static func networkAddress(of bytes: [UInt8], prefix: Int) -> [UInt8] {
+    private static func networkAddress(of bytes: [UInt8], prefixLength prefix: Int) -> [UInt8] {
         bytes.enumerated().map { index, byte in
             let kept = min(8, max(0, prefix - index * 8))
             return kept == 0 ? 0 : byte & (0xFF << UInt8(8 - kept))

@@ -1,13 +1,18 @@
 extension Configuration {
-    /// Reports sticky pools without a key in a keyless cluster, where nodes could not read each other's cookies.
-    static func checkStickyKeys(_ section: Section, pools: [Pool], cluster: Cluster?) {
+    /// Reports an error for each sticky pool without `key_file` in an insecure cluster.
+    ///
+    /// Such a cluster has no shared key to sign cookies with, so nodes could not verify each other's cookies.
+    static func checkStickySessionKeyFiles(_ section: ConfigurationSection, pools: [Pool], cluster: Cluster?) {
         guard cluster?.security == .insecure, let list = section.field("pools"), case .mapping(let entries) = list.value
         else { return }
         for (pool, entry) in zip(pools, entries) {
-            guard let sticky = pool.sticky, sticky.keyFile == nil else { continue }
-            list.report.add(
+            guard let sticky = pool.stickySessions, sticky.keyFile == nil else { continue }
+            list.report.addError(
                 "requires 'key_file' in an insecure cluster; run 'apus keygen' and copy the key to all nodes",
-                path: DiagnosticText.keyPath(DiagnosticText.keyPath(list.path, key: entry.key), key: "sticky"),
+                path: DiagnosticFormatter.keyPath(
+                    DiagnosticFormatter.keyPath(list.keyPath, appending: entry.key),
+                    appending: "sticky"
+                ),
                 at: entry.keyLocation
             )
         }

@@ -7,9 +7,9 @@ extension Endpoint {
     /// The normalized form, such as `[fd00::7]:8000` for `[FD00:0::7]:8000`.
     package var canonical: Endpoint {
         switch self {
-        // There is only one way to write an IPv4 address.
+        // Only IPv6 addresses need normalizing; an IPv4 address has a single valid spelling.
         case .ip(let text, let port) where text.utf8.contains(UInt8(ascii: ":")):
-            .ip(ScopedAddress(v6: text)?.text ?? text, port: port)
+            .ip(ScopedIPAddress(v6: text)?.text ?? text, port: port)
         case .ip: self
         case .host(let name, let port):
             .host(String(name.hasSuffix(".") ? name.dropLast() : name[...]).lowercased(), port: port)

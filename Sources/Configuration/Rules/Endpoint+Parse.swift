@@ -1,34 +1,34 @@
 import Base
 
-/// An invalid address; the remedy becomes the second half of the error message.
+/// An address parse error, with a suggested fix that becomes the second half of the error message.
 package struct AddressParseError: Error, Equatable {
     package var remedy: String
 }
 
 extension Endpoint {
     /// The maximum Unix socket path length on Linux (`sun_path` without its NUL).
-    private static let unixPathLimit = 107
+    private static let maxUnixPathBytes = 107
 
-    init(_ text: String, for use: Purpose) throws(AddressParseError) {
-        if let ipv4 = Self.parseIPv4(text, for: use) {
+    init(_ text: String, for purpose: Purpose) throws(AddressParseError) {
+        if let ipv4 = Self.parseIPv4(text, for: purpose) {
             self = ipv4
-        } else if text.hasPrefix("unix:") || text.hasPrefix("/"), !use.allowsUnix {
-            let peers = use == .nameServer ? "name servers" : "members"
-            throw AddressParseError(remedy: "\(peers) talk over the network; write an IP address and a port")
+        } else if text.hasPrefix("unix:") || text.hasPrefix("/"), !purpose.allowsUnixSockets {
+            let peers = purpose == .nameServer ? "name servers" : "members"
+            throw AddressParseError(remedy: "\(peers) cannot use Unix sockets; write an IP address and a port")
         } else if text.hasPrefix("unix:") {
             self = .unix(try Self.validatedUnixPath(String(text.dropFirst(5))))
         } else if text.contains("://") {
-            throw AddressParseError(remedy: "leave the scheme and the path out")
+            throw AddressParseError(remedy: "remove the URL scheme and path")
         } else if text.hasPrefix("/") {
             throw AddressParseError(remedy: "write unix:PATH for a Unix socket")
-        } else if let list = DiagnosticText.suggestedList(in: text) {
+        } else if let list = DiagnosticFormatter.suggestedYAMLList(for: text) {
             throw AddressParseError(
-                remedy: use.allowsHostNames ? "write a list: \(list)" : "only one address is allowed"
+                remedy: purpose.allowsHostNames ? "write a list: \(list)" : "only one address is allowed"
             )
         } else if text.hasPrefix("[") {
-            self = try Self.parseBracketedIPv6(text, for: use)
+            self = try Self.parseBracketedIPv6(text, for: purpose)
         } else {
-            self = try Self.parseHostAndPort(text, for: use)
+            self = try Self.parseHostAndPort(text, for: purpose)
         }
     }
 
@@ -37,8 +37,8 @@ extension Endpoint {
         switch self {
         case .ip(_, port: 0): nil
         case .ip(let text, let port):
-            if let literal = ScopedAddress(text) {
-                "\(literal.bytes)%\(literal.zone):\(port)"
+            if let literal = ScopedIPAddress(text) {
+                "\(literal.bytes)%\(literal.zoneID):\(port)"
             } else {
                 "\(text):\(port)"
             }
@@ -48,9 +48,9 @@ extension Endpoint {
     }
 
     /// The fast path for an IPv4 address and port, since lists may have thousands; nil for anything else.
-    private static func parseIPv4(_ text: String, for use: Purpose) -> Endpoint? {
-        guard let colon = text.utf8.firstIndex(of: UInt8(ascii: ":")), ScopedAddress(v4: text[..<colon]) != nil,
-            let port = try? parsePort(text[colon...].dropFirst(), for: use)
+    private static func parseIPv4(_ text: String, for purpose: Purpose) -> Endpoint? {
+        guard let colon = text.utf8.firstIndex(of: UInt8(ascii: ":")), ScopedIPAddress(v4: text[..<colon]) != nil,
+            let port = try? parsePort(text[colon...].dropFirst(), for: purpose)
         else { return nil }
         return .ip(String(text[..<colon]), port: port)
     }
@@ -61,8 +61,8 @@ extension Endpoint {
                 remedy: "the path of a Unix socket must be absolute, such as unix:/run/apus/app.sock"
             )
         }
-        guard path.utf8.count <= unixPathLimit else {
-            throw AddressParseError(remedy: "the path of a Unix socket must be at most \(unixPathLimit) bytes")
+        guard path.utf8.count <= maxUnixPathBytes else {
+            throw AddressParseError(remedy: "the path of a Unix socket must be at most \(maxUnixPathBytes) bytes")
         }
         guard NameSyntax.isPrintable(path) else {
             throw AddressParseError(remedy: "remove the control characters")
@@ -70,34 +70,34 @@ extension Endpoint {
         return path
     }
 
-    private static func parseBracketedIPv6(_ text: String, for use: Purpose) throws(AddressParseError) -> Endpoint {
+    private static func parseBracketedIPv6(_ text: String, for purpose: Purpose) throws(AddressParseError) -> Endpoint {
         guard let close = text.firstIndex(of: "]") else {
             throw AddressParseError(remedy: "the closing ] is missing")
         }
         let address = text[text.index(after: text.startIndex)..<close]
-        guard ScopedAddress(v6: address) != nil else {
+        guard ScopedIPAddress(v6: address) != nil else {
             throw AddressParseError(remedy: "the text in brackets is not an IPv6 address")
         }
         let rest = text[text.index(after: close)...]
         guard rest.hasPrefix(":") else {
-            throw AddressParseError(remedy: "add a port, such as \(text.prefix(through: close)):\(use.examplePort)")
+            throw AddressParseError(remedy: "add a port, such as \(text.prefix(through: close)):\(purpose.examplePort)")
         }
-        return .ip(String(address), port: try parsePort(rest.dropFirst(), for: use))
+        return .ip(String(address), port: try parsePort(rest.dropFirst(), for: purpose))
     }
 
-    private static func parseHostAndPort(_ text: String, for use: Purpose) throws(AddressParseError) -> Endpoint {
+    private static func parseHostAndPort(_ text: String, for purpose: Purpose) throws(AddressParseError) -> Endpoint {
         let parts = text.split(separator: ":", omittingEmptySubsequences: false)
         guard parts.count <= 2 else {
-            throw AddressParseError(remedy: "put an IPv6 address in brackets, such as \"[::1]:\(use.examplePort)\"")
+            throw AddressParseError(remedy: "put an IPv6 address in brackets, such as \"[::1]:\(purpose.examplePort)\"")
         }
         guard parts.count == 2 else {
-            throw AddressParseError(remedy: "a host and a port are needed, such as \(use.example)")
+            throw AddressParseError(remedy: "a host and a port are needed, such as \(purpose.exampleAddress)")
         }
         let host = String(parts[0])
-        let port = try parsePort(parts[1], for: use)
+        let port = try parsePort(parts[1], for: purpose)
         if host.isEmpty || host == "*" {
             throw AddressParseError(
-                remedy: use.isBindAddress
+                remedy: purpose.isBindAddress
                     ? "write 0.0.0.0:\(port) for all IPv4 addresses or \"[::]:\(port)\" for all addresses"
                     : "the host is missing"
             )
@@ -106,18 +106,18 @@ extension Endpoint {
         guard let last = name.split(separator: ".").last, !last.allSatisfy(\.isNumber) else {
             throw AddressParseError(remedy: "an IPv4 address must be four numbers 0 to 255 without leading zeros")
         }
-        guard use.allowsHostNames else {
+        guard purpose.allowsHostNames else {
             throw AddressParseError(remedy: "host names are not resolved here; write an IP address")
         }
         guard NameSyntax.isDomain(name) else {
-            throw AddressParseError(remedy: "\(DiagnosticText.quoted(host)) is not a valid host name")
+            throw AddressParseError(remedy: "\(DiagnosticFormatter.quoted(host)) is not a valid host name")
         }
         return .host(host, port: port)
     }
 
-    private static func parsePort(_ text: Substring, for use: Purpose) throws(AddressParseError) -> Int {
-        let range = use.isBindAddress ? 0...65_535 : 1...65_535
-        guard text.utf8.count <= 5, let port = Quantity.integer(String(text)), range.contains(port) else {
+    private static func parsePort(_ text: Substring, for purpose: Purpose) throws(AddressParseError) -> Int {
+        let range = purpose.isBindAddress ? 0...65_535 : 1...65_535
+        guard text.utf8.count <= 5, let port = QuantitySyntax.parseInteger(String(text)), range.contains(port) else {
             throw AddressParseError(remedy: "the port must be \(range.lowerBound) to \(range.upperBound)")
         }
         return port
@@ -125,17 +125,17 @@ extension Endpoint {
 }
 
 extension ConfigurationValue {
-    func endpoint(for use: Endpoint.Purpose) -> Endpoint? {
-        guard let text = text(expecting: use.expectedFormat) else { return nil }
+    func endpoint(for purpose: Endpoint.Purpose) -> Endpoint? {
+        guard let text = text(expecting: purpose.expectedFormat) else { return nil }
         do throws(AddressParseError) {
-            let endpoint = try Endpoint(text, for: use)
-            if case .unix = endpoint { rejectInFragment() }
-            if case .unix(let path) = endpoint, let sharedFragment {
-                return hostPath(path, in: sharedFragment).map(Endpoint.unix)
+            let endpoint = try Endpoint(text, for: purpose)
+            if case .unix = endpoint { rejectIfFromDynamicSource() }
+            if case .unix(let path) = endpoint, let rolloutFiles {
+                return resolveRolloutPath(path, in: rolloutFiles).map(Endpoint.unix)
             }
             return endpoint
         } catch {
-            failExpecting(use.expectedFormat, remedy: error.remedy)
+            reportExpected(purpose.expectedFormat, remedy: error.remedy)
             return nil
         }
     }

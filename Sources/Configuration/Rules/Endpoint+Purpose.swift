@@ -8,9 +8,9 @@ extension Endpoint {
         case gossip
         /// The address advertised to members: an IP address with a nonzero port.
         case advertising
-        /// A seed address: an IP address or host name with a nonzero port.
+        /// The address of a seed node for joining the cluster: an IP address or host name with a nonzero port.
         case joining
-        /// An IP address with a port.
+        /// A DNS server's address: an IP address with a port.
         case nameServer
     }
 }
@@ -19,13 +19,13 @@ extension Endpoint.Purpose {
     /// Whether the address is bound locally, so that port 0 and wildcard addresses are allowed.
     var isBindAddress: Bool { self == .listening || self == .gossip }
 
-    /// Whether a host name will be looked up.
+    /// Whether the address may be a host name, to be resolved by DNS.
     var allowsHostNames: Bool { self == .connecting || self == .joining }
 
-    var allowsUnix: Bool { self == .listening || self == .connecting }
+    var allowsUnixSockets: Bool { self == .listening || self == .connecting }
 
-    /// A valid address for error messages.
-    var example: String {
+    /// An example of a valid address, shown in error messages.
+    var exampleAddress: String {
         switch self {
         case .listening: "0.0.0.0:8080"
         case .connecting: "10.0.1.10:8000"

@@ -6,17 +6,19 @@ package enum NameSyntax {
         return text.unicodeScalars.allSatisfy { isAlphanumeric($0) || "._-".unicodeScalars.contains($0) }
     }
 
-    /// Replaces invalid name characters with `-`; the first character may still be invalid.
-    package static func sanitizedName(_ text: String, length: Int) -> String {
+    /// Truncates a name and replaces its invalid characters with `-`.
+    ///
+    /// The result is still invalid unless it starts with a letter or digit.
+    package static func sanitizedName(_ text: String, maxLength: Int) -> String {
         String(
-            text.unicodeScalars.prefix(length).map { scalar in
+            text.unicodeScalars.prefix(maxLength).map { scalar in
                 isAlphanumeric(scalar) || "._-".unicodeScalars.contains(scalar) ? Character(scalar) : "-"
             }
         )
     }
 
-    /// The rule of ``isValidName(_:)``, for error messages.
-    static let nameRule = "1 to 64 letters, digits, \".\", \"_\" and \"-\", beginning with a letter or digit"
+    /// A description of the valid node, listener and pool names, for error messages.
+    static let nameRuleDescription = "1 to 64 letters, digits, \".\", \"_\" and \"-\", beginning with a letter or digit"
 
     /// Whether a string is a valid backend name, which may also contain address characters such as `:` and `/`.
     static func isBackendName(_ text: String) -> Bool {
@@ -24,8 +26,8 @@ package enum NameSyntax {
             && text.unicodeScalars.allSatisfy { isAlphanumeric($0) || "._-:/%[]".unicodeScalars.contains($0) }
     }
 
-    /// The rule of ``isBackendName(_:)``, for error messages.
-    static let backendNameRule = "1 to 128 letters, digits and any of . _ - : / % [ ]"
+    /// A description of the valid backend names, for error messages.
+    static let backendNameRuleDescription = "1 to 128 letters, digits and any of . _ - : / % [ ]"
 
     /// Whether a string is a token (RFC 9110, 5.6.2), as used for method, header and cookie names.
     static func isHTTPToken(_ text: String) -> Bool {
@@ -50,7 +52,7 @@ package enum NameSyntax {
         text.unicodeScalars.allSatisfy { $0.value >= 0x20 && !(0x7F...0x9F).contains($0.value) }
     }
 
-    /// `A` to `Z`, `a` to `z`, `0` to `9`.
+    /// Whether the character is an ASCII letter or digit.
     static func isAlphanumeric(_ scalar: Unicode.Scalar) -> Bool {
         switch scalar {
         case "0"..."9", "A"..."Z", "a"..."z": true

@@ -3,43 +3,53 @@ import Base
 extension ACMESettings {
     static func read(_ field: ConfigurationValue) -> Self? {
         let keys = ["email", "acme_server", "account", "challenge", "dns", "profile", "chain"]
-        guard let section = Section(field, keys: keys) else { return nil }
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
         var certificates = Self()
-        certificates.email = section.readOptional("email", readEmail)
+        certificates.contactEmail = section.readOptional("email", readEmail)
         certificates.acmeServer = section.read("acme_server", default: certificates.acmeServer, ACMEServer.read)
-        certificates.account = section.readOptional("account", ExternalAccount.read)
+        certificates.externalAccount = section.readOptional("account", ExternalAccount.read)
         if certificates.acmeServer == ACMEServer.zeroSSL, section.field("account") == nil {
             section.field("acme_server")?
-                .fail("zerossl needs account: {key_id: ID, hmac_file: FILE}, with the EAB credentials from its website")
+                .reportError(
+                    "zerossl needs account: {key_id: ID, hmac_file: FILE}, with the EAB credentials from its website"
+                )
         }
-        certificates.dns = section.readOptional("dns", DNS.read)
-        certificates.profile = section.readOptional("profile") { readPrintableName($0, "an ACME profile name") }
-        certificates.chain = section.readOptional("chain") { readPrintableName($0, "a name such as ISRG Root X1") }
+        certificates.dnsChallenge = section.readOptional("dns", DNS.read)
+        certificates.certificateProfile = section.readOptional("profile") {
+            readPrintableName($0, expecting: "an ACME profile name")
+        }
+        certificates.preferredChainRootName = section.readOptional("chain") {
+            readPrintableName($0, expecting: "a name such as ISRG Root X1")
+        }
         if let challenge = section.field("challenge") {
-            if certificates.dns != nil { challenge.fail("challenge and dns exclude each other; remove one") }
-            let choice = challenge.choice(of: Challenge.allCases.map(\.rawValue)).flatMap { Challenge(rawValue: $0) }
+            if certificates.dnsChallenge != nil {
+                challenge.reportError("'challenge' and 'dns' are mutually exclusive; remove one")
+            }
+            let choice = challenge.keyword(oneOf: Challenge.allCases.map(\.rawValue)).flatMap {
+                Challenge(rawValue: $0)
+            }
             certificates.challenges = [choice].compactMap(\.self)
         }
         return certificates
     }
 
-    private static func readPrintableName(_ field: ConfigurationValue, _ expected: String) -> String? {
+    private static func readPrintableName(_ field: ConfigurationValue, expecting expected: String) -> String? {
         guard let text = field.text(expecting: expected) else { return nil }
         guard (1...200).contains(text.utf8.count), NameSyntax.isPrintable(text) else {
-            field.failExpecting(expected)
+            field.reportExpected(expected)
             return nil
         }
         return text
     }
 
     private static func readEmail(_ field: ConfigurationValue) -> String? {
-        let expected = "an email address that you read, not one of example.com"
+        let expected = "an email address that you monitor, not one at example.com"
         guard let text = field.text(expecting: expected) else { return nil }
         let parts = text.split(separator: "@", omittingEmptySubsequences: false)
         guard parts.count == 2, !parts[0].isEmpty, NameSyntax.isDomain(String(parts[1])),
             NameSyntax.isVisibleASCII(text)
         else {
-            field.failExpecting(expected)
+            field.reportExpected(expected)
             return nil
         }
         return text
@@ -50,26 +60,29 @@ extension ACMESettings.ACMEServer {
     /// Parses a well-known server name, or a mapping with an ACME directory URL.
     fileprivate static func read(_ field: ConfigurationValue) -> Self? {
         guard case .mapping = field.value else {
-            return field.choice(of: namedServers.keys.sorted()).flatMap { namedServers[$0] }
+            return field.keyword(oneOf: wellKnownServersByName.keys.sorted()).flatMap { wellKnownServersByName[$0] }
         }
-        guard let section = Section(field, keys: ["url", "ca"]),
-            let url = section.required("url", "the ACME directory, such as https://ca.example/acme/directory")
+        guard let section = ConfigurationSection(field, keys: ["url", "ca"]),
+            let url = section.requiredField(
+                "url",
+                hintIfMissing: "the ACME directory, such as https://ca.example/acme/directory"
+            )
         else { return nil }
         let expected = "a URL that begins with https://"
         guard let text = url.text(expecting: expected) else { return nil }
         guard text.hasPrefix("https://"), text.utf8.count > 8, NameSyntax.isVisibleASCII(text) else {
-            url.failExpecting(expected)
+            url.reportExpected(expected)
             return nil
         }
-        return Self(url: text, caFile: section.readOptional("ca") { $0.caFile() })
+        return Self(directoryURL: text, caFile: section.readOptional("ca") { $0.parseCAFilePath() })
     }
 }
 
 extension ACMESettings.ExternalAccount {
     fileprivate static func read(_ field: ConfigurationValue) -> Self? {
-        guard let section = Section(field, keys: ["key_id", "hmac_file"]),
-            let keyID = section.required("key_id", "the EAB key ID issued by the CA")?.text(),
-            let file = section.required("hmac_file", "the file with the EAB key issued by the CA"),
+        guard let section = ConfigurationSection(field, keys: ["key_id", "hmac_file"]),
+            let keyID = section.requiredField("key_id", hintIfMissing: "the EAB key ID issued by the CA")?.text(),
+            let file = section.requiredField("hmac_file", hintIfMissing: "the file with the EAB key issued by the CA"),
             let path = file.absolutePath(of: "a file")
         else { return nil }
         file.report.deferCheck(file: .accountKey(path), at: file)
@@ -79,59 +92,71 @@ extension ACMESettings.ExternalAccount {
 
 extension ACMESettings.DNS {
     fileprivate static func read(_ field: ConfigurationValue) -> Self? {
-        guard let section = Section(field, keys: ["exec", "server", "key_name", "key_file", "wait"]) else { return nil }
+        guard let section = ConfigurationSection(field, keys: ["exec", "server", "key_name", "key_file", "wait"]) else {
+            return nil
+        }
         let exec = section.field("exec")
         guard
             let provider = section.field("server") == nil ? readDNSHookPrograms(section) : readDNSUpdateServer(section)
         else {
             return nil
         }
-        if case .server = provider { exec?.fail("exec and server exclude each other; remove one") }
+        if case .server = provider { exec?.reportError("'exec' and 'server' are mutually exclusive; remove one") }
         let wait = section.read("wait", default: .seconds(30)) { $0.duration(in: .zero ... .seconds(3_600)) }
         return Self(provider: provider, propagationDelay: wait)
     }
 
-    private static func readDNSHookPrograms(_ section: Section) -> Provider? {
+    private static func readDNSHookPrograms(_ section: ConfigurationSection) -> Provider? {
         let purpose = "the program that sets and removes TXT records; or 'server', a name server that takes updates"
-        guard let exec = section.required("exec", purpose) else { return nil }
+        guard let exec = section.requiredField("exec", hintIfMissing: purpose) else { return nil }
         guard case .mapping = exec.value else {
             return exec.absolutePath(of: "a program").map { .programs(present: $0, cleanup: $0) }
         }
-        guard let hooks = Section(exec, keys: ["present", "cleanup"]),
-            let present = hooks.required("present", "the program that sets a record")?.absolutePath(of: "a program"),
-            let cleanup = hooks.required("cleanup", "the program that removes a record")?.absolutePath(of: "a program")
+        guard let hooks = ConfigurationSection(exec, keys: ["present", "cleanup"]),
+            let present = hooks.requiredField("present", hintIfMissing: "the program that sets a TXT record")?
+                .absolutePath(
+                    of: "a program"
+                ),
+            let cleanup = hooks.requiredField("cleanup", hintIfMissing: "the program that removes a TXT record")?
+                .absolutePath(
+                    of: "a program"
+                )
         else { return nil }
         return .programs(present: present, cleanup: cleanup)
     }
 
-    private static func readDNSUpdateServer(_ section: Section) -> Provider? {
-        guard let address = section.field("server")?.nameServer(),
-            let name = section.required("key_name", "the name of the TSIG key for DNS updates")?.text(),
-            let file = section.required("key_file", "the file with that key in base64"),
+    private static func readDNSUpdateServer(_ section: ConfigurationSection) -> Provider? {
+        guard let address = section.field("server")?.parseNameServerAddress(),
+            let name = section.requiredField("key_name", hintIfMissing: "the name of the TSIG key for DNS updates")?
+                .text(),
+            let file = section.requiredField("key_file", hintIfMissing: "the file with the TSIG key in base64"),
             let path = file.absolutePath(of: "a file")
         else { return nil }
         file.report.deferCheck(file: .accountKey(path), at: file)
-        return .server(Server(address: address, keyName: name, keyFile: path))
+        return .server(Server(address: address, tsigKeyName: name, tsigKeyFile: path))
     }
 }
 
 extension Listener.TLS {
-    /// The maximum number of ACME names per listener.
+    /// The maximum number of host names for which one listener orders ACME certificates.
     fileprivate static let maxACMENames = 1_000
     /// The maximum number and total length of the names in one certificate.
-    private static let maxNamesPerCertificate = (names: 100, bytes: 1_500)
+    private static let nameLimitsPerCertificate = (names: 100, bytes: 1_500)
 
-    /// Parses `auto`: a list of names, or `true` for the routes' hosts.
+    /// Parses `tls.auto`: the host names to order ACME certificates for, or `true` to use the routes' hosts.
     ///
-    /// A nested list shares one certificate and becomes one space-separated string.
-    static func readACMENames(_ field: ConfigurationValue, routed: [String], isOpen: Bool) -> [String] {
-        if usesRouteHosts(field) {
-            if routed.isEmpty, !isOpen {
-                field.fail("no route of the listener names a host exactly; write {auto: [example.com]}")
-            } else if routed.count > maxACMENames {
-                field.fail("routes name \(routed.count) hosts, but the limit is \(maxACMENames)")
+    /// The names in a nested list share one certificate, and are returned as one space-separated string.
+    static func readACMENames(_ field: ConfigurationValue, routeHosts: [String], acceptsDynamicRoutes: Bool) -> [String]
+    {
+        if takesACMENamesFromRoutes(field) {
+            if routeHosts.isEmpty, !acceptsDynamicRoutes {
+                field.reportError("no route has an exact host to order a certificate for; write {auto: [example.com]}")
+            } else if routeHosts.count > maxACMENames {
+                field.reportError(
+                    "the routes have \(routeHosts.count) host names, but a listener orders certificates for at most \(maxACMENames)"
+                )
             }
-            return routed
+            return routeHosts
         }
         if field.isOff { return [] }
         var seen: Set<String> = []
@@ -139,14 +164,14 @@ extension Listener.TLS {
             guard case .list = element.value else {
                 return readCertificateName(element).flatMap { seen.insert($0).inserted ? $0 : nil }
             }
-            let names = element.list(of: "host names", limit: maxNamesPerCertificate.names).compactMap(
+            let names = element.list(of: "host names", limit: nameLimitsPerCertificate.names).compactMap(
                 readCertificateName
             )
             // Sort the names, so that reordering them in the file does not order a new certificate.
             let shared = names.filter { seen.insert($0).inserted }.sorted().joined(separator: " ")
-            if shared.utf8.count > maxNamesPerCertificate.bytes {
-                element.fail(
-                    "a certificate's names may total at most \(maxNamesPerCertificate.bytes) bytes; split them up"
+            if shared.utf8.count > nameLimitsPerCertificate.bytes {
+                element.reportError(
+                    "a certificate's names may total at most \(nameLimitsPerCertificate.bytes) bytes; split them up"
                 )
             }
             return shared.isEmpty ? nil : shared
@@ -154,7 +179,7 @@ extension Listener.TLS {
     }
 
     /// Whether `tls.auto` takes the certificate names from the routes' hosts instead of listing them.
-    static func usesRouteHosts(_ field: ConfigurationValue) -> Bool {
+    static func takesACMENamesFromRoutes(_ field: ConfigurationValue) -> Bool {
         field.isKeyword("auto") || field.value.boolValue == true
     }
 
@@ -164,8 +189,8 @@ extension Listener.TLS {
         // A CA cannot validate loopback or wildcard addresses.
         if let address = IPAddress(text), !address.isLoopback, !address.isWildcard { return address.text }
         let name = text.hasPrefix("*.") ? String(text.dropFirst(2)) : text
-        guard NameSyntax.isDomain(name), name.contains("."), ScopedAddress(v4: name) == nil else {
-            field.failExpecting(expected)
+        guard NameSyntax.isDomain(name), name.contains("."), ScopedIPAddress(v4: name) == nil else {
+            field.reportExpected(expected)
             return nil
         }
         return text
@@ -173,38 +198,41 @@ extension Listener.TLS {
 }
 
 extension Listener {
-    /// Sets the ACME names to the static and dynamic routes' hosts, if configured; returns a warning above the limit.
-    mutating func updateACMEHosts(and added: [Route.Host]) -> String? {
-        guard tls?.ordersForRouteHosts == true else { return nil }
-        let names = (routes.flatMap(\.match.hosts) + added).certificateNames
+    /// If the listener orders certificates for its routes, sets the ACME names to the static routes' hosts plus
+    /// `dynamicHosts`, and returns a warning if there are too many.
+    mutating func updateACMEHosts(dynamicHosts: [Route.Host]) -> String? {
+        guard tls?.usesACMEForRouteHosts == true else { return nil }
+        let names = (routes.flatMap(\.match.hosts) + dynamicHosts).certificateNames
         let limit = TLS.maxACMENames
         tls?.acmeNames = Array(names.prefix(limit))
         return names.count > limit
-            ? "routes name \(names.count) hosts, and certificates are ordered for the first \(limit)" : nil
+            ? "the routes have \(names.count) host names, but certificates are ordered only for the first \(limit)"
+            : nil
     }
 
     /// Whether the listener uses ACME, even if it has no hosts yet.
-    fileprivate var usesACME: Bool { tls.map { $0.ordersForRouteHosts || !$0.acmeNames.isEmpty } ?? false }
+    fileprivate var usesACME: Bool { tls.map { $0.usesACMEForRouteHosts || !$0.acmeNames.isEmpty } ?? false }
 
-    fileprivate var isPlainHTTP: Bool { tls == nil && streams == nil && sessions == nil }
+    fileprivate var isPlainHTTP: Bool { tls == nil && tcpRoutes == nil && udpSessionLimits == nil }
 
     /// Returns the listener with HTTP-01 challenges enabled if ACME is used and it serves plaintext HTTP.
-    func servingACMEChallenges(_ areOrdered: Bool) -> Listener {
+    func servingACMEChallenges(if usesACME: Bool) -> Listener {
         var listener = self
-        listener.servesACMEChallenges = areOrdered && isPlainHTTP
+        listener.servesACMEChallenges = usesACME && isPlainHTTP
         return listener
     }
 }
 
 extension ACMESettings {
-    /// Chooses the challenge types that suit the listeners, unless the file sets one.
+    /// Chooses between the HTTP-01 and TLS-ALPN-01 challenges by the listeners' ports, unless the configuration sets one.
     ///
-    /// Ports may be remapped in front of the node, so the other type stays as a fallback if a listener supports it.
+    /// Ports may be remapped in front of the node, so the other challenge stays as a fallback if a listener supports
+    /// it.
     func withChallengesSuited(to listeners: [Listener]) -> Self {
         guard challenges == Challenge.allCases else { return self }
         var certificates = self
         let plain = listeners.filter(\.isPlainHTTP)
-        // The ports of sockets that systemd passes are not known.
+        // A listener on a systemd socket has an unknown port, so assume that it may be port 80.
         let mayServePort80 = plain.contains { $0.port == nil || $0.port == 80 }
         if plain.isEmpty {
             certificates.challenges = [.tls]
@@ -224,7 +252,8 @@ extension [Route.Host] {
     var certificateNames: [String] {
         var seen: Set<String> = []
         return compactMap { host in
-            guard case .exact(let name) = host, name.contains("."), ScopedAddress(v4: name) == nil, !name.contains(":"),
+            guard case .exact(let name) = host, name.contains("."), ScopedIPAddress(v4: name) == nil,
+                !name.contains(":"),
                 seen.insert(name).inserted
             else { return nil }
             return name
@@ -234,43 +263,47 @@ extension [Route.Host] {
 
 extension Configuration {
     /// Reports settings that prevent listeners from ordering certificates.
-    static func checkCertificates(
-        _ section: Section,
-        _ certificates: ACMESettings?,
+    static func checkACMERequirements(
+        _ section: ConfigurationSection,
+        _ acmeSettings: ACMESettings?,
         listeners: [(listener: Listener, field: ConfigurationValue)],
         cluster: Cluster?
     ) {
         let automatic = listeners.filter(\.listener.usesACME)
         guard let first = automatic.first else {
-            if !section.awaitsRollout {
-                section.field("certificates")?.warn("no listener has 'tls: auto', so no certificates are ordered")
+            if !section.isAwaitingFirstRollout {
+                section.field("certificates")?.reportWarning(
+                    "no listener has 'tls: auto', so no certificates are ordered"
+                )
             }
             return
         }
         let field = AddressConflictChecker.configuredValue("tls", of: first.field) ?? first.field
         guard section.field("certificates") != nil else {
-            return field.fail("requires a 'certificates' section, such as {acme_server: letsencrypt}")
+            return field.reportError("requires a 'certificates' section, such as {acme_server: letsencrypt}")
         }
         let together = automatic.flatMap { $0.listener.tls?.acmeNames ?? [] }
         let names = together.flatMap { $0.split(separator: " ").map(String.init) }
         let wildcard = names.first { $0.hasPrefix("*.") }
-        if let wildcard, certificates?.dns == nil {
-            field.fail(
-                "\(DiagnosticText.quoted(wildcard)) requires the DNS challenge; set 'certificates.dns'"
+        if let wildcard, acmeSettings?.dnsChallenge == nil {
+            field.reportError(
+                "\(DiagnosticFormatter.quoted(wildcard)) requires the DNS challenge; set 'certificates.dns'"
             )
         }
-        if let address = names.first(where: { IPAddress($0) != nil }), certificates?.dns != nil {
-            field.fail(
-                "\(DiagnosticText.quoted(address)) cannot use the DNS challenge; remove it or 'certificates.dns'"
+        if let address = names.first(where: { IPAddress($0) != nil }), acmeSettings?.dnsChallenge != nil {
+            field.reportError(
+                "\(DiagnosticFormatter.quoted(address)) cannot use the DNS challenge; remove it or 'certificates.dns'"
             )
         }
-        if !listeners.contains(where: \.listener.isPlainHTTP), certificates?.challenges == [.http] {
-            field.warn(
+        if !listeners.contains(where: \.listener.isPlainHTTP), acmeSettings?.challenges == [.http] {
+            field.reportWarning(
                 "http-01 needs a listener without 'tls' on port 80; add one, or remove 'challenge'"
             )
         }
         if case .insecure? = cluster?.security {
-            field.warn("an insecure cluster shares no private keys, so each node orders separately; use a key_file")
+            field.reportWarning(
+                "an insecure cluster shares no private keys, so each node orders certificates; set 'key_file'"
+            )
         }
     }
 }

@@ -2,7 +2,7 @@ import Base
 
 /// Detects conflicts between a node's listening addresses and systemd sockets.
 struct AddressConflictChecker {
-    /// TCP and UDP have separate port spaces.
+    /// The transport of a bound port, since TCP and UDP have separate port spaces.
     private enum Transport: Hashable { case tcp, udp }
 
     /// A port, Unix socket path or systemd socket.
@@ -38,10 +38,10 @@ struct AddressConflictChecker {
         case all
         /// The IPv4 wildcard address `0.0.0.0`.
         case allIPv4
-        case one(ScopedAddress)
+        case one(ScopedIPAddress)
 
         init(_ endpoint: Endpoint?) {
-            guard case .ip(let host, _)? = endpoint, let address = ScopedAddress(host) else {
+            guard case .ip(let host, _)? = endpoint, let address = ScopedIPAddress(host) else {
                 self = .all
                 return
             }
@@ -58,18 +58,19 @@ struct AddressConflictChecker {
         }
     }
 
-    private struct AddressClaim {
+    private struct AddressBinding {
         var owner: String
         var resources: [BoundResource]
         var scope: BindScope
-        /// The configured value; nil for a default address.
+        /// The configuration value that sets the address; nil for a default address.
         var field: ConfigurationValue?
-        /// Whether the address is bound only if systemd passes no socket; it then conflicts only with an identical
-        /// address.
+        /// Whether the address is a fallback that is bound only if systemd passes no socket.
+        ///
+        /// A fallback conflicts only with an identical address, not with an overlapping wildcard address.
         var isSystemdFallback = false
-        /// Whether the owner is a UDP listener; two may share a port, and the kernel prefers the more specific address.
+        /// Whether a UDP listener binds this address; two may share a port, and the kernel prefers the more specific address.
         var allowsPortSharing = false
-        /// The advice shown on a conflict.
+        /// The advice in the error message when this address conflicts with another.
         var remedy = "choose another address or port"
 
         func overlaps(_ other: Self) -> Bool {
@@ -79,55 +80,67 @@ struct AddressConflictChecker {
         }
     }
 
-    /// All addresses to bind, with defaults first so that a conflict is reported at an address in the file.
-    private var claims: [AddressClaim] = []
+    /// All addresses that the node binds.
+    ///
+    /// Default addresses come first, since a conflict is reported at the later address, which needs a location in the
+    /// file.
+    private var bindings: [AddressBinding] = []
 
     init(
-        _ section: Section,
+        _ section: ConfigurationSection,
         listeners: [(listener: Listener, field: ConfigurationValue)],
         health: Configuration.Health?,
         adminAddresses: [(endpoint: Endpoint, field: ConfigurationValue)],
         cluster: Endpoint?
     ) {
-        if section.field("admin") == nil { self.add(defaultOf: "admin.address", Configuration.adminDefault, [.tcp]) }
+        if section.field("admin") == nil {
+            self.addDefaultBinding(forKeyPath: "admin.address", Configuration.defaultAdminAddress, [.tcp])
+        }
         if let field = section.field("cluster"), let cluster, Self.entry("address", of: field) == nil {
-            self.add(defaultOf: "cluster.address", cluster, [.tcp, .udp])
+            self.addDefaultBinding(forKeyPath: "cluster.address", cluster, [.tcp, .udp])
         }
         for (listener, field) in listeners {
-            let transport: Transport = listener.sessions == nil ? .tcp : .udp
-            self.add(listener.socket, transport, of: field)
-            if listener.http3 { self.add(listener.socket, .udp, of: field) }
-            let isSystemdFallback = listener.socket != nil
-            let transports = listener.http3 ? [.tcp, .udp] : [transport]
-            self.add(
+            let transport: Transport = listener.udpSessionLimits == nil ? .tcp : .udp
+            self.addSystemdSocket(named: listener.systemdSocketName, transport, definedAt: field)
+            if listener.isHTTP3Enabled {
+                self.addSystemdSocket(named: listener.systemdSocketName, .udp, definedAt: field)
+            }
+            let isSystemdFallback = listener.systemdSocketName != nil
+            let transports = listener.isHTTP3Enabled ? [.tcp, .udp] : [transport]
+            self.addBinding(
                 listener.address,
                 transports,
-                of: field,
+                definedAt: field,
                 isSystemdFallback: isSystemdFallback,
                 allowsPortSharing: transport == .udp
             )
         }
-        self.add(health?.socket, .tcp, of: section.field("health"))
-        self.add(health?.address, [.tcp], of: section.field("health"), isSystemdFallback: health?.socket != nil)
+        self.addSystemdSocket(named: health?.systemdSocketName, .tcp, definedAt: section.field("health"))
+        self.addBinding(
+            health?.address,
+            [.tcp],
+            definedAt: section.field("health"),
+            isSystemdFallback: health?.systemdSocketName != nil
+        )
         for (endpoint, field) in adminAddresses {
             let resources = [BoundResource(endpoint, .tcp)].compactMap { $0 }
-            self.claims.append(
-                AddressClaim(owner: field.path, resources: resources, scope: BindScope(endpoint), field: field)
+            self.bindings.append(
+                AddressBinding(owner: field.keyPath, resources: resources, scope: BindScope(endpoint), field: field)
             )
         }
-        // Gossip takes the port for UDP and for TCP.
-        self.add(cluster, [.tcp, .udp], of: section.field("cluster"))
+        // Gossip binds its port for both UDP and TCP.
+        self.addBinding(cluster, [.tcp, .udp], definedAt: section.field("cluster"))
     }
 
     /// Reports every listening address or socket that conflicts with an earlier one.
-    func check() {
-        var taken: [BoundResource: [AddressClaim]] = [:]
-        for claim in self.claims {
-            let conflict = claim.resources.lazy.compactMap { taken[$0]?.first { $0.overlaps(claim) } }.first
-            if let conflict, let field = claim.field {
-                field.fail("\(field.value.displayText) is taken by \(conflict.owner); \(claim.remedy)")
+    func reportConflicts() {
+        var taken: [BoundResource: [AddressBinding]] = [:]
+        for binding in self.bindings {
+            let conflict = binding.resources.lazy.compactMap { taken[$0]?.first { $0.overlaps(binding) } }.first
+            if let conflict, let field = binding.field {
+                field.reportError("\(field.value.displayText) is taken by \(conflict.owner); \(binding.remedy)")
             } else {
-                for resource in claim.resources { taken[resource, default: []].append(claim) }
+                for resource in binding.resources { taken[resource, default: []].append(binding) }
             }
         }
     }
@@ -137,47 +150,56 @@ struct AddressConflictChecker {
         return entries.first { $0.key == key }
     }
 
-    /// The value of a key, for reporting an error at it.
+    /// Returns the value of `key` in the mapping `field`, with its source location for error messages.
     static func configuredValue(_ key: String, of field: ConfigurationValue?) -> ConfigurationValue? {
         guard let field, let entry = Self.entry(key, of: field) else { return nil }
         return ConfigurationValue(
             value: entry.tree.value,
             location: entry.tree.location,
-            path: DiagnosticText.keyPath(field.path, key: key),
+            keyPath: DiagnosticFormatter.keyPath(field.keyPath, appending: key),
             report: field.report
         )
     }
 
-    private mutating func add(defaultOf path: String, _ endpoint: Endpoint, _ transports: [Transport]) {
+    private mutating func addDefaultBinding(forKeyPath path: String, _ endpoint: Endpoint, _ transports: [Transport]) {
         let resources = transports.compactMap { BoundResource(endpoint, $0) }
-        self.claims.append(
-            AddressClaim(owner: "the default of \(path)", resources: resources, scope: BindScope(endpoint))
+        self.bindings.append(
+            AddressBinding(owner: "the default of \(path)", resources: resources, scope: BindScope(endpoint))
         )
     }
 
-    private mutating func add(
+    private mutating func addBinding(
         _ endpoint: Endpoint?,
         _ transports: [Transport],
-        of field: ConfigurationValue?,
+        definedAt field: ConfigurationValue?,
         isSystemdFallback: Bool = false,
         allowsPortSharing: Bool = false
     ) {
         guard let endpoint, let written = Self.configuredValue("address", of: field) else { return }
         let resources = transports.compactMap { BoundResource(endpoint, $0) }
-        var claim = AddressClaim(owner: written.path, resources: resources, scope: BindScope(endpoint), field: written)
-        (claim.isSystemdFallback, claim.allowsPortSharing) = (isSystemdFallback, allowsPortSharing)
-        self.claims.append(claim)
+        var binding = AddressBinding(
+            owner: written.keyPath,
+            resources: resources,
+            scope: BindScope(endpoint),
+            field: written
+        )
+        (binding.isSystemdFallback, binding.allowsPortSharing) = (isSystemdFallback, allowsPortSharing)
+        self.bindings.append(binding)
     }
 
-    private mutating func add(_ socket: String?, _ transport: Transport, of field: ConfigurationValue?) {
+    private mutating func addSystemdSocket(
+        named socket: String?,
+        _ transport: Transport,
+        definedAt field: ConfigurationValue?
+    ) {
         guard let socket, let written = Self.configuredValue("socket", of: field) else { return }
-        self.claims.append(
-            AddressClaim(
-                owner: written.path,
+        self.bindings.append(
+            AddressBinding(
+                owner: written.keyPath,
                 resources: [BoundResource(socket: socket, transport)],
                 scope: .all,
                 field: written,
-                remedy: "each needs a socket unit of its own, with another FileDescriptorName="
+                remedy: "each needs a separate socket unit with a unique FileDescriptorName="
             )
         )
     }

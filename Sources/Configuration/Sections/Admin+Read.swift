@@ -1,11 +1,11 @@
 /// The parsed `admin` section.
 struct AdminSection {
     /// The maximum number of admin addresses.
-    private static let addressLimit = 8
-    /// The maximum number of entries in `hosts`.
-    private static let hostLimit = 64
+    private static let maxAddresses = 8
+    /// The maximum number of host names in `admin.hosts`, which browsers may use to reach the admin API.
+    private static let maxAllowedHosts = 64
 
-    /// The listening addresses with their source values; empty with `off`.
+    /// The admin API's addresses, each with the configuration value that sets it; empty with `admin: off`.
     private(set) var addresses: [(endpoint: Endpoint, field: ConfigurationValue)] = []
     /// The admin API's access control settings.
     private(set) var access = Configuration.AdminAccess()
@@ -13,30 +13,35 @@ struct AdminSection {
     init(_ field: ConfigurationValue) {
         if field.isOff { return }
         guard case .mapping = field.value else {
-            field.failExpecting("off or a mapping with the key address")
+            field.reportExpected("off or a mapping with the key address")
             return
         }
-        guard let section = Section(field, keys: ["address", "token_file", "commands", "hosts"]) else { return }
+        guard let section = ConfigurationSection(field, keys: ["address", "token_file", "commands", "hosts"]) else {
+            return
+        }
         addresses = Self.readAddresses(section)
-        access.otherAddresses = addresses.dropFirst().map(\.endpoint)
-        access.hosts =
-            section.field("hosts")?.list(of: "host names", limit: Self.hostLimit).compactMap(Self.readAllowedHost) ?? []
+        access.additionalListenAddresses = addresses.dropFirst().map(\.endpoint)
+        access.allowedHostNames =
+            section.field("hosts")?.list(of: "host names", limit: Self.maxAllowedHosts).compactMap(Self.readAllowedHost)
+            ?? []
         access.tokenFile = section.readOptional("token_file") { field in
             guard let path = field.absolutePath(of: "a file") else { return nil }
             field.report.deferCheck(file: .adminTokens(path), at: field)
             return path
         }
-        access.commands = section.read("commands", default: .all) { field in
+        access.commandPolicy = section.read("commands", default: .all) { field in
             let names = Configuration.AdminAccess.CommandPolicy.allCases.map(\.rawValue)
-            return field.choice(of: names).flatMap(Configuration.AdminAccess.CommandPolicy.init)
+            return field.keyword(oneOf: names).flatMap(Configuration.AdminAccess.CommandPolicy.init)
         }
         self.warnOfLikelyMistakes(section)
     }
 
-    private static func readAddresses(_ section: Section) -> [(endpoint: Endpoint, field: ConfigurationValue)] {
+    private static func readAddresses(_ section: ConfigurationSection) -> [(
+        endpoint: Endpoint, field: ConfigurationValue
+    )] {
         let purpose = "where the admin API listens, such as 127.0.0.1:9901"
-        guard let field = section.required("address", purpose) else { return [] }
-        let fields = if case .list = field.value { field.list(of: "addresses", limit: addressLimit) } else { [field] }
+        guard let field = section.requiredField("address", hintIfMissing: purpose) else { return [] }
+        let fields = if case .list = field.value { field.list(of: "addresses", limit: maxAddresses) } else { [field] }
         return fields.compactMap { field in field.endpoint(for: .listening).map { ($0, field) } }
     }
 
@@ -44,23 +49,23 @@ struct AdminSection {
         let expected = "a host name without port, such as lb.example.com"
         guard let name = field.text(expecting: expected) else { return nil }
         guard NameSyntax.isDomain(name) else {
-            field.failExpecting(expected)
+            field.reportExpected(expected)
             return nil
         }
         return name.lowercased()
     }
 
-    /// Warns of settings that are allowed but most likely not meant.
-    private func warnOfLikelyMistakes(_ section: Section) {
+    /// Warns about admin settings that are valid but probably unintended.
+    private func warnOfLikelyMistakes(_ section: ConfigurationSection) {
         let hasSocket = addresses.contains { if case .unix = $0.endpoint { true } else { false } }
-        if access.commands == .socket, !hasSocket, !addresses.isEmpty {
-            section.field("commands")?.warn(
+        if access.commandPolicy == .socket, !hasSocket, !addresses.isEmpty {
+            section.field("commands")?.reportWarning(
                 "all commands are rejected: 'address' has no Unix socket; add one, such as unix:/run/apus/admin.sock"
             )
         }
-        guard section.field("token_file") == nil, access.commands == .all else { return }
+        guard section.field("token_file") == nil, access.commandPolicy == .all else { return }
         for (endpoint, field) in addresses where !endpoint.isLocalOnly {
-            field.warn(
+            field.reportWarning(
                 "anyone who can reach \(endpoint.text) may drain backends; set token_file to require a token, or "
                     + "'commands: socket' to reject commands over TCP"
             )

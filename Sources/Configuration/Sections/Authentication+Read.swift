@@ -1,18 +1,20 @@
 // Parsers for `basic_auth`, `forward_auth` and `jwt`.
 
 extension Route.BasicAuth {
-    /// The maximum number of inline users; a file may have more.
+    /// The maximum number of Basic authentication users listed in the configuration; an `htpasswd` file may have more.
     private static let maxInlineUsers = 1_000
 
-    /// Parses the path of a users file, or a mapping.
+    /// Parses `basic_auth`: the path of an `htpasswd` file, or a mapping of options.
     static func read(_ field: ConfigurationValue) -> Self? {
         var passwords = Self()
         guard case .mapping = field.value else {
-            passwords.file = readUsersFile(field)
-            return passwords.file == nil ? nil : passwords
+            passwords.usersFile = readUsersFile(field)
+            return passwords.usersFile == nil ? nil : passwords
         }
-        guard let section = Section(field, keys: ["users_file", "users", "realm", "user_header"]) else { return nil }
-        passwords.file = section.readOptional("users_file", readUsersFile)
+        guard let section = ConfigurationSection(field, keys: ["users_file", "users", "realm", "user_header"]) else {
+            return nil
+        }
+        passwords.usersFile = section.readOptional("users_file", readUsersFile)
         for entry in section.field("users")?.namedEntries("user names and password hashes", limit: maxInlineUsers) ?? []
         {
             if entry.name.isEmpty || entry.name.contains(":") || !NameSyntax.isPrintable(entry.name) {
@@ -20,20 +22,20 @@ extension Route.BasicAuth {
             }
             guard let hash = entry.field.secretText(expecting: "a password hash") else { continue }
             field.report.deferCheck(file: .passwordHash(hash), at: entry.field)
-            TenantLimits.checkPasswordHash(hash, at: entry.field)
-            passwords.users[entry.name] = hash
+            DynamicConfigCostLimits.checkPasswordHash(hash, at: entry.field)
+            passwords.passwordHashesByUser[entry.name] = hash
         }
         if (section.field("users_file") == nil) == (section.field("users") == nil) {
-            field.fail("needs either 'users_file', such as /etc/apus/users, or 'users'")
+            field.reportError("needs either 'users_file', such as /etc/apus/users, or 'users'")
         }
         passwords.realm = section.read("realm", default: passwords.realm) { field in
             guard let text = field.text(), text.utf8.allSatisfy({ (0x20...0x7E).contains($0) }) else {
-                field.failExpecting("printable ASCII text")
+                field.reportExpected("printable ASCII text")
                 return nil
             }
             return text
         }
-        passwords.userHeader = section.readOptional("user_header") { $0.requestHeaderName() }
+        passwords.userHeader = section.readOptional("user_header") { $0.parseRequestHeaderName() }
         return passwords
     }
 
@@ -46,43 +48,49 @@ extension Route.BasicAuth {
 
 extension Route.ForwardAuth {
     /// The maximum number of names in a header list.
-    private static let headerLimit = 64
+    private static let maxHeaderNames = 64
 
     static func read(_ field: ConfigurationValue, pools: PoolNameResolver) -> Self? {
         let keys = ["pool", "path", "host", "send_headers", "copy_headers", "login_url", "login_for", "return_to"]
-        guard let section = Section(field, keys: keys) else { return nil }
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
         let path = section.read("path", default: "/") { field in
-            field.urlReference(expecting: "a path such as /api/authz/forward-auth") { $0.hasPrefix("/") }
+            field.parseURLReference(expecting: "a path such as /api/authz/forward-auth") { $0.hasPrefix("/") }
         }
         func readHeaderNames(_ key: String) -> [String]? {
-            section.field(key)?.list(of: "header names", limit: headerLimit).compactMap { $0.requestHeaderName() }
+            section.field(key)?.list(of: "header names", limit: maxHeaderNames).compactMap {
+                $0.parseRequestHeaderName()
+            }
         }
         let copied = readHeaderNames("copy_headers") ?? []
         let loginURL = section.readOptional("login_url") { field in
-            field.urlReference(expecting: "a URL or a path such as /oauth2/sign_in") { text in
+            field.parseURLReference(expecting: "a URL or a path such as /oauth2/sign_in") { text in
                 ["/", "http://", "https://"].contains { text.hasPrefix($0) }
             }
         }
         let sent = readHeaderNames("send_headers")
         let host = section.readOptional("host") { field in
-            let host = field.hostAndPort()
-            if host?.contains("${") == true { field.fail("must not contain variables; remove ${}") }
+            let host = field.parseHostAndPort()
+            if host?.contains("${") == true { field.reportError("must not contain variables; remove ${}") }
             return host
         }
         let audience = section.readOptional("login_for") { field in
-            field.choice(of: LoginAudience.allCases.map(\.rawValue)).flatMap(LoginAudience.init)
+            field.keyword(oneOf: LoginAudience.allCases.map(\.rawValue)).flatMap(LoginAudience.init)
         }
         let returnTarget = section.readOptional("return_to") { field in
-            field.choice(of: ReturnTarget.allCases.map(\.rawValue)).flatMap(ReturnTarget.init)
+            field.keyword(oneOf: ReturnTarget.allCases.map(\.rawValue)).flatMap(ReturnTarget.init)
         }
-        if loginURL == nil { section.field("return_to")?.fail("has no effect without login_url; remove it") }
-        guard let pool = section.required("pool", "the pool of the auth service").flatMap(pools.index) else {
+        if loginURL == nil { section.field("return_to")?.reportError("has no effect without 'login_url'; remove it") }
+        guard
+            let pool = section.requiredField("pool", hintIfMissing: "the pool of the auth service").flatMap(
+                pools.poolIndex
+            )
+        else {
             return nil
         }
-        var service = Self(pool: pool, path: path, copiedHeaders: copied, loginURL: loginURL)
+        var service = Self(poolIndex: pool, path: path, copiedResponseHeaders: copied, loginURL: loginURL)
         service.host = host
-        service.sentHeaders = sent
-        service.loginFor = audience ?? service.loginFor
+        service.sentRequestHeaders = sent
+        service.loginRedirectAudience = audience ?? service.loginRedirectAudience
         service.returnTarget = returnTarget
         return service
     }
@@ -94,55 +102,60 @@ extension Route.JWTAuth {
 
     static func read(_ field: ConfigurationValue) -> Self? {
         let keys = ["jwks_file", "jwks_url", "issuer", "audience", "leeway", "cookie", "query", "claim_headers"]
-        guard let section = Section(field, keys: keys) else { return nil }
-        func readStringList(_ key: String, _ what: String) -> [String] {
-            section.field(key)?.list(of: what, limit: maxIssuersOrAudiences).compactMap { $0.text() } ?? []
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
+        func readStringList(_ key: String, _ elementDescription: String) -> [String] {
+            section.field(key)?.list(of: elementDescription, limit: maxIssuersOrAudiences).compactMap { $0.text() }
+                ?? []
         }
         let keyLocation = readJWKSLocation(section)
         let tokens = Self(
-            keys: keyLocation ?? .file(""),
+            jwksLocation: keyLocation ?? .file(""),
             issuers: readStringList("issuer", "issuers"),
             audiences: readStringList("audience", "audiences"),
             leeway: section.read("leeway", default: .seconds(60)) { $0.duration(in: .zero ... .seconds(3_600)) },
-            cookie: section.readOptional("cookie") { field in
+            tokenCookie: section.readOptional("cookie") { field in
                 guard let name = field.text(expecting: "the name of a cookie"), NameSyntax.isHTTPToken(name) else {
-                    field.failExpecting("the name of a cookie")
+                    field.reportExpected("the name of a cookie")
                     return nil
                 }
                 return name
             },
-            parameter: section.readOptional("query") { field in
+            tokenQueryParameter: section.readOptional("query") { field in
                 guard let name = field.text(expecting: "the name of a parameter such as access_token") else {
                     return nil
                 }
                 guard !name.isEmpty, NameSyntax.isPrintable(name) else {
-                    field.failExpecting("the name of a parameter such as access_token")
+                    field.reportExpected("the name of a parameter such as access_token")
                     return nil
                 }
                 return name
             },
-            claimHeaders: section.field("claim_headers")?.claimHeaders() ?? []
+            claimHeaders: section.field("claim_headers")?.parseClaimHeaders() ?? []
         )
         return keyLocation == nil ? nil : tokens
     }
 
-    private static func readJWKSLocation(_ section: Section) -> Route.JWKSLocation? {
+    private static func readJWKSLocation(_ section: ConfigurationSection) -> Route.JWKSLocation? {
         if let url = section.field("jwks_url") {
-            section.field("jwks_file")?.fail("jwks_file and jwks_url exclude each other; keep one")
-            let text = url.urlReference(expecting: "a URL such as https://login.example.com/jwks.json") { text in
+            section.field("jwks_file")?.reportError("'jwks_file' and 'jwks_url' are mutually exclusive; keep one")
+            let text = url.parseURLReference(expecting: "a URL such as https://login.example.com/jwks.json") { text in
                 ["http://", "https://"].contains { text.hasPrefix($0) }
             }
             if text?.hasPrefix("http://") == true {
-                url.warn("an attacker on the network could inject signing keys; use https")
+                url.reportWarning("an attacker on the network could inject signing keys; use https")
             }
             return text.map { .url($0) }
         }
-        if section.field.report.isFragment, section.field("jwks_file") == nil {
-            section.field.fail("needs signing keys, which this source cannot set; configure jwt in the node's own file")
+        if section.field.report.isForDynamicSource, section.field("jwks_file") == nil {
+            section.field.reportError(
+                "needs signing keys, which container labels and Kubernetes objects cannot set; configure jwt in the main file"
+            )
             return nil
         }
         let purpose = "the JWKS file that verifies tokens, or jwks_url to fetch the keys"
-        guard let file = section.required("jwks_file", purpose), let path = file.absolutePath(of: "a JWK Set") else {
+        guard let file = section.requiredField("jwks_file", hintIfMissing: purpose),
+            let path = file.absolutePath(of: "a JWK Set")
+        else {
             return nil
         }
         file.report.deferCheck(file: .jwks(path), at: file)
@@ -152,9 +165,9 @@ extension Route.JWTAuth {
 
 extension ConfigurationValue {
     /// Parses a mapping of backend header names to claim names.
-    func claimHeaders() -> [Route.HeaderLine] {
+    func parseClaimHeaders() -> [Route.HeaderLine] {
         namedEntries("header names and claims", limit: 64).compactMap { entry in
-            if let problem = HeaderRuleTarget.request.validationError(of: entry.name) {
+            if let problem = HeaderRuleTarget.request.validationError(forHeader: entry.name) {
                 entry.reportErrorAtKey(problem)
                 return nil
             }
@@ -165,20 +178,20 @@ extension ConfigurationValue {
     }
 
     /// Parses the name of a request header that may be changed.
-    fileprivate func requestHeaderName() -> String? {
+    fileprivate func parseRequestHeaderName() -> String? {
         guard let name = text(expecting: "a header name") else { return nil }
-        if let problem = HeaderRuleTarget.request.validationError(of: name) {
-            fail(problem)
+        if let problem = HeaderRuleTarget.request.validationError(forHeader: name) {
+            reportError(problem)
             return nil
         }
         return name
     }
 
     /// Parses a URL or path without spaces or a fragment.
-    fileprivate func urlReference(expecting expected: String, where isValid: (String) -> Bool) -> String? {
+    fileprivate func parseURLReference(expecting expected: String, where isValid: (String) -> Bool) -> String? {
         guard let text = text(expecting: expected) else { return nil }
         guard isValid(text), !text.hasPrefix("//"), NameSyntax.isVisibleASCII(text), !text.contains("#") else {
-            failExpecting(expected)
+            reportExpected(expected)
             return nil
         }
         return text

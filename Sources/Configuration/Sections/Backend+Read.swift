@@ -1,46 +1,50 @@
 extension BackendListEntry {
-    /// The keys of a backend entry.
-    static let keys = ["address", "name"] + Pool.Backend.optionKeys
+    /// The configuration keys allowed in an entry of `backends`.
+    static let configurationKeys = ["address", "name"] + Pool.Backend.optionKeys
 
     /// Reads an element of a list of backends: an address, or a mapping; nil without a usable address.
     static func read(_ field: ConfigurationValue) -> Self? {
         guard case .mapping = field.value else {
             return field.endpoint(for: .connecting).map { Self(name: field.value.scalar ?? "", address: $0) }
         }
-        return Section(field, keys: keys).flatMap(read)
+        return ConfigurationSection(field, keys: configurationKeys).flatMap(read)
     }
 
-    static func read(_ section: Section) -> Self? {
+    static func read(_ section: ConfigurationSection) -> Self? {
         let name = section.readOptional("name", readName)
         var shared = Self(name: "", address: .unix(""))
         shared.readBackendOptions(section)
-        guard let address = section.required("address", "where the backend listens, such as 10.0.1.10:8000"),
+        guard
+            let address = section.requiredField(
+                "address",
+                hintIfMissing: "where the backend listens, such as 10.0.1.10:8000"
+            ),
             let endpoint = address.endpoint(for: .connecting)
         else { return nil }
         let isName = if case .host = endpoint { true } else { false }
-        if !isName { section.field("addresses")?.fail("applies only to host names; remove it") }
+        if !isName { section.field("addresses")?.reportError("applies only to host names; remove it") }
         shared.name = name ?? address.value.scalar ?? ""
         shared.address = endpoint
         return shared
     }
 
     /// Parses the backend settings that can also be set for a whole external list, such as `weight` and `zone`.
-    mutating func readBackendOptions(_ section: Section) {
+    mutating func readBackendOptions(_ section: ConfigurationSection) {
         weight = section.readOptional("weight") { $0.integer(in: 0...256) }
         maxConnections = section.readOptional("max_connections") {
             $0.integer(in: Pool.Backend.maxConnectionsRange)
         }
-        zone = section.readOptional("zone") { $0.name() }
-        backup = section.readOptional("backup", Self.readBackupLevel)
-        addresses = section.readOptional("addresses") { field in
-            field.choice(of: Pool.AddressSelection.allCases.map(\.rawValue)).flatMap(Pool.AddressSelection.init)
+        zone = section.readOptional("zone") { $0.parseName() }
+        backupLevel = section.readOptional("backup", Self.readBackupLevel)
+        addressSelection = section.readOptional("addresses") { field in
+            field.keyword(oneOf: Pool.AddressSelection.allCases.map(\.rawValue)).flatMap(Pool.AddressSelection.init)
         }
     }
 
     private static func readName(_ field: ConfigurationValue) -> String? {
         guard let name = field.text(expecting: "a name") else { return nil }
         guard NameSyntax.isBackendName(name) else {
-            field.failExpecting(NameSyntax.backendNameRule)
+            field.reportExpected(NameSyntax.backendNameRuleDescription)
             return nil
         }
         return name
@@ -50,8 +54,10 @@ extension BackendListEntry {
     private static func readBackupLevel(_ field: ConfigurationValue) -> Int? {
         if let truth = field.value.boolValue { return truth ? 1 : 0 }
         let range = 1...Pool.Backend.maxBackupLevel
-        if let number = field.value.scalar.flatMap(Quantity.integer), range.contains(number) { return number }
-        field.failExpecting("true, false or \(range.lowerBound) to \(range.upperBound)")
+        if let number = field.value.scalar.flatMap(QuantitySyntax.parseInteger), range.contains(number) {
+            return number
+        }
+        field.reportExpected("true, false or \(range.lowerBound) to \(range.upperBound)")
         return nil
     }
 }

@@ -7,8 +7,8 @@ extension BackendListEntry {
     static func parseAddressLines(of bytes: [UInt8]) -> [Self]? {
         var list: [Self] = []
         for line in bytes.split(separator: UInt8(ascii: "\n")) {
-            guard line.starts(with: "- ".utf8), let address = Endpoint(digits: line.dropFirst(2)),
-                list.count < Pool.backendLimit
+            guard line.starts(with: "- ".utf8), let address = Endpoint(ipv4AddressAndPort: line.dropFirst(2)),
+                list.count < Pool.maxBackends
             else { return nil }
             list.append(Self(name: String(decoding: line.dropFirst(2), as: UTF8.self), address: address))
         }
@@ -17,8 +17,8 @@ extension BackendListEntry {
 }
 
 extension Endpoint {
-    /// An IPv4 address and a port, each number without leading zeros; nil for all else.
-    fileprivate init?(digits text: ArraySlice<UInt8>) {
+    /// Parses an IPv4 address and port written without leading zeros; nil for any other text.
+    fileprivate init?(ipv4AddressAndPort text: ArraySlice<UInt8>) {
         var numbers = 0
         var last: Int?
         var colon = text.endIndex

@@ -1,5 +1,5 @@
 extension BackendListEntry {
-    /// Serializes a list so that ``list(bytes:file:maxSize:)`` parses it back unchanged.
+    /// Serializes a backend list as YAML that ``parseList(bytes:file:maxSize:)`` parses back unchanged.
     package static func serializedYAML(of list: [Self]) -> [UInt8] {
         var text = ""
         for backend in list {
@@ -7,8 +7,8 @@ extension BackendListEntry {
             if let weight = backend.weight { text += ", weight: \(weight)" }
             if let maxConnections = backend.maxConnections { text += ", max_connections: \(maxConnections)" }
             if let zone = backend.zone { text += ", zone: \(quoted(zone))" }
-            if let backup = backend.backup { text += ", backup: \(backup == 0 ? "false" : "\(backup)")" }
-            if let addresses = backend.addresses { text += ", addresses: \(addresses.rawValue)" }
+            if let backup = backend.backupLevel { text += ", backup: \(backup == 0 ? "false" : "\(backup)")" }
+            if let addresses = backend.addressSelection { text += ", addresses: \(addresses.rawValue)" }
             text += "}\n"
         }
         return Array(text.utf8)

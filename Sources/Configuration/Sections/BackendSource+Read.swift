@@ -2,47 +2,47 @@ import Base
 
 extension Pool {
     /// The maximum number of backends per pool.
-    package static let backendLimit = 4_096
+    package static let maxBackends = 4_096
 
     /// Parses `backends`, whose entries are backends or external lists.
-    mutating func readBackends(_ section: Section, supplied: String?) {
-        if let supplied {
-            sources = [BackendSource(kind: .supplied(supplied), template: .template)]
+    mutating func readBackends(_ section: ConfigurationSection, dynamicListName: String?) {
+        if let dynamicListName {
+            backendSources = [BackendSource(kind: .supplied(dynamicListName), backendDefaults: .externalListDefaults)]
             return
         }
         let purpose = "a pool needs at least one backend, such as 10.0.1.10:8000"
-        guard let list = section.required("backends", purpose) else { return }
+        guard let list = section.requiredField("backends", hintIfMissing: purpose) else { return }
         var names: [String: String] = [:]
         var addresses: [String: String] = [:]
         var lists: [String: String] = [:]
-        let fields = list.list(of: "backends", limit: Self.backendLimit)
+        let fields = list.list(of: "backends", limit: Self.maxBackends)
         for field in fields {
             switch BackendEntry.read(field) {
             case nil:
                 break
             case .source(let source):
-                if let other = lists[source.kind.text] {
-                    field.fail("\(other) has the same list; remove one")
+                if let other = lists[source.kind.location] {
+                    field.reportError("\(other) refers to the same backend list; remove one")
                 }
-                lists[source.kind.text] = lists[source.kind.text] ?? field.path
-                sources.append(source)
+                lists[source.kind.location] = lists[source.kind.location] ?? field.keyPath
+                backendSources.append(source)
             case .backend(let backend):
                 backends.append(backend)
                 let identity = backend.address.canonicalAddressKey ?? backend.name
                 if let other = addresses[identity] {
-                    field.fail("\(other) has the same address; remove one, or add their weights")
+                    field.reportError("\(other) has the same address; remove one, or sum their weights")
                 } else if let other = names[backend.name] {
-                    field.fail(
-                        "\(other) has the same name \(DiagnosticText.quoted(backend.name)); give each a unique name"
+                    field.reportError(
+                        "\(other) has the same name \(DiagnosticFormatter.quoted(backend.name)); give each a unique name"
                     )
                 }
-                addresses[identity] = addresses[identity] ?? field.path
-                names[backend.name] = names[backend.name] ?? field.path
+                addresses[identity] = addresses[identity] ?? field.keyPath
+                names[backend.name] = names[backend.name] ?? field.keyPath
             }
         }
         disambiguateRemoteListNames()
         if !backends.isEmpty, backends.count == fields.count, backends.allSatisfy({ $0.weight == 0 }) {
-            list.fail("all weights are 0, so that no backend would serve; give one a weight of 1 to 256")
+            list.reportError("all weights are 0, so that no backend would serve; give one a weight of 1 to 256")
         }
     }
 }
@@ -54,32 +54,34 @@ enum BackendEntry {
     /// An external backend list: SRV records, a file or a URL.
     case source(Pool.BackendSource)
 
-    /// The keys that reference an external list.
+    /// The configuration keys that reference an external backend list.
     private static let externalListKeys = ["srv", "file", "url"]
 
-    /// Parses an entry; reports an error and returns nil if it is invalid.
+    /// Parses an entry of `backends`; reports an error and returns nil if it is invalid.
     static func read(_ field: ConfigurationValue) -> Self? {
         guard case .mapping = field.value else {
-            return BackendListEntry.read(field).map { .backend($0.makeBackend(.template)) }
+            return BackendListEntry.read(field).map { .backend($0.makeBackend(.externalListDefaults)) }
         }
-        let keys = BackendListEntry.keys + ["srv", "file"] + Pool.RemoteList.keys
-        guard let section = Section(field, keys: keys) else { return nil }
+        let keys = BackendListEntry.configurationKeys + ["srv", "file"] + Pool.RemoteList.configurationKeys
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
         let remote = Pool.RemoteList.read(section)
         guard isExternalList(field) else {
-            return BackendListEntry.read(section).map { .backend($0.makeBackend(.template)) }
+            return BackendListEntry.read(section).map { .backend($0.makeBackend(.externalListDefaults)) }
         }
-        let givenKeys = (["address"] + externalListKeys).filter { section.field($0) != nil }
-        guard givenKeys.count == 1 else {
-            field.fail("has \(givenKeys.joined(separator: " and ")); use a separate entry for each")
+        let presentKeys = (["address"] + externalListKeys).filter { section.field($0) != nil }
+        guard presentKeys.count == 1 else {
+            field.reportError("has \(presentKeys.joined(separator: " and ")); use a separate entry for each")
             return nil
         }
-        section.field("name")?.fail("does not apply to an external backend list; remove it")
+        section.field("name")?.reportError("does not apply to an external backend list; remove it")
         var defaults = BackendListEntry(name: "", address: .unix(""))
         defaults.readBackendOptions(section)
         let kind =
             section.readOptional("srv", readSRVName) ?? section.readOptional("file", readFile)
             ?? remote.map(Pool.BackendSource.Kind.url)
-        return kind.map { .source(Pool.BackendSource(kind: $0, template: defaults.makeBackend(.template))) }
+        return kind.map {
+            .source(Pool.BackendSource(kind: $0, backendDefaults: defaults.makeBackend(.externalListDefaults)))
+        }
     }
 
     /// Whether an entry of `backends` references an external backend list.
@@ -92,11 +94,11 @@ enum BackendEntry {
         let expected = "the name of SRV records, such as _http._tcp.app.example"
         guard let written = field.text(expecting: expected) else { return nil }
         let name = written.hasSuffix(".") ? String(written.dropLast()) : written
-        guard NameSyntax.isDomain(name), ScopedAddress(v4: name) == nil else {
-            field.failExpecting(expected, remedy: name.contains(":") ? "omit the port; SRV records provide it" : nil)
+        guard NameSyntax.isDomain(name), ScopedIPAddress(v4: name) == nil else {
+            field.reportExpected(expected, remedy: name.contains(":") ? "omit the port; SRV records provide it" : nil)
             return nil
         }
-        // The dot at the end makes the name absolute, so that no search domain is appended.
+        // Keep any trailing dot: it makes the DNS name absolute, so that no search domain is appended.
         return .srvRecords(written)
     }
 
@@ -109,7 +111,7 @@ enum BackendEntry {
 
 extension Pool.BackendSource.Kind {
     /// The SRV records' name, the file's path, or the URL.
-    package var text: String {
+    package var location: String {
         switch self {
         case .srvRecords(let name), .supplied(let name): name
         case .file(let path): path

@@ -3,33 +3,35 @@ extension Route.CORS {
 
     static func read(_ field: ConfigurationValue) -> Self? {
         let keys = ["origins", "methods", "headers", "expose_headers", "credentials", "max_age"]
-        guard let section = Section(field, keys: keys) else { return nil }
-        func readTokenList(_ key: String, _ what: String) -> [String] {
-            section.field(key)?.list(of: what, limit: maxListEntries).compactMap { $0.httpToken() } ?? []
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
+        func readTokenList(_ key: String, _ elementDescription: String) -> [String] {
+            section.field(key)?.list(of: elementDescription, limit: maxListEntries).compactMap { $0.parseHTTPToken() }
+                ?? []
         }
         let purpose = "the allowed origins, such as https://app.example.com, or \"*\" for all"
-        let list = section.required("origins", purpose)?.list(of: "origins", limit: maxListEntries) ?? []
+        let list =
+            section.requiredField("origins", hintIfMissing: purpose)?.list(of: "origins", limit: maxListEntries) ?? []
         let isOpen = list.contains { $0.value.scalar == "*" }
         if isOpen, list.count > 1 {
-            section.field("origins")?.fail("\"*\" stands for all origins; leave the others out")
+            section.field("origins")?.reportError("\"*\" allows all origins; remove the other entries")
         }
         let cors = Self(
-            origins: isOpen ? nil : list.compactMap(readOrigin),
-            methods: readTokenList("methods", "methods"),
-            headers: readTokenList("headers", "header names"),
+            allowedOrigins: isOpen ? nil : list.compactMap(readOrigin),
+            allowedMethods: readTokenList("methods", "methods"),
+            allowedHeaders: readTokenList("headers", "header names"),
             exposedHeaders: readTokenList("expose_headers", "header names"),
             allowsCredentials: section.read("credentials", default: false) { $0.boolean() },
             maxAge: section.readOptional("max_age") { field in
                 guard let age = field.duration(in: .zero ... .seconds(7 * 86_400)) else { return nil }
                 guard age.components.attoseconds == 0 else {
-                    field.failExpecting("whole seconds, such as 10m")
+                    field.reportExpected("whole seconds, such as 10m")
                     return nil
                 }
                 return age
             }
         )
         if isOpen, cors.allowsCredentials {
-            section.field("credentials")?.fail(
+            section.field("credentials")?.reportError(
                 "would let any website send requests with its visitors' credentials; list specific 'origins'"
             )
         }
@@ -42,17 +44,17 @@ extension Route.CORS {
         guard let text = field.text(expecting: expected)?.lowercased() else { return nil }
         let parts = text.split(separator: "://", maxSplits: 1, omittingEmptySubsequences: false)
         guard parts.count == 2, NameSyntax.isHTTPToken(String(parts[0])), !parts[0].contains("*") else {
-            field.failExpecting(expected)
+            field.reportExpected(expected)
             return nil
         }
         let host = parts[1]
         guard !host.isEmpty, !host.contains(where: { "/?#@".contains($0) }), NameSyntax.isVisibleASCII(text) else {
-            field.failExpecting(expected, remedy: "an origin must not have a path")
+            field.reportExpected(expected, remedy: "an origin must not have a path")
             return nil
         }
         let rest = host.hasPrefix("*.") ? host.dropFirst(2) : host.hasSuffix(":*") ? host.dropLast(2) : host
         guard !rest.isEmpty, !rest.contains("*") else {
-            field.failExpecting(expected, remedy: "* is allowed only as the first label of the host, or as the port")
+            field.reportExpected(expected, remedy: "* is allowed only as the first label of the host, or as the port")
             return nil
         }
         return text
@@ -61,10 +63,10 @@ extension Route.CORS {
 
 extension ConfigurationValue {
     /// Parses a method or header name.
-    fileprivate func httpToken() -> String? {
+    fileprivate func parseHTTPToken() -> String? {
         guard let text = text(expecting: "a name") else { return nil }
         guard NameSyntax.isHTTPToken(text), !text.contains("*") else {
-            failExpecting("a name of letters, digits and -", remedy: "leave the key out to allow all")
+            reportExpected("a name of letters, digits and -", remedy: "leave the key out to allow all")
             return nil
         }
         return text

@@ -8,12 +8,12 @@ extension Configuration.Cluster {
 
     static func read(_ field: ConfigurationValue) -> Self? {
         let keys = ["name", "address", "advertise", "join", "key_file", "insecure", "gossip_interval", "join_timeout"]
-        guard let section = Section(field, keys: keys) else { return nil }
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
         var cluster = Self.defaults
-        cluster.name = section.read("name", default: cluster.name) { $0.name() }
+        cluster.name = section.read("name", default: cluster.name) { $0.parseName() }
         cluster.address = section.read("address", default: cluster.address) { $0.endpoint(for: .gossip) }
-        cluster.advertise = section.readOptional("advertise", readAdvertisedAddress)
-        cluster.join = section.field("join").map(readSeeds) ?? cluster.join
+        cluster.advertisedAddress = section.readOptional("advertise", readAdvertisedAddress)
+        cluster.seedAddresses = section.field("join").map(readSeeds) ?? cluster.seedAddresses
         cluster.security = readSecurity(section) ?? cluster.security
         cluster.gossipInterval = section.read("gossip_interval", default: cluster.gossipInterval) {
             $0.duration(in: gossipIntervalRange)
@@ -26,9 +26,9 @@ extension Configuration.Cluster {
 
     private static func readAdvertisedAddress(_ field: ConfigurationValue) -> Endpoint? {
         guard let endpoint = field.endpoint(for: .advertising) else { return nil }
-        guard case .ip(let text, _) = endpoint, let literal = ScopedAddress(text), !literal.address.isWildcard
+        guard case .ip(let text, _) = endpoint, let literal = ScopedIPAddress(text), !literal.address.isWildcard
         else {
-            field.fail(
+            field.reportError(
                 "\(field.value.displayText) is not reachable by other members; use the address they see, or omit it"
             )
             return nil
@@ -42,29 +42,32 @@ extension Configuration.Cluster {
             guard let endpoint = field.endpoint(for: .joining) else { return nil }
             let identity = endpoint.canonicalAddressKey ?? endpoint.text
             if let other = owners[identity] {
-                field.fail("\(other) is the same member; remove one")
+                field.reportError("\(other) is the same member; remove one")
             }
-            owners[identity] = owners[identity] ?? field.path
+            owners[identity] = owners[identity] ?? field.keyPath
             return endpoint
         }
     }
 
     /// Parses `key_file` or `insecure: true`, and reports an error unless exactly one is set.
-    private static func readSecurity(_ section: Section) -> Security? {
+    private static func readSecurity(_ section: ConfigurationSection) -> Security? {
         let insecureField = section.field("insecure")
         let isInsecure = insecureField.map { $0.boolean() } ?? false
         guard let field = section.field("key_file") else {
             switch isInsecure {
             case true?: return .insecure
             case false?:
-                _ = section.required("key_file", "create a key with 'apus keygen', or set 'insecure: true'")
-            // A value that is neither true nor false has been reported already.
+                _ = section.requiredField(
+                    "key_file",
+                    hintIfMissing: "create a key with 'apus keygen', or set 'insecure: true'"
+                )
+            // `insecure` is not a valid Boolean, and that error has already been reported.
             case nil: break
             }
             return nil
         }
         if isInsecure == true {
-            insecureField?.fail("key_file and insecure: true exclude each other; remove one")
+            insecureField?.reportError("'key_file' and 'insecure: true' are mutually exclusive; remove one")
         }
         guard let path = field.absolutePath(of: "a file") else { return nil }
         field.report.deferCheck(file: .clusterKeys(path), at: field)

@@ -1,4 +1,4 @@
-// The part of a request by which it is hashed, split between pools, or counted: `hash_key`, `split_key` and `rate_limit.key`.
+// Parses `hash_key`, `split_key` and `rate_limit.key`, which select the request attribute to hash or count by.
 
 extension Pool.HashKey {
     static func read(_ field: ConfigurationValue) -> Self? {
@@ -7,21 +7,21 @@ extension Pool.HashKey {
         case .plain("client_ip"), .quoted("client_ip"): return .clientIP
         case .plain("path"), .quoted("path"): return .path
         case .plain(let text) where text.contains("${"), .quoted(let text) where text.contains("${"):
-            return field.keyTemplate(text).map(Self.template)
+            return field.validatedKeyTemplate(text).map(Self.template)
         case .mapping(let entries):
-            guard let section = Section(field, keys: ["header", "cookie"]) else { return nil }
+            guard let section = ConfigurationSection(field, keys: ["header", "cookie"]) else { return nil }
             guard entries.count == 1 else {
-                field.fail("must have exactly one of header and cookie")
+                field.reportError("must have exactly one of 'header' and 'cookie'")
                 return nil
             }
             return readHeaderOrCookie(section)
         default:
-            field.failExpecting(expected, remedy: field.value.scalar.flatMap(field.variableSyntaxHint))
+            field.reportExpected(expected, remedy: field.value.scalar.flatMap(field.variableSyntaxHint))
             return nil
         }
     }
 
-    static func readHeaderOrCookie(_ section: Section) -> Self? {
+    static func readHeaderOrCookie(_ section: ConfigurationSection) -> Self? {
         section.readOptional("header") { readName($0).map { .header($0.lowercased()) } }
             ?? section.readOptional("cookie") { readName($0).map(Self.cookie) }
     }
@@ -29,7 +29,7 @@ extension Pool.HashKey {
     private static func readName(_ field: ConfigurationValue) -> String? {
         guard let name = field.text(expecting: "a name") else { return nil }
         guard NameSyntax.isHTTPToken(name) else {
-            field.failExpecting("a name of letters, digits and -")
+            field.reportExpected("a name of letters, digits and -")
             return nil
         }
         return name
@@ -38,7 +38,7 @@ extension Pool.HashKey {
 
 extension RateLimit {
     /// Warns if clients can leave the rate limit key empty, since such requests bypass the limit.
-    static func checkKey(_ key: Pool.HashKey?, _ field: ConfigurationValue?) {
+    static func warnIfKeyCanBeEmpty(_ key: Pool.HashKey?, _ field: ConfigurationValue?) {
         guard case .template(let text)? = key, let field else { return }
         let isOptional = Template(text).parts.allSatisfy { part in
             switch part {
@@ -47,6 +47,8 @@ extension RateLimit {
             }
         }
         guard isOptional else { return }
-        field.warn("clients that omit these values are not limited; add ${client_ip}, or a default after | in ${}")
+        field.reportWarning(
+            "requests that lack every value in this key are not limited; add ${client_ip}, or a default as in ${header:NAME|none}"
+        )
     }
 }

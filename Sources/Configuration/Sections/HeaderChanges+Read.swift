@@ -1,29 +1,35 @@
 extension Route.HeaderChanges {
     fileprivate static let maxHeaderNames = 64
 
-    static func read(_ field: ConfigurationValue, for direction: HeaderRuleTarget) -> Self? {
-        guard let section = Section(field, keys: ["set", "add", "remove"]) else { return nil }
+    static func read(_ field: ConfigurationValue, for messageKind: HeaderRuleTarget) -> Self? {
+        let keys = ["set", "add", "remove"] + (messageKind == .request ? ["remove_variants"] : [])
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
         var changes = Self()
-        changes.set = section.read("set", default: []) { $0.headerLines(for: direction) }
-        changes.add = section.read("add", default: []) { $0.headerLines(for: direction) }
+        changes.set = section.read("set", default: []) { $0.parseHeaderLines(for: messageKind) }
+        changes.add = section.read("add", default: []) { $0.parseHeaderLines(for: messageKind) }
         let list = section.field("remove")?.list(of: "header names", limit: maxHeaderNames) ?? []
         let written = Set((changes.set + changes.add).map { $0.name.lowercased() })
         changes.remove = list.compactMap { field in
             guard let name = field.text(expecting: "a header name") else { return nil }
-            if let problem = direction.validationError(of: name) {
-                field.fail(problem)
+            if let problem = messageKind.validationError(forHeader: name) {
+                field.reportError(problem)
                 return nil
             }
-            if name == "*", case .response = direction {
-                field.fail("is a wildcard only in request_headers; list the response headers to remove")
+            if name == "*", case .response = messageKind {
+                field.reportError("* works as a wildcard only in request_headers; list the response headers to remove")
             }
             if written.contains(name.lowercased()) {
-                field.fail("is also in 'set' or 'add'; omit it here, since 'set' replaces existing headers")
+                field.reportError("is also in 'set' or 'add'; omit it here, since 'set' replaces existing headers")
             }
             return name.lowercased()
         }
+        if messageKind == .request {
+            changes.removedVariants = section.readOptional("remove_variants") { field in
+                field.keyword(oneOf: Variants.allCases.map(\.rawValue)).flatMap(Variants.init)
+            }
+        }
         if changes.isEmpty, section.field("set") == nil, section.field("add") == nil, section.field("remove") == nil {
-            field.fail("changes nothing; specify 'set', 'add' or 'remove'")
+            field.reportError("changes nothing; specify 'set', 'add' or 'remove'")
         }
         return changes
     }
@@ -37,32 +43,32 @@ enum HeaderRuleTarget {
     case healthCheck
     /// A request that sends spans to a collector.
     case traceExport
-    /// A request for a remote list.
+    /// A request that fetches a backend list or IP blocklist from a URL.
     case listFetch
 
-    /// Hop-by-hop and framing headers, which must describe the node's own connection.
+    /// Hop-by-hop and framing headers, which the configuration may not change because Apus manages them for each connection.
     private static let reservedHeaders: Set<String> = [
         "connection", "content-length", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding",
         "upgrade",
     ]
 
     /// The error message for an invalid or reserved header name; nil if it may be changed.
-    func validationError(of name: String) -> String? {
+    func validationError(forHeader name: String) -> String? {
         guard NameSyntax.isHTTPToken(name) else {
-            return "\(DiagnosticText.quoted(name)) is not a valid header name; use letters, digits and -"
+            return "\(DiagnosticFormatter.quoted(name)) is not a valid header name; use letters, digits and -"
         }
         let lower = name.lowercased()
         switch (self, lower) {
         case (_, _) where Self.reservedHeaders.contains(lower):
             return "\(lower) is a hop-by-hop or framing header and is set by Apus; leave it out"
-        case (.request, "host"): return "host cannot be changed here; use rewrite: {host: ...}"
-        case (.request, "expect"), (.healthCheck, "expect"): return "expect cannot be changed; leave it out"
-        case (.healthCheck, "host"): return "host cannot be set in 'headers'; use the 'host' key"
+        case (.request, "host"): return "the Host header cannot be changed here; use rewrite: {host: ...}"
+        case (.request, "expect"), (.healthCheck, "expect"): return "the Expect header cannot be changed; leave it out"
+        case (.healthCheck, "host"): return "the Host header cannot be set in 'headers'; use the 'host' key"
         case (.traceExport, "host"), (.traceExport, "content-type"), (.listFetch, "host"),
             (.listFetch, "accept-encoding"),
             (.listFetch, "range"), (.listFetch, "if-none-match"), (.listFetch, "if-modified-since"):
             return "\(lower) is set by Apus; leave it out"
-        case (.directResponse, "date"): return "date is set by Apus; leave it out"
+        case (.directResponse, "date"): return "the Date header is set by Apus; leave it out"
         default: return nil
         }
     }
@@ -75,12 +81,12 @@ extension ConfigurationValue {
     private static let maxHeaderLines = 128
 
     /// Parses a mapping of header names to one or more values.
-    func headerLines(for direction: HeaderRuleTarget) -> [Route.HeaderLine]? {
-        if [.healthCheck, .traceExport, .listFetch].contains(direction) { warnAboutLiteralVariables() }
+    func parseHeaderLines(for messageKind: HeaderRuleTarget) -> [Route.HeaderLine]? {
+        if [.healthCheck, .traceExport, .listFetch].contains(messageKind) { warnAboutLiteralVariables() }
         var seen: Set<String> = []
         let lines = namedEntries("header names and values", limit: Route.HeaderChanges.maxHeaderNames).flatMap {
             entry in
-            if let problem = direction.validationError(of: entry.name) {
+            if let problem = messageKind.validationError(forHeader: entry.name) {
                 entry.reportErrorAtKey(problem)
                 return [Route.HeaderLine]()
             }
@@ -89,12 +95,12 @@ extension ConfigurationValue {
                 return []
             }
             return entry.field.list(of: "values", limit: Self.maxValuesPerHeader).compactMap { field in
-                field.headerValue().map { Route.HeaderLine(name: entry.name, value: $0) }
+                field.parseHeaderValue().map { Route.HeaderLine(name: entry.name, value: $0) }
             }
         }
         guard lines.count <= Self.maxHeaderLines else {
-            fail(
-                "must be at most \(Self.maxHeaderLines) values in all, got \(lines.count); clients accept no more headers"
+            reportError(
+                "must be at most \(Self.maxHeaderLines) values in all, got \(lines.count); clients may reject more"
             )
             return nil
         }
@@ -102,67 +108,72 @@ extension ConfigurationValue {
     }
 
     /// Parses a header value, rejecting anything that could inject another line.
-    private func headerValue() -> String? {
+    private func parseHeaderValue() -> String? {
         guard let text = secretText(expecting: "a value") else { return nil }
         guard text.utf8.allSatisfy({ (0x20...0x7E).contains($0) }) else {
-            fail("a header value must be visible ASCII, without line breaks or control characters; encode the rest")
+            reportError(
+                "a header value must be visible ASCII, without line breaks or control characters; encode the rest"
+            )
             return nil
         }
         guard !text.hasPrefix(" "), !text.hasSuffix(" ") else {
-            fail("spaces around a header value are stripped in transit; remove them")
+            reportError("spaces around a header value are stripped in transit; remove them")
             return nil
         }
         guard text.utf8.count <= Self.maxHeaderValueLength else {
-            fail("must be at most \(Self.maxHeaderValueLength) bytes long, got \(text.utf8.count)")
+            reportError("must be at most \(Self.maxHeaderValueLength) bytes long, got \(text.utf8.count)")
             return nil
         }
         return text
     }
 
-    /// A host name or an IP literal, without a port.
-    func hostName() -> String? {
+    /// Parses a host name or IP literal without a port.
+    func parseHostName() -> String? {
         let expected = "a host such as www.example.com"
         guard let text = text(expecting: expected) else { return nil }
-        if let template = hostTemplate(text) { return template }
+        if let template = parseHostTemplate(text) { return template }
         if text.contains(":"), !text.hasPrefix("[") {
-            failExpecting(expected, remedy: "set the port with the 'port' key")
+            reportExpected(expected, remedy: "set the port with the 'port' key")
             return nil
         }
         guard let host = Route.Host.read(self) else { return nil }
         guard case .exact(let name) = host else {
-            failExpecting(expected, remedy: "wildcards are not allowed")
+            reportExpected(expected, remedy: "wildcards are not allowed")
             return nil
         }
         return name
     }
 
     /// Parses a host template; a request is rejected if it expands to an invalid host.
-    private func hostTemplate(_ text: String) -> String? {
+    private func parseHostTemplate(_ text: String) -> String? {
         let template = Template(text)
         guard template.hasVariables else { return nil }
         let isHost = template.parts.allSatisfy { part in
             if case .text(let text) = part { NameSyntax.isVisibleASCII(text) && !text.contains("/") } else { true }
         }
-        if !isHost { fail("must contain only letters, digits, '-', '.' and variables; omit the scheme and path") }
+        if !isHost {
+            reportError("must contain only letters, digits, '-', '.' and variables; omit the scheme and path")
+        }
         return text
     }
 
     /// Parses a Host header value, with an optional port.
-    func hostAndPort() -> String? {
+    func parseHostAndPort() -> String? {
         let expected = "a host such as app.internal or app.internal:8080"
         guard let text = text(expecting: expected) else { return nil }
-        if let template = hostTemplate(text) { return template }
+        if let template = parseHostTemplate(text) { return template }
         var host = text[...]
         if !text.hasSuffix("]"), let colon = text.lastIndex(of: ":") {
-            guard let port = Quantity.integer(String(text[text.index(after: colon)...])), (1...65_535).contains(port)
+            guard let port = QuantitySyntax.parseInteger(String(text[text.index(after: colon)...])),
+                (1...65_535).contains(port)
             else {
-                failExpecting(expected, remedy: "the port must be 1 to 65535")
+                reportExpected(expected, remedy: "the port must be 1 to 65535")
                 return nil
             }
             host = text[..<colon]
         }
         var name = self
         name.value = .quoted(String(host))
-        return name.hostName().map { _ in text.lowercased() }
+        return name.parseHostName().map { _ in text.lowercased() }
     }
 }

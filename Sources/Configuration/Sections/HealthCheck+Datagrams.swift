@@ -1,33 +1,36 @@
-// The `send` and `expect` payloads of TCP and UDP checks.
+// Parses the `send` and `expect` payloads of TCP and UDP health checks.
 
 extension HealthCheck {
-    /// The allowed size of `send` and `expect`, which avoids IP fragmentation.
+    /// The allowed size of `send` and `expect` in bytes, small enough to avoid IP fragmentation.
     private static let payloadSizeRange = 1...1_024
 
     /// Parses `send` and `expect` for a UDP check.
-    static func readUDP(_ section: Section) -> Kind {
-        let send = section.required("send", "the datagram to send").flatMap(readPayload)
+    static func readUDP(_ section: ConfigurationSection) -> Kind {
+        let send = section.requiredField("send", hintIfMissing: "the datagram to send").flatMap(readPayload)
         return .udp(send: send ?? [], expect: section.readOptional("expect", readPayload) ?? [])
     }
 
     /// Reports `send` or `expect` on a health check type that does not support it.
-    static func rejectPayloadKey(_ section: Section, key: String, types: String) {
+    static func rejectSendOrExpectKey(_ section: ConfigurationSection, key: String, supportedCheckTypes: String) {
         guard let field = section.field(key) else { return }
         _ = readPayload(field)
-        field.fail("applies only to checks of type \(types); remove it or change 'type'")
+        field.reportError("applies only to checks of type \(supportedCheckTypes); remove it or change 'type'")
     }
 
     /// Parses text, or `{hex: DIGITS}` for binary data.
     static func readPayload(_ field: ConfigurationValue) -> [UInt8]? {
         let bytes: [UInt8]?
         if case .mapping = field.value {
-            bytes = Section(field, keys: ["hex"])?.required("hex", "such as \"0a 1b\"").flatMap(readHex)
+            bytes = ConfigurationSection(field, keys: ["hex"])?.requiredField("hex", hintIfMissing: "such as \"0a 1b\"")
+                .flatMap(
+                    readHex
+                )
         } else {
             bytes = field.secretText(expecting: "text, or {hex: DIGITS}").map { Array($0.utf8) }
         }
         guard let bytes else { return nil }
         guard payloadSizeRange.contains(bytes.count) else {
-            field.fail("must be 1 to \(payloadSizeRange.upperBound) bytes long, got \(bytes.count)")
+            field.reportError("must be 1 to \(payloadSizeRange.upperBound) bytes long, got \(bytes.count)")
             return nil
         }
         return bytes
@@ -38,7 +41,7 @@ extension HealthCheck {
         guard let text = field.text(expecting: expected) else { return nil }
         let digits = text.utf8.filter { $0 != UInt8(ascii: " ") }.map { Character(UnicodeScalar($0)).hexDigitValue }
         guard digits.count.isMultiple(of: 2), digits.allSatisfy({ $0 != nil }) else {
-            field.failExpecting(expected)
+            field.reportExpected(expected)
             return nil
         }
         let values = digits.compactMap { $0 }

@@ -1,23 +1,23 @@
 import Base
 
-// The request and expected response of HTTP checks.
+// Parses the request and expected response of HTTP health checks.
 
 extension HealthCheck {
     static let statusRange = 100...599
 
-    static func readRequest(_ section: Section) -> Request {
+    static func readRequest(_ section: ConfigurationSection) -> Request {
         var request = Request()
         request.method = section.read("method", default: request.method, readMethod)
         request.path = section.read("path", default: request.path, readPath)
         request.host = section.readOptional("host", readHost)
         for key in ["path", "host"] { section.field(key)?.warnAboutLiteralVariables() }
-        request.headers = section.read("headers", default: []) { $0.headerLines(for: .healthCheck) }
+        request.headers = section.read("headers", default: []) { $0.parseHeaderLines(for: .healthCheck) }
         if let field = section.field("expected_statuses") {
-            request.expectedStatuses = field.list(of: "statuses", limit: 500).compactMap { readStatuses($0) }
+            request.expectedStatuses = field.list(of: "statuses", limit: 500).compactMap { readStatusRange($0) }
         }
-        request.expected = section.readOptional("expect", readExpectedBody)
+        request.expectedBody = section.readOptional("expect", readExpectedBody)
         if request.method == "HEAD" {
-            section.field("expect")?.fail("a response to HEAD has no body; remove it or change 'method'")
+            section.field("expect")?.reportError("a response to HEAD has no body; remove it or change 'method'")
         }
         return request
     }
@@ -26,11 +26,11 @@ extension HealthCheck {
         let expected = "a method such as GET or HEAD"
         guard let method = field.text(expecting: expected) else { return nil }
         guard NameSyntax.isHTTPToken(method), method.utf8.count <= 32, method != "CONNECT" else {
-            field.failExpecting(expected)
+            field.reportExpected(expected)
             return nil
         }
         guard method == method.uppercased() else {
-            field.failExpecting(expected, remedy: "methods are uppercase: \(method.uppercased())")
+            field.reportExpected(expected, remedy: "methods are uppercase: \(method.uppercased())")
             return nil
         }
         return method
@@ -39,20 +39,20 @@ extension HealthCheck {
     /// Parses the expected response body: a string, or a mapping with `hex` or `regex`.
     private static func readExpectedBody(_ field: ConfigurationValue) -> Content? {
         guard case .mapping(let entries) = field.value else { return readPayload(field).map(Content.bytes) }
-        guard let section = Section(field, keys: ["hex", "regex"]) else { return nil }
+        guard let section = ConfigurationSection(field, keys: ["hex", "regex"]) else { return nil }
         guard entries.count == 1 else {
-            field.fail("must have exactly one of hex and regex")
+            field.reportError("must have exactly one of 'hex' and 'regex'")
             return nil
         }
         guard let expression = section.field("regex") else { return readPayload(field).map(Content.bytes) }
-        return expression.regex().map(Content.regex)
+        return expression.parseRegex(isFullMatch: false).map(Content.regex)
     }
 
     private static func readPath(_ field: ConfigurationValue) -> String? {
         let expected = "a path such as /health"
         guard let path = field.text(expecting: expected) else { return nil }
         guard path.hasPrefix("/"), NameSyntax.isVisibleASCII(path), !path.contains("#") else {
-            field.failExpecting(expected, remedy: "it must begin with / and contain no spaces or #")
+            field.reportExpected(expected, remedy: "it must begin with / and contain no spaces or #")
             return nil
         }
         return path
@@ -65,27 +65,32 @@ extension HealthCheck {
         if NameSyntax.isDomain(host) || (try? Endpoint(host, for: .connecting)).map(\.isNetworkAddress) == true {
             return host
         }
-        if host.hasPrefix("["), host.hasSuffix("]"), ScopedAddress(v6: host.dropFirst().dropLast()) != nil {
+        if host.hasPrefix("["), host.hasSuffix("]"), ScopedIPAddress(v6: host.dropFirst().dropLast()) != nil {
             return host
         }
-        field.failExpecting(expected)
+        field.reportExpected(expected)
         return nil
     }
 
-    static func readStatuses(_ field: ConfigurationValue, in range: ClosedRange<Int> = statusRange) -> ClosedRange<Int>?
+    static func readStatusRange(_ field: ConfigurationValue, within allowedRange: ClosedRange<Int> = statusRange)
+        -> ClosedRange<Int>?
     {
-        if let number = field.value.scalar.flatMap(Quantity.integer), range.contains(number) { return number...number }
+        if let number = field.value.scalar.flatMap(QuantitySyntax.parseInteger), allowedRange.contains(number) {
+            return number...number
+        }
         if let text = field.value.scalar {
             let parts = text.split(separator: "-", omittingEmptySubsequences: false)
-            let bounds = parts.map { Quantity.integer(String($0)) }
+            let bounds = parts.map { QuantitySyntax.parseInteger(String($0)) }
             if bounds.count == 2, let low = bounds[0], let high = bounds[1], low <= high,
-                range.contains(low), range.contains(high)
+                allowedRange.contains(low), allowedRange.contains(high)
             {
                 return low...high
             }
         }
-        let example = range.lowerBound > 200 ? "500-599" : "200-299"
-        field.failExpecting("a status \(range.lowerBound) to \(range.upperBound), or a range such as \"\(example)\"")
+        let example = allowedRange.lowerBound > 200 ? "500-599" : "200-299"
+        field.reportExpected(
+            "a status \(allowedRange.lowerBound) to \(allowedRange.upperBound), or a range such as \"\(example)\""
+        )
         return nil
     }
 }

@@ -1,31 +1,31 @@
 extension Listener {
     /// The keys that limit the connections and requests of a listener's clients.
-    static let limitKeys = ["max_connections", "max_requests", "rate_limit", "client_limit"]
+    static let limitSettingNames = ["max_connections", "max_requests", "rate_limit", "client_limit"]
 
-    mutating func readLimits(_ section: Section) {
-        maxConnections = section.readOptional("max_connections") { $0.integer(in: .concurrencyLimits) }
-        maxRequests = section.readOptional("max_requests") { $0.integer(in: .concurrencyLimits) }
+    mutating func readLimits(_ section: ConfigurationSection) {
+        maxConnections = section.readOptional("max_connections") { $0.integer(in: .validConcurrencyLimits) }
+        maxRequests = section.readOptional("max_requests") { $0.integer(in: .validConcurrencyLimits) }
         rateLimit = section.readOptional("rate_limit", RateLimit.read)
-        clientLimit = section.readOptional("client_limit", ClientLimit.read)
+        clientLimit = section.readOptional("client_limit", ClientConcurrencyLimit.read)
     }
 }
 
 extension Configuration.NodeSettings {
     /// The keys that limit the connections, requests and memory of all listeners together.
-    static let limitKeys = ["max_connections", "max_requests", "max_memory"]
+    static let limitSettingNames = ["max_connections", "max_requests", "max_memory"]
 
-    mutating func readLimits(_ section: Section) {
+    mutating func readLimits(_ section: ConfigurationSection) {
         maxConnections = section.readOptional("max_connections") { field in
-            field.isKeyword("auto") ? nil : field.integer(in: .concurrencyLimits)
+            field.isKeyword("auto") ? nil : field.integer(in: .validConcurrencyLimits)
         }
-        maxRequests = section.readOptional("max_requests") { $0.integer(in: .concurrencyLimits) }
-        maxMemory = section.readOptional("max_memory") { field in
-            field.isKeyword("auto") ? nil : field.size(in: 16 << 20...1 << 50)
+        maxRequests = section.readOptional("max_requests") { $0.integer(in: .validConcurrencyLimits) }
+        maxMemoryBytes = section.readOptional("max_memory") { field in
+            field.isKeyword("auto") ? nil : field.byteSize(in: 16 << 20...1 << 50)
         }
     }
 }
 
 extension ClosedRange<Int> {
     /// The range of connection and request limits; the maximum exceeds any host's capacity.
-    static var concurrencyLimits: Self { 1...10_000_000 }
+    static var validConcurrencyLimits: Self { 1...10_000_000 }
 }

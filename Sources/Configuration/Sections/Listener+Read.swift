@@ -1,11 +1,11 @@
 extension Listener {
     /// The maximum number of static routes per listener.
-    package static let routeLimit = 4_096
+    package static let maxStaticRoutes = 4_096
 
     /// Reads an entry of `listeners`; nil when it has no usable address.
-    static func read(_ entry: NamedConfigurationValue, pools: PoolNameResolver) -> Listener? {
+    static func read(_ entry: ConfigurationMappingEntry, pools: PoolNameResolver) -> Listener? {
         if !NameSyntax.isValidName(entry.name) {
-            entry.reportErrorAtKey("a listener's name must be \(NameSyntax.nameRule)")
+            entry.reportErrorAtKey("a listener's name must be \(NameSyntax.nameRuleDescription)")
         }
         let keys =
             [
@@ -13,55 +13,66 @@ extension Listener {
                 "upgrades",
                 "sessions", "traces", "accept_from", "ban", "rebalance",
             ]
-            + downstreamProxyKeys + limitKeys + ResponseSettings.keys + AccessSettings.configurationKeys
-        guard let section = Section(entry.field, keys: keys) else { return nil }
-        let kind = section.readOptional("protocol") { $0.choice(of: ["http", "tcp", "udp"]) }
-        if kind != "udp" { Sessions.rejectIfPresent(section) }
+            + downstreamProxyKeys + limitSettingNames + ResponseSettings.configurationKeys
+            + AccessSettings.configurationKeys
+        guard let section = ConfigurationSection(entry.field, keys: keys) else { return nil }
+        let kind = section.readOptional("protocol") { $0.keyword(oneOf: ["http", "tcp", "udp"]) }
+        if kind != "udp" { Sessions.rejectOnNonUDPListener(section) }
         var listener =
             switch kind {
-            case "udp": readUDP(entry.name, section, pools: pools)
-            case "tcp": readTCP(entry.name, section, pools: pools)
-            default: readHTTP(entry, section, pools: pools)
+            case "udp": readUDPListener(named: entry.name, section, pools: pools)
+            case "tcp": readTCPListener(named: entry.name, section, pools: pools)
+            default: readHTTPListener(entry, section, pools: pools)
             }
         let peers = section.field("accept_from")?.addressRanges() ?? []
-        listener?.acceptFrom = peers
-        let bans = BanRule.readAll(section, of: kind == "udp" || kind == "tcp" ? .layer4 : .listener)
-        listener?.bans = bans
+        listener?.allowedPeers = peers
+        let bans = BanRule.readAll(section, in: kind == "udp" || kind == "tcp" ? .layer4 : .listener)
+        listener?.banRules = bans
         return listener
     }
 
-    private static func readHTTP(_ entry: NamedConfigurationValue, _ section: Section, pools: PoolNameResolver)
+    private static func readHTTPListener(
+        _ entry: ConfigurationMappingEntry,
+        _ section: ConfigurationSection,
+        pools: PoolNameResolver
+    )
         -> Listener?
     {
         let access = AccessSettings(section, pools: pools)
-        let sources = entry.field.report.sourcesByListener[entry.name] ?? []
+        let sources = entry.field.report.dynamicSourcesByListener[entry.name] ?? []
         let routes = readRoutes(section, pools: pools, access: access, acceptsDynamicRoutes: !sources.isEmpty)
         let limits = section.read("limits", default: .defaults, Limits.read)
         let timeouts = section.read("timeouts", default: .defaults, Timeouts.read)
-        let tls = section.readOptional("tls") { TLS.read($0, routed: routes.flatMap(\.match.hosts), sources: sources) }
-        let (socket, endpoint) = section.socketAndAddress("where it listens, such as 0.0.0.0:8080")
+        let tls = section.readOptional("tls") {
+            TLS.read($0, routeHosts: routes.flatMap(\.match.hosts), sources: sources)
+        }
+        let (socket, endpoint) = section.readSocketAndAddress(
+            hintIfMissing: "the address to listen on, such as 0.0.0.0:8080"
+        )
         var listener = Listener(
             name: entry.name,
-            socket: socket,
+            systemdSocketName: socket,
             address: endpoint,
             routes: routes,
             limits: limits,
             timeouts: timeouts,
             tls: tls
         )
-        listener.http2 = section.read("http2", default: true) { $0.boolean() }
-        listener.tls?.offersHTTP2 = listener.http2
-        if let names = listener.tls?.protocols, !names.isEmpty {
-            section.field("tls")?.fail(
-                "alpn is for listeners with protocol: tcp; remove it, and set http2: false for HTTP/1.1 only"
+        listener.isHTTP2Enabled = section.read("http2", default: true) { $0.boolean() }
+        listener.tls?.offersHTTP2 = listener.isHTTP2Enabled
+        if let names = listener.tls?.alpnProtocols, !names.isEmpty {
+            section.field("tls")?.reportError(
+                "'alpn' applies only to TCP listeners; remove it, and set 'http2: false' for HTTP/1.1 only"
             )
         }
-        listener.upgrades = section.read("upgrades", default: listener.upgrades) { $0.readUpgradeProtocols() }
-        listener.rebalances = section.read("rebalance", default: false) { $0.boolean() }
+        listener.allowedUpgradeProtocols = section.read("upgrades", default: listener.allowedUpgradeProtocols) {
+            $0.readUpgradeProtocols()
+        }
+        listener.rebalancesConnections = section.read("rebalance", default: false) { $0.boolean() }
         listener.readDownstreamProxies(section)
         listener.readHTTP3(section)
         listener.readLimits(section)
-        listener.readTraces(section.field("traces"))
+        listener.readTraceSampling(section.field("traces"))
         listener.warnOfPlaintextCredentials(section)
         listener.responseSettings = ResponseSettings.read(section)
         listener.cors = access.cors
@@ -69,49 +80,52 @@ extension Listener {
         return socket != nil || endpoint != nil ? listener : nil
     }
 
-    private mutating func readHTTP3(_ section: Section) {
+    private mutating func readHTTP3(_ section: ConfigurationSection) {
         guard let field = section.field("http3"), field.boolean() == true else { return }
         if section.field("tls") == nil {
-            field.fail("HTTP/3 is always encrypted; add 'tls' to the listener, or remove 'http3'")
+            field.reportError("HTTP/3 is always encrypted; add 'tls' to the listener, or remove 'http3'")
         } else if case .unix? = self.address {
-            field.fail("HTTP/3 needs a UDP port; give the listener an IP address, or remove http3")
-        } else if !self.acceptProxy.isEmpty {
-            field.fail(
+            field.reportError("HTTP/3 needs a UDP port; give the listener an IP address, or remove http3")
+        } else if !self.proxyProtocolSenders.isEmpty {
+            field.reportError(
                 "HTTP/3 has no PROXY header, so client addresses would be lost; remove accept_proxy or http3"
             )
         }
         let host = field.report.host
-        if let name = self.socket ?? host.systemdSocketName(at: self.address), host.sockets[name] != nil,
-            host.datagramSockets?.contains(name) == false
+        if let name = self.systemdSocketName ?? host.systemdSocketName(at: self.address),
+            host.systemdAddressesBySocketName[name] != nil,
+            host.systemdUDPSocketNames?.contains(name) == false
         {
-            field.fail(
+            field.reportError(
                 "systemd holds no UDP port for the socket \(name); run /usr/libexec/apus/hold-port --http3 \(name) PORT"
             )
         }
-        self.http3 = true
+        self.isHTTP3Enabled = true
         self.tls?.offersHTTP3 = true
     }
 
     /// Parses `pool` or `routes`; a listener that accepts dynamic routes needs neither.
     private static func readRoutes(
-        _ section: Section,
+        _ section: ConfigurationSection,
         pools: PoolNameResolver,
         access: AccessSettings,
         acceptsDynamicRoutes: Bool
     ) -> [Route] {
         switch (section.field("pool"), section.field("routes")) {
         case (let pool?, nil):
-            return pools.index(pool).map { [access.applied(to: Route(match: Route.Match(), pool: $0))] } ?? []
+            return pools.poolIndex(pool).map {
+                [access.applied(to: Route(match: Route.Match(), pool: $0).withDefinitionLocation(of: pool))]
+            } ?? []
         case (nil, let list?):
             return readRoutes(list, pools: pools, access: access)
         case (let pool?, let list?):
-            pool.fail("pool and routes exclude each other; make the pool the last of the routes")
-            _ = pools.index(pool)
+            pool.reportError("'pool' and 'routes' are mutually exclusive; move the pool into a final route")
+            _ = pools.poolIndex(pool)
             return readRoutes(list, pools: pools, access: access)
         case (nil, nil) where acceptsDynamicRoutes:
             return []
         case (nil, nil):
-            section.field.fail("must have either 'pool' or 'routes'")
+            section.field.reportError("must have either 'pool' or 'routes'")
             return []
         }
     }
@@ -121,13 +135,15 @@ extension Listener {
     {
         var routes: [Route] = []
         var catchAll: String?
-        for field in list.list(of: "routes", limit: routeLimit) {
+        for field in list.list(of: "routes", limit: maxStaticRoutes) {
             if let catchAll {
-                field.fail("never matches, because \(catchAll) matches every request; move that route to the end")
+                field.reportError(
+                    "never matches, because \(catchAll) matches every request; move that route to the end"
+                )
             }
             guard let (route, isCatchAll) = Route.read(field, pools: pools, access: access) else { continue }
-            if isCatchAll, catchAll == nil, route.schemeOnlyRedirect == nil {
-                catchAll = field.path
+            if isCatchAll, catchAll == nil, route.schemeIfSchemeOnlyRedirect == nil {
+                catchAll = field.keyPath
             }
             routes.append(route)
         }
@@ -135,20 +151,20 @@ extension Listener {
     }
 }
 
-extension Section {
+extension ConfigurationSection {
     /// Parses `socket` and `address`, at least one of which is required; an invalid value yields nil.
-    func socketAndAddress(_ purpose: String) -> (socket: String?, address: Endpoint?) {
+    func readSocketAndAddress(hintIfMissing purpose: String) -> (socket: String?, address: Endpoint?) {
         let socket = readOptional("socket") { (field) -> String? in
             let expected = "the FileDescriptorName= of a socket unit, such as http"
             guard let name = field.text(expecting: expected) else { return nil }
             guard NameSyntax.isValidName(name) else {
-                field.failExpecting(expected)
+                field.reportExpected(expected)
                 return nil
             }
             return name
         }
         if self.field("socket") != nil { return (socket, readOptional("address") { $0.endpoint(for: .listening) }) }
-        return (nil, required("address", purpose)?.endpoint(for: .listening))
+        return (nil, requiredField("address", hintIfMissing: purpose)?.endpoint(for: .listening))
     }
 }
 
@@ -158,19 +174,25 @@ extension Listener.Limits {
             "header_size", "header_count", "body_size", "concurrent_streams", "min_rate", "connection_age",
             "requests_per_connection",
         ]
-        guard let section = Section(field, keys: keys) else { return nil }
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
         let standard = defaults
         return Self(
-            headerSize: section.read("header_size", default: standard.headerSize) { $0.size(in: 1 << 10...1 << 20) },
-            headerCount: section.read("header_count", default: standard.headerCount) { $0.integer(in: 1...1_000) },
-            bodySize: section.readOptional("body_size") { field in
+            maxHeadBytes: section.read("header_size", default: standard.maxHeadBytes) {
+                $0.byteSize(in: 1 << 10...1 << 20)
+            },
+            maxHeaderCount: section.read("header_count", default: standard.maxHeaderCount) {
+                $0.integer(in: 1...1_000)
+            },
+            maxBodyBytes: section.readOptional("body_size") { field in
                 if case .bytes(let size) = Route.BodySize.read(field) { size } else { nil }
             },
-            concurrentStreams: section.read("concurrent_streams", default: standard.concurrentStreams) {
+            maxConcurrentStreams: section.read("concurrent_streams", default: standard.maxConcurrentStreams) {
                 $0.integer(in: 1...10_000)
             },
-            minRate: section.read("min_rate", default: standard.minRate) { $0.size(in: 0...1 << 30) },
-            connectionAge: section.readOptional("connection_age") { $0.duration(in: .timeouts) },
+            minBytesPerSecond: section.read("min_rate", default: standard.minBytesPerSecond) {
+                $0.byteSize(in: 0...1 << 30)
+            },
+            maxConnectionAge: section.readOptional("connection_age") { $0.duration(in: .validTimeouts) },
             requestsPerConnection: section.readOptional("requests_per_connection") {
                 $0.integer(in: 1...maxRequestsPerConnection)
             }
@@ -180,16 +202,16 @@ extension Listener.Limits {
 
 extension Listener.Timeouts {
     static func read(_ field: ConfigurationValue) -> Self? {
-        guard let section = Section(field, keys: ["head", "body", "idle"]) else { return nil }
+        guard let section = ConfigurationSection(field, keys: ["head", "body", "idle"]) else { return nil }
         return Self(
-            head: section.read("head", default: defaults.head) { $0.duration(in: .timeouts) },
-            body: section.read("body", default: defaults.body) { $0.duration(in: .timeouts) },
-            idle: section.read("idle", default: defaults.idle) { $0.duration(in: .timeouts) }
+            requestHead: section.read("head", default: defaults.requestHead) { $0.duration(in: .validTimeouts) },
+            body: section.read("body", default: defaults.body) { $0.duration(in: .validTimeouts) },
+            idle: section.read("idle", default: defaults.idle) { $0.duration(in: .validTimeouts) }
         )
     }
 }
 
 extension ClosedRange<Duration> {
     /// The range of timeouts and intervals: from the clock's resolution to one day.
-    static var timeouts: Self { Duration.milliseconds(1)...Duration.seconds(24 * 3_600) }
+    static var validTimeouts: Self { Duration.milliseconds(1)...Duration.seconds(24 * 3_600) }
 }

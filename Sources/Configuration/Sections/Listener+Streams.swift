@@ -1,90 +1,98 @@
-// Listeners with `protocol: tcp`.
+// Parses listeners with `protocol: tcp`.
 
 extension Listener {
     /// The maximum number of routes per listener.
-    private static let streamRouteLimit = 4_096
+    private static let maxTCPRoutes = 4_096
 
     /// Parses a listener with `protocol: tcp`; nil if it has no usable address.
-    static func readTCP(_ name: String, _ section: Section, pools: PoolNameResolver) -> Listener? {
+    static func readTCPListener(named name: String, _ section: ConfigurationSection, pools: PoolNameResolver)
+        -> Listener?
+    {
         let others = [
             "limits", "trusted_proxies", "trusted_headers", "via", "http2", "http3", "upgrades", "max_requests",
             "traces", "rebalance",
         ]
-        for key in others + ResponseSettings.keys + AccessSettings.configurationKeys {
-            section.field(key)?.fail("applies only to listeners with protocol: http; remove it")
+        for key in others + ResponseSettings.configurationKeys + AccessSettings.configurationKeys {
+            section.field(key)?.reportError("applies only to listeners with protocol: http; remove it")
         }
-        let routes = readStreamRoutes(section, pools: pools)
+        let routes = readTCPRoutes(section, pools: pools)
         let timeouts = section.read("timeouts", default: .tcpDefaults, Timeouts.readTCP)
-        var tls = section.readOptional("tls") { TLS.read($0, routed: routes.flatMap(\.names)) }
+        var tls = section.readOptional("tls") { TLS.read($0, routeHosts: routes.flatMap(\.sniPatterns)) }
         if tls?.hsts != nil {
-            section.field("tls")?.fail("hsts is for listeners with protocol: http; remove it")
+            section.field("tls")?.reportError("'hsts' applies only to HTTP listeners; remove it")
         }
-        tls?.carriesRawTCP = true
-        let (socket, endpoint) = section.socketAndAddress("where it listens, such as 0.0.0.0:5432")
+        tls?.isUsedByTCPListener = true
+        let (socket, endpoint) = section.readSocketAndAddress(
+            hintIfMissing: "the address to listen on, such as 0.0.0.0:5432"
+        )
         guard socket != nil || endpoint != nil else { return nil }
         var listener = Listener(
             name: name,
-            socket: socket,
+            systemdSocketName: socket,
             address: endpoint,
             routes: [],
             limits: .defaults,
             timeouts: timeouts,
             tls: tls
         )
-        listener.acceptProxy = section.field("accept_proxy")?.addressRanges() ?? []
-        listener.maxConnections = section.readOptional("max_connections") { $0.integer(in: .concurrencyLimits) }
-        listener.readClientLimits(section, of: "connections")
-        listener.streams = routes
+        listener.proxyProtocolSenders = section.field("accept_proxy")?.addressRanges() ?? []
+        listener.maxConnections = section.readOptional("max_connections") { $0.integer(in: .validConcurrencyLimits) }
+        listener.readClientLimits(section, countKey: "connections")
+        listener.tcpRoutes = routes
         return listener
     }
 
-    private static func readStreamRoutes(_ section: Section, pools: PoolNameResolver) -> [StreamRoute] {
+    private static func readTCPRoutes(_ section: ConfigurationSection, pools: PoolNameResolver) -> [TCPListenerRoute] {
         if let pool = section.field("pool") {
             if section.field("routes") != nil {
-                pool.fail("pool and routes exclude each other; make the pool the last of the routes")
+                pool.reportError("'pool' and 'routes' are mutually exclusive; move the pool into a final route")
             }
-            return pools.index(pool).map { [StreamRoute(pool: $0)] } ?? []
+            return pools.poolIndex(pool).map {
+                [TCPListenerRoute(poolIndex: $0, source: RouteDefinitionLocation(pool))]
+            } ?? []
         }
         guard let list = section.field("routes") else {
-            section.field.fail("must have either 'pool' or 'routes'")
+            section.field.reportError("must have either 'pool' or 'routes'")
             return []
         }
-        var routes: [StreamRoute] = []
+        var routes: [TCPListenerRoute] = []
         var catchAll: String?
-        for field in list.list(of: "routes", limit: streamRouteLimit) {
+        for field in list.list(of: "routes", limit: maxTCPRoutes) {
             if let catchAll {
-                field.fail("never matches, because \(catchAll) matches every connection; move that route to the end")
+                field.reportError(
+                    "never matches, because \(catchAll) matches every connection; move that route to the end"
+                )
             }
-            guard let (route, isCatchAll) = StreamRoute.read(field, pools: pools) else { continue }
-            if isCatchAll, catchAll == nil { catchAll = field.path }
+            guard let (route, isCatchAll) = TCPListenerRoute.read(field, pools: pools) else { continue }
+            if isCatchAll, catchAll == nil { catchAll = field.keyPath }
             routes.append(route)
         }
         return routes
     }
 }
 
-extension StreamRoute {
+extension TCPListenerRoute {
     /// The maximum number of SNI names or ALPN protocols per route.
-    private static let conditionLimit = 256
+    private static let maxValuesPerCondition = 256
 
     /// Parses a TCP route, and returns whether it is a catch-all.
     static func read(_ field: ConfigurationValue, pools: PoolNameResolver) -> (route: Self, isCatchAll: Bool)? {
-        guard let section = Section(field, keys: ["match", "pool"]),
-            let pool = section.required("pool", "the route's target")
+        guard let section = ConfigurationSection(field, keys: ["match", "pool"]),
+            let pool = section.requiredField("pool", hintIfMissing: "the route's target")
         else { return nil }
-        var route = Self(pool: pools.index(pool) ?? 0)
+        var route = Self(poolIndex: pools.poolIndex(pool) ?? 0, source: RouteDefinitionLocation(field))
         guard let match = section.field("match") else { return (route, true) }
-        guard let conditions = Section(match, keys: ["sni", "alpn", "tls", "client"]),
+        guard let conditions = ConfigurationSection(match, keys: ["sni", "alpn", "tls", "client"]),
             case .mapping(let entries) = match.value
         else {
             return (route, false)
         }
-        let names = conditions.field("sni")?.list(of: "names", limit: conditionLimit)
-        let protocols = conditions.field("alpn")?.list(of: "protocols", limit: conditionLimit)
-        route.names = (names ?? []).compactMap(Route.Host.read)
-        route.protocols = (protocols ?? []).compactMap(readALPNProtocol)
-        route.isSecure = conditions.readOptional("tls") { $0.boolean() }
-        route.client = conditions.readOptional("client", Route.Client.read)
+        let names = conditions.field("sni")?.list(of: "names", limit: maxValuesPerCondition)
+        let protocols = conditions.field("alpn")?.list(of: "protocols", limit: maxValuesPerCondition)
+        route.sniPatterns = (names ?? []).compactMap(Route.Host.read)
+        route.alpnProtocols = (protocols ?? []).compactMap(readALPNProtocol)
+        route.clientUsesTLS = conditions.readOptional("tls") { $0.boolean() }
+        route.clientAddress = conditions.readOptional("client", Route.Client.read)
         return (route, entries.isEmpty)
     }
 
@@ -93,7 +101,7 @@ extension StreamRoute {
         let expected = "a protocol such as h2 or http/1.1"
         guard let text = field.text(expecting: expected) else { return nil }
         guard (1...255).contains(text.utf8.count), NameSyntax.isVisibleASCII(text) else {
-            field.failExpecting(expected)
+            field.reportExpected(expected)
             return nil
         }
         return text
@@ -103,10 +111,10 @@ extension StreamRoute {
 extension Listener.Timeouts {
     /// Parses the timeouts of a TCP listener.
     fileprivate static func readTCP(_ field: ConfigurationValue) -> Self? {
-        guard let section = Section(field, keys: ["head", "idle"]) else { return nil }
+        guard let section = ConfigurationSection(field, keys: ["head", "idle"]) else { return nil }
         var timeouts = tcpDefaults
-        timeouts.head = section.read("head", default: timeouts.head) { $0.duration(in: .timeouts) }
-        timeouts.idle = section.read("idle", default: timeouts.idle) { $0.duration(in: .timeouts) }
+        timeouts.requestHead = section.read("head", default: timeouts.requestHead) { $0.duration(in: .validTimeouts) }
+        timeouts.idle = section.read("idle", default: timeouts.idle) { $0.duration(in: .validTimeouts) }
         return timeouts
     }
 }
@@ -114,8 +122,8 @@ extension Listener.Timeouts {
 extension [Pool] {
     /// Marks the pools that TCP listeners route to.
     mutating func markTCPPools(of listeners: [Listener]) {
-        for route in listeners.flatMap({ $0.streams ?? [] }) where indices.contains(route.pool) {
-            self[route.pool].tls?.carriesRawTCP = true
+        for route in listeners.flatMap({ $0.tcpRoutes ?? [] }) where indices.contains(route.poolIndex) {
+            self[route.poolIndex].tls?.isUsedByTCPListener = true
         }
     }
 }

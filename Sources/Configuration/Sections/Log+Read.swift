@@ -1,26 +1,33 @@
 extension Configuration.Log {
     static func read(_ field: ConfigurationValue) -> Self? {
-        guard let section = Section(field, keys: ["level", "access", "syslog", "max_message_size"]) else { return nil }
+        guard let section = ConfigurationSection(field, keys: ["level", "access", "syslog", "max_message_size"]) else {
+            return nil
+        }
         var log = defaults
         log.level = section.read("level", default: defaults.level) { field in
-            field.choice(of: Level.allCases.map(\.rawValue)).flatMap(Level.init)
+            field.keyword(oneOf: Level.allCases.map(\.rawValue)).flatMap(Level.init)
         }
         log.syslog = section.readOptional("syslog", Configuration.Syslog.read)
-        log.maxMessageSize = section.readOptional("max_message_size") { $0.size(in: 1 << 10...1 << 20) }
-        if let access = section.field("access") { log.readAccess(access) }
-        if case .syslog = log.access { log.access = .syslog(log.syslog ?? Configuration.Syslog()) }
+        log.maxMessageSize = section.readOptional("max_message_size") { $0.byteSize(in: 1 << 10...1 << 20) }
+        if let access = section.field("access") { log.readAccessLog(access) }
+        if case .syslog = log.accessDestination {
+            log.accessDestination = .syslog(log.syslog ?? Configuration.Syslog())
+        }
         return log
     }
 
     /// Parses `access`: a destination, or a mapping with destination and format.
-    private mutating func readAccess(_ field: ConfigurationValue) {
+    private mutating func readAccessLog(_ field: ConfigurationValue) {
         guard case .mapping = field.value else {
-            access = AccessDestination.read(field) ?? Self.defaults.access
+            accessDestination = AccessDestination.read(field) ?? Self.defaults.accessDestination
             return
         }
-        guard let section = Section(field, keys: ["to", "format", "redact"]) else { return }
-        let destination = section.required("to", "the log destination, such as stdout or /var/log/apus/access.log")
-        access = destination.flatMap(AccessDestination.read) ?? Self.defaults.access
+        guard let section = ConfigurationSection(field, keys: ["to", "format", "redact"]) else { return }
+        let destination = section.requiredField(
+            "to",
+            hintIfMissing: "the log destination, such as stdout or /var/log/apus/access.log"
+        )
+        accessDestination = destination.flatMap(AccessDestination.read) ?? Self.defaults.accessDestination
         accessFormat = section.read("format", default: .json, AccessFormat.read)
         redactsAccessLog = section.read("redact", default: true) { $0.boolean() }
     }
@@ -31,14 +38,14 @@ extension Configuration.Log.AccessDestination {
         let expected = "off, stdout, syslog or the absolute path of a file"
         switch field.text(expecting: expected) {
         case nil: return nil
-        case "off": return .off
+        case let text where text == "off" || field.isOff: return .off
         case "stdout": return .stdout
-        // The address comes from the `syslog` section.
+        // Use a placeholder; the server's address is filled in from the `syslog` section.
         case "syslog": return .syslog(Configuration.Syslog())
         case .some(let path) where path.hasPrefix("/") && !path.hasSuffix("/") && NameSyntax.isPrintable(path):
             return .file(path)
         default:
-            field.failExpecting(expected)
+            field.reportExpected(expected)
             return nil
         }
     }
@@ -49,7 +56,7 @@ extension Configuration.Log.AccessFormat {
     static let combined = Self.template(
         Template(
             #"${client_ip} - ${user} [${time_clf}] "${request}" ${status} ${bytes_out} "${referer}" "${user_agent}""#,
-            isForLog: true
+            isAccessLogFormat: true
         )
     )
     /// The maximum number of variables per template, since each may expand to a long request value.
@@ -58,54 +65,56 @@ extension Configuration.Log.AccessFormat {
     static func read(_ field: ConfigurationValue) -> Self? {
         let expected = "json, combined or a template such as ${client_ip} ${status}"
         guard var text = field.text(expecting: expected) else { return nil }
-        // A block scalar of YAML ends with a line feed.
+        // Remove the trailing line feed that a YAML block scalar adds.
         if text.hasSuffix("\n") { text.removeLast() }
         switch text {
         case "json": return .json
         case "combined": return combined
         default: break
         }
-        let foreign = NginxLogVariables.find(in: text)
+        let foreign = NginxLogVariables.findNginxOrHAProxyVariables(in: text)
         guard text.contains("${") else {
-            let near = NameSuggestion.closest(text, among: ["json", "combined"]).map {
-                "did you mean \(DiagnosticText.quoted($0))?"
+            let near = NameSuggestion.closest(to: text, among: ["json", "combined"]).map {
+                "did you mean \(DiagnosticFormatter.quoted($0))?"
             }
-            field.failExpecting(expected, remedy: foreign.first.map(Self.variableSyntaxHint) ?? near)
+            field.reportExpected(expected, remedy: foreign.first.map(Self.variableSyntaxHint) ?? near)
             return nil
         }
         guard text.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7F || $0 == UInt8(ascii: "\t") }) else {
-            field.fail("must be one line without control characters but tabs")
+            field.reportError("must be one line without control characters other than tabs")
             return nil
         }
         for variable in foreign {
-            field.warn(
-                "\(DiagnosticText.quoted(variable.written)) is taken literally; \(Self.variableSyntaxHint(variable))"
+            field.reportWarning(
+                "\(DiagnosticFormatter.quoted(variable.written)) is taken literally; \(Self.variableSyntaxHint(variable))"
             )
         }
-        let template = Template(text, isForLog: true)
+        let template = Template(text, isAccessLogFormat: true)
         return isValid(template, at: field) ? .template(template) : nil
     }
 
     private static func variableSyntaxHint(_ variable: (written: String, name: String)) -> String {
-        "write ${\(variable.name)} for \(DiagnosticText.sanitized(variable.written))"
+        "write ${\(variable.name)} for \(DiagnosticFormatter.sanitized(variable.written))"
     }
 
     private static func isValid(_ template: Template, at field: ConfigurationValue) -> Bool {
-        let names = Template.LogVariable.allCases.map(\.rawValue) + Template.simpleVariables.map(\.name)
-        for name in template.unknownNames {
-            let near = NameSuggestion.closest(name, among: names).map { "did you mean \(DiagnosticText.quoted($0))?" }
+        let names = Template.LogVariable.allCases.map(\.rawValue) + Template.variablesWithoutArgument.map(\.name)
+        for name in template.unknownVariableNames {
+            let near = NameSuggestion.closest(to: name, among: names).map {
+                "did you mean \(DiagnosticFormatter.quoted($0))?"
+            }
             let all = (names + ["header:NAME", "cookie:NAME", "query:NAME", "map:NAME"]).joined(separator: ", ")
-            field.fail(
-                "\(DiagnosticText.quoted("${\(name)}")) is not a known variable; \(near ?? "variables are \(all)")"
+            field.reportError(
+                "\(DiagnosticFormatter.quoted("${\(name)}")) is not a known variable; \(near ?? "variables are \(all)")"
             )
         }
-        field.checkMaps(in: template)
+        field.checkMapReferences(in: template)
         for case .value(.group(let group), _) in template.parts {
-            field.fail("${\(group)} is available only in routes; remove it")
+            field.reportError("${\(group)} is a regex capture group, which a log format cannot use; remove it")
         }
         let values = template.parts.count { if case .text = $0 { false } else { true } }
-        if values > maxVariables { field.fail("must have at most \(maxVariables) variables, got \(values)") }
-        return template.unknownNames.isEmpty
+        if values > maxVariables { field.reportError("must have at most \(maxVariables) variables, got \(values)") }
+        return template.unknownVariableNames.isEmpty
     }
 }
 
@@ -120,11 +129,11 @@ private enum NginxLogVariables {
     ]
 
     /// Finds other proxies' variables in a log format and returns each with its Apus name.
-    static func find(in text: String) -> [(written: String, name: String)] {
+    static func findNginxOrHAProxyVariables(in text: String) -> [(written: String, name: String)] {
         let own = text.matches(of: #/\$([a-z0-9_]+)/#).compactMap { match -> (String, String)? in
             apusNamesByNginxName[String(match.output.1)].map { (String(match.output.0), $0) }
         }
-        let others = VariableSynonyms.find(in: text, hasGroups: false)
+        let others = NginxHAProxyVariableHints.findNginxOrHAProxyVariables(in: text, hasCaptureGroups: false)
         return own + others.filter { other in !own.contains { $0.0 == other.written } }
     }
 }

@@ -3,16 +3,16 @@ extension Configuration.NodeSettings {
     private static let threadsRange = 1...256
 
     static func read(_ field: ConfigurationValue) -> Self? {
-        let keys = ["name", "host", "zone", "threads", "state_directory"] + limitKeys
-        guard let section = Section(field, keys: keys) else { return nil }
+        let keys = ["name", "host", "zone", "threads", "state_directory"] + limitSettingNames
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
         var node = Self(
-            name: section.readOptional("name") { $0.name() },
+            name: section.readOptional("name") { $0.parseName() },
             host: section.readOptional("host", readHost),
-            zone: section.readOptional("zone") { $0.name() },
-            threads: section.readOptional("threads") { field in
+            zone: section.readOptional("zone") { $0.parseName() },
+            threadCount: section.readOptional("threads") { field in
                 if field.isKeyword("auto") { return nil }
-                guard field.value.scalar.flatMap(Quantity.integer) != nil else {
-                    field.failExpecting("auto or \(threadsRange.lowerBound) to \(threadsRange.upperBound)")
+                guard field.value.scalar.flatMap(QuantitySyntax.parseInteger) != nil else {
+                    field.reportExpected("auto or \(threadsRange.lowerBound) to \(threadsRange.upperBound)")
                     return nil
                 }
                 return field.integer(in: threadsRange)
@@ -21,12 +21,12 @@ extension Configuration.NodeSettings {
                 $0.absolutePath(of: "a directory")
             }
         )
-        // systemd creates the default directory when the service starts.
+        // Check only a custom state directory; systemd creates the default one when the service starts.
         if node.stateDirectory != defaults.stateDirectory,
-            let problem = field.report.host.directoryProblem(node.stateDirectory)
+            let problem = field.report.host.checkDirectoryWritable(node.stateDirectory)
         {
-            section.field("state_directory")?.warn(
-                "cannot save state in \(DiagnosticText.sanitized(node.stateDirectory)): \(problem); "
+            section.field("state_directory")?.reportWarning(
+                "cannot save state in \(DiagnosticFormatter.sanitized(node.stateDirectory)): \(problem); "
                     + "create the directory and make it writable for the node's user"
             )
         }
@@ -38,7 +38,7 @@ extension Configuration.NodeSettings {
         let expected = "a host name"
         guard let host = field.text(expecting: expected) else { return nil }
         guard NameSyntax.isDomain(host) else {
-            field.failExpecting(expected)
+            field.reportExpected(expected)
             return nil
         }
         return host
@@ -47,10 +47,10 @@ extension Configuration.NodeSettings {
 
 extension Configuration.Drain {
     static func read(_ field: ConfigurationValue) -> Self? {
-        guard let section = Section(field, keys: ["notice", "deadline"]) else { return nil }
+        guard let section = ConfigurationSection(field, keys: ["notice", "deadline"]) else { return nil }
         let range = Duration.zero...Duration.seconds(24 * 3_600)
         return Self(
-            notice: section.read("notice", default: defaults.notice) { $0.duration(in: range) },
+            noticePeriod: section.read("notice", default: defaults.noticePeriod) { $0.duration(in: range) },
             deadline: section.read("deadline", default: defaults.deadline) { $0.duration(in: range) }
         )
     }

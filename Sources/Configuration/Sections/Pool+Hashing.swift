@@ -1,23 +1,25 @@
-// A pool's `hash_key` and `hash_balance_factor`.
+// Parses a pool's `hash_key` and `hash_balance_factor` settings.
 
 extension Pool {
     /// The allowed values of `hash_balance_factor`, in percent.
     package static let hashBalanceFactorRange = 100...100_000
 
     /// Parses the hash settings, which depend on the algorithm.
-    mutating func readHashing(_ section: Section) {
+    mutating func readHashSettings(_ section: ConfigurationSection) {
         if let field = section.field("hash_key") { self.readHashKey(field) }
         self.hashBalanceFactor = section.readOptional("hash_balance_factor") { field in
             if let ratio = field.value.scalar.flatMap(Double.init), (1..<10).contains(ratio) {
-                field.fail("is a percentage of the mean load; write \(Int((ratio * 100).rounded()))")
+                field.reportError(
+                    "must be a percentage of the mean backend load, not a ratio; write \(Int((ratio * 100).rounded()))"
+                )
                 return nil
             }
             return field.integer(in: Self.hashBalanceFactorRange)
         }
         guard self.algorithm != .consistentHash, self.algorithm != .maglev else { return }
         for key in ["hash_key", "hash_balance_factor"] {
-            section.field(key)?.fail(
-                "only consistent_hash and maglev have a \(key), the algorithm is \(self.algorithm.rawValue); "
+            section.field(key)?.reportError(
+                "\(key) applies only to consistent_hash and maglev, but the algorithm is \(self.algorithm.rawValue); "
                     + "remove it or change the algorithm"
             )
         }
@@ -40,23 +42,23 @@ extension Pool.HashKeyCandidate {
     fileprivate static func read(_ field: ConfigurationValue) -> Self? {
         guard case .mapping = field.value else { return Pool.HashKey.read(field).map(Self.head) }
         let (sources, bodyOptions) = (["header", "cookie", "json_pointer"], ["where", "limit"])
-        guard let section = Section(field, keys: sources + bodyOptions) else { return nil }
-        let filter = section.read("where", default: [:], readElementFilter)
-        let limit = section.read("limit", default: 256 << 10) { $0.size(in: 1...1 << 20) }
+        guard let section = ConfigurationSection(field, keys: sources + bodyOptions) else { return nil }
+        let filter = section.read("where", default: [:], readJSONElementFilter)
+        let limit = section.read("limit", default: 256 << 10) { $0.byteSize(in: 1...1 << 20) }
         guard sources.count(where: { section.field($0) != nil }) == 1 else {
-            field.fail("must have exactly one of header, cookie and json_pointer")
+            field.reportError("must have exactly one of 'header', 'cookie' and 'json_pointer'")
             return nil
         }
         guard let pointer = section.field("json_pointer") else {
-            for key in bodyOptions { section.field(key)?.fail("applies only to json_pointer; remove it") }
+            for key in bodyOptions { section.field(key)?.reportError("applies only to json_pointer; remove it") }
             return Pool.HashKey.readHeaderOrCookie(section).map(Self.head)
         }
         return Route.Body.readJSONPointer(pointer).map {
-            .body(Pool.JSONHashKey(pointer: $0, elementFilter: filter, limit: limit))
+            .body(Pool.JSONHashKey(pointerTokens: $0, elementFilter: filter, maxScannedBodyBytes: limit))
         }
     }
 
-    private static func readElementFilter(_ field: ConfigurationValue) -> [String: String] {
+    private static func readJSONElementFilter(_ field: ConfigurationValue) -> [String: String] {
         field.namedEntries("JSON member names to values", limit: 4).reduce(into: [:]) { filter, entry in
             filter[entry.name] = entry.field.text(expecting: "a value")
         }

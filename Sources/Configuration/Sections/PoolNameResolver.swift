@@ -1,13 +1,13 @@
 /// Resolves the pool names in routes to indices.
 struct PoolNameResolver {
     /// The maximum number of pools listed in an "unknown pool" error.
-    private static let maxListedPools = 10
+    private static let maxPoolsInErrorMessage = 10
 
-    /// All pools, including partly invalid ones.
+    /// All configured pools, including those with configuration errors.
     let pools: [Pool]
     private let indicesByName: [String: Int]
     private let names: [String]
-    /// Whether `pools` could be parsed; if not, unknown names are not reported on top of its error.
+    /// Whether to report unknown pool names; false if the `pools` section failed to parse, to avoid follow-on errors.
     private let reportsUnknownNames: Bool
 
     init(_ field: ConfigurationValue?, pools: [Pool]) {
@@ -17,7 +17,7 @@ struct PoolNameResolver {
         reportsUnknownNames = !pools.isEmpty
     }
 
-    /// Creates a table for a fragment's pools, numbered from `first`.
+    /// Creates a resolver for the pools of a container or Kubernetes object, whose indices start at `first`.
     init(forFragment names: [String], first: Int) {
         pools = []
         self.names = names
@@ -25,32 +25,38 @@ struct PoolNameResolver {
         reportsUnknownNames = true
     }
 
-    private var formattedNames: String {
+    private var poolNamesForErrorMessage: String {
         if names.isEmpty { return "none" }
-        let list = names.prefix(Self.maxListedPools).map(DiagnosticText.sanitized).joined(separator: ", ")
-        return names.count > Self.maxListedPools ? "\(list), ..." : list
+        let list = names.prefix(Self.maxPoolsInErrorMessage).map(DiagnosticFormatter.sanitized).joined(separator: ", ")
+        return names.count > Self.maxPoolsInErrorMessage ? "\(list), ..." : list
     }
 
-    /// Returns a map-based route target if `pool` contains variables; nil for a literal pool name.
-    func mapLookupTarget(by field: ConfigurationValue) -> Route.Target? {
+    /// Returns a route target that looks up its pool per request if the `pool` value has variables; nil for a literal name.
+    func mapLookupTarget(from field: ConfigurationValue) -> Route.Target? {
         guard let text = field.value.scalar, text.contains("${") else { return nil }
         let template = Template(text)
         field.checkVariables(in: template)
         for case .value(let value, _) in template.parts {
             if case .map = value { continue }
-            field.fail("would let clients choose any pool; look the pool up in a map")
+            field.reportError(
+                "a request variable would let clients choose any pool; use ${map:NAME} with an entry of 'maps'"
+            )
             break
         }
         return .named(text, pools: names)
     }
 
     /// The index of the named pool; reports an error and returns nil if it does not exist.
-    func index(_ field: ConfigurationValue) -> Int? {
+    func poolIndex(_ field: ConfigurationValue) -> Int? {
         guard let name = field.text(expecting: "the name of a pool") else { return nil }
         if let index = indicesByName[name] { return index }
         if reportsUnknownNames {
-            let hint = field.report.hint(for: name, among: names, otherwise: "pools are \(formattedNames)")
-            field.fail("no pool is named \(DiagnosticText.quoted(name))\(hint)")
+            let hint = field.report.spellingHint(
+                for: name,
+                among: names,
+                otherwise: "pools are \(poolNamesForErrorMessage)"
+            )
+            field.reportError("no pool is named \(DiagnosticFormatter.quoted(name))\(hint)")
         }
         return nil
     }

@@ -1,21 +1,31 @@
 extension RateLimit {
-    private static let countRange = 1...1_000_000
+    private static let requestCountRange = 1...1_000_000
     private static let periodRange = Duration.seconds(1)...Duration.seconds(24 * 3_600)
 
-    static func read(_ field: ConfigurationValue) -> Self? { read(field, of: "requests", key: Pool.HashKey.read) }
+    static func read(_ field: ConfigurationValue) -> Self? {
+        read(field, countKey: "requests", readKey: Pool.HashKey.read)
+    }
 
-    /// Parses a limit in any unit, such as `connections`, with a custom parser for `key`.
-    static func read(_ field: ConfigurationValue, of unit: String, key readKey: (ConfigurationValue) -> Pool.HashKey?)
+    /// Parses a `rate_limit` that counts `countKey` (`requests`, `connections` or `sessions`), using `readKey` to parse its `key`.
+    static func read(_ field: ConfigurationValue, countKey: String, readKey: (ConfigurationValue) -> Pool.HashKey?)
         -> Self?
     {
-        guard let section = Section(field, keys: [unit, "per", "burst", "key", "except"]) else { return nil }
-        let number = section.required(unit, "the number allowed per period, such as 100")
+        guard let section = ConfigurationSection(field, keys: [countKey, "per", "burst", "key", "except"]) else {
+            return nil
+        }
+        let number = section.requiredField(countKey, hintIfMissing: "the rate limit per period, such as 100")
         let period = section.read("per", default: .seconds(1)) { $0.duration(in: periodRange) }
-        let burst = section.readOptional("burst") { $0.integer(in: countRange) }
+        let burst = section.readOptional("burst") { $0.integer(in: requestCountRange) }
         let key = section.readOptional("key", readKey)
-        checkKey(key, section.field("key"))
+        warnIfKeyCanBeEmpty(key, section.field("key"))
         let except = section.field("except")?.addressRanges() ?? []
-        guard let count = number?.integer(in: countRange) else { return nil }
-        return Self(requests: count, period: period, burst: burst ?? count, key: key, except: except)
+        guard let count = number?.integer(in: requestCountRange) else { return nil }
+        return Self(
+            requestsPerPeriod: count,
+            period: period,
+            burst: burst ?? count,
+            bucketKey: key,
+            exemptAddresses: except
+        )
     }
 }

@@ -2,7 +2,7 @@ extension ResponseSettings.ResponseRule {
     /// The maximum number of rules per listener or route.
     private static let maxRules = 64
     /// The maximum number of header conditions or replacements per rule.
-    private static let headerLimit = 64
+    private static let maxHeadersPerRule = 64
 
     static func read(_ field: ConfigurationValue) -> [Self]? {
         field.list(of: "response rules", limit: self.maxRules).compactMap(readRule)
@@ -10,29 +10,31 @@ extension ResponseSettings.ResponseRule {
 
     private static func readRule(_ field: ConfigurationValue) -> Self? {
         let keys = ["match", "headers", "replace", "expires", "status"]
-        guard let section = Section(field, keys: keys) else { return nil }
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
         var rule = Self()
-        if let match = section.field("match").flatMap({ Section($0, keys: ["status", "headers"]) }) {
-            rule.statuses =
+        if let match = section.field("match").flatMap({ ConfigurationSection($0, keys: ["status", "headers"]) }) {
+            rule.matchedStatuses =
                 match.field("status")?.list(of: "statuses such as 404 or 5xx", limit: 500).compactMap(readStatus) ?? []
             rule.headerConditions = match.field("headers").map(readHeaderConditions) ?? []
         }
-        rule.headers = section.read("headers", default: rule.headers) { Route.HeaderChanges.read($0, for: .response) }
+        rule.headerChanges = section.read("headers", default: rule.headerChanges) {
+            Route.HeaderChanges.read($0, for: .response)
+        }
         section.field("headers")?.warnAboutLiteralVariables(remedy: "use a route's response_headers")
-        rule.replacements = section.field("replace").map(readReplacements) ?? []
-        rule.expiry = section.readOptional("expires", readExpiry)
-        rule.status = section.readOptional("status") { field in
+        rule.headerReplacements = section.field("replace").map(readReplacements) ?? []
+        rule.cacheExpiry = section.readOptional("expires", readExpiry)
+        rule.newStatus = section.readOptional("status") { field in
             guard let status = field.integer(in: 200...599) else { return nil }
             guard ![204, 205, 304].contains(status) else {
-                field.fail(
-                    "a \(status) response has no body, but the backend's may have one; use another status"
+                field.reportError(
+                    "a \(status) response has no body, but the backend's response may have one; use another status"
                 )
                 return nil
             }
             return status
         }
         if keys.dropFirst().allSatisfy({ section.field($0) == nil }) {
-            field.fail("changes nothing; specify 'headers', 'replace', 'expires' or 'status'")
+            field.reportError("changes nothing; specify 'headers', 'replace', 'expires' or 'status'")
         }
         return rule
     }
@@ -40,16 +42,18 @@ extension ResponseSettings.ResponseRule {
     /// Parses a status such as `404`, or a status class such as `4xx`.
     private static func readStatus(_ field: ConfigurationValue) -> ClosedRange<Int>? {
         let text = field.value.scalar?.lowercased() ?? ""
-        if let status = Quantity.integer(text), (200...599).contains(status) { return status...status }
-        if text.hasSuffix("xx"), let hundreds = Quantity.integer(String(text.dropLast(2))), (2...5).contains(hundreds) {
+        if let status = QuantitySyntax.parseInteger(text), (200...599).contains(status) { return status...status }
+        if text.hasSuffix("xx"), let hundreds = QuantitySyntax.parseInteger(String(text.dropLast(2))),
+            (2...5).contains(hundreds)
+        {
             return (hundreds * 100)...(hundreds * 100 + 99)
         }
-        field.failExpecting("a status 200 to 599, or 2xx to 5xx")
+        field.reportExpected("a status 200 to 599, or 2xx to 5xx")
         return nil
     }
 
     private static func readHeaderConditions(_ field: ConfigurationValue) -> [Route.NamedValue] {
-        field.namedEntries("header names and values", limit: self.headerLimit).compactMap { entry in
+        field.namedEntries("header names and values", limit: self.maxHeadersPerRule).compactMap { entry in
             guard NameSyntax.isHTTPToken(entry.name) else {
                 entry.reportErrorAtKey("not a valid header name; use letters, digits and -")
                 return nil
@@ -59,25 +63,30 @@ extension ResponseSettings.ResponseRule {
     }
 
     private static func readReplacements(_ field: ConfigurationValue) -> [Replacement] {
-        field.namedEntries("header names, each with the keys regex and with", limit: self.headerLimit).compactMap {
-            entry in
-            if let problem = HeaderRuleTarget.response.validationError(of: entry.name) {
-                entry.reportErrorAtKey(problem)
-                return nil
+        field.namedEntries("header names, each with the keys 'regex' and 'with'", limit: self.maxHeadersPerRule)
+            .compactMap {
+                entry in
+                if let problem = HeaderRuleTarget.response.validationError(forHeader: entry.name) {
+                    entry.reportErrorAtKey(problem)
+                    return nil
+                }
+                guard let section = ConfigurationSection(entry.field, keys: ["regex", "with"]),
+                    let regex = section.requiredField(
+                        "regex",
+                        hintIfMissing: "the regex that the whole value must match"
+                    )?
+                    .parseRegex(),
+                    let text = section.requiredField("with", hintIfMissing: "the new value")?.text(expecting: "a value")
+                else { return nil }
+                guard NameSyntax.isPrintable(text) else {
+                    section.field("with")?.reportError(
+                        "a header value cannot contain line breaks or control characters; remove them"
+                    )
+                    return nil
+                }
+                section.field("with")?.warnAboutNonCaptureVariables()
+                return Replacement(name: entry.name.lowercased(), regex: regex, replacementTemplate: text)
             }
-            guard let section = Section(entry.field, keys: ["regex", "with"]),
-                let regex = section.required("regex", "what the whole value must match")?.regex(),
-                let text = section.required("with", "the new value")?.text(expecting: "a value")
-            else { return nil }
-            guard NameSyntax.isPrintable(text) else {
-                section.field("with")?.fail(
-                    "a header value cannot contain line breaks or control characters; remove them"
-                )
-                return nil
-            }
-            section.field("with")?.warnAboutVariablesOtherThanGroups()
-            return Replacement(name: entry.name.lowercased(), regex: regex, text: text)
-        }
     }
 
     private static func readExpiry(_ field: ConfigurationValue) -> Expiry? {

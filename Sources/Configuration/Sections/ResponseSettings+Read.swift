@@ -1,13 +1,15 @@
 extension ResponseSettings {
     /// The response settings keys of listeners and routes.
-    package static let keys = ["error_pages", "intercept_errors", "compression", "rewrite_back", "response_rules"]
+    package static let configurationKeys = [
+        "error_pages", "intercept_errors", "compression", "rewrite_back", "response_rules",
+    ]
 
-    static func read(_ section: Section) -> Self {
+    static func read(_ section: ConfigurationSection) -> Self {
         Self(
             errorPages: section.read("error_pages", default: [], ErrorPage.read),
             interceptedStatuses: section.readOptional("intercept_errors", readStatuses),
             compression: section.readOptional("compression", Compression.read),
-            rewriteBack: section.readOptional("rewrite_back", ReverseRewrite.read),
+            reverseRewrite: section.readOptional("rewrite_back", ReverseRewrite.read),
             rules: section.readOptional("response_rules", ResponseRule.read)
         )
     }
@@ -16,7 +18,7 @@ extension ResponseSettings {
         if field.isOff { return [] }
         return field.list(of: "statuses such as 503 or 5xx", limit: 200).compactMap { status in
             guard let range = status.value.scalar.flatMap(parseStatusRange) else {
-                status.failExpecting("a status 400 to 599, 4xx or 5xx")
+                status.reportExpected("a status 400 to 599, 4xx or 5xx")
                 return nil
             }
             return range
@@ -28,7 +30,7 @@ extension ResponseSettings {
         switch text.lowercased() {
         case "4xx": 400...499
         case "5xx": 500...599
-        default: Quantity.integer(text).flatMap { (400...599).contains($0) ? $0...$0 : nil }
+        default: QuantitySyntax.parseInteger(text).flatMap { (400...599).contains($0) ? $0...$0 : nil }
         }
     }
 }
@@ -46,25 +48,25 @@ extension ResponseSettings.ErrorPage {
             }
             var seen: Set<Format> = []
             return entry.field.list(of: "files", limit: Format.allCases.count).compactMap { file in
-                guard let path = file.absolutePath(of: "a file", mayBeBundled: true),
-                    let format = format(of: path, at: file)
+                guard let path = file.absolutePath(of: "a file", allowsRolloutFile: true),
+                    let format = format(ofFile: path, reportingErrorsAt: file)
                 else {
                     return nil
                 }
                 if !seen.insert(format).inserted {
-                    file.fail("is the second .\(format.rawValue) file for this status; keep one")
+                    file.reportError("is the second .\(format.rawValue) file for this status; keep one")
                 }
                 file.report.deferCheck(file: .errorPage(path), at: file)
-                return Self(statuses: statuses, format: format, path: path)
+                return Self(statuses: statuses, format: format, filePath: path)
             }
         }
         return pages.filter { $0.statuses.count == 1 } + pages.filter { $0.statuses.count > 1 }
     }
 
-    private static func format(of path: String, at field: ConfigurationValue) -> Format? {
+    private static func format(ofFile path: String, reportingErrorsAt field: ConfigurationValue) -> Format? {
         let ending = path.lowercased().split(separator: ".").last.map(String.init) ?? ""
         if let format = ending == "htm" ? .html : Format(rawValue: ending) { return format }
-        field.fail(
+        field.reportError(
             "unknown error page format; rename the file so that it ends in .html, .json, .txt or .http"
         )
         return nil
@@ -72,7 +74,7 @@ extension ResponseSettings.ErrorPage {
 }
 
 extension ResponseSettings.Compression {
-    /// The maximum number of media types.
+    /// The maximum number of media types that the compression settings may list.
     private static let maxMediaTypes = 256
 
     static func read(_ field: ConfigurationValue) -> Self? {
@@ -81,19 +83,23 @@ extension ResponseSettings.Compression {
             compression.isEnabled = isOn
             return compression
         }
-        guard let section = Section(field, keys: ["encodings", "types", "min_size", "level"]) else { return nil }
+        guard let section = ConfigurationSection(field, keys: ["encodings", "types", "min_size", "level"]) else {
+            return nil
+        }
         if let list = section.field("encodings") {
             let names = Encoding.allCases.map(\.rawValue)
             compression.encodings = list.list(of: "encodings", limit: names.count).compactMap { name in
-                name.choice(of: names).flatMap(Encoding.init)
+                name.keyword(oneOf: names).flatMap(Encoding.init)
             }
         }
         if let list = section.field("types") {
-            compression.types = list.list(of: "media types such as text/*", limit: maxMediaTypes).compactMap(
+            compression.mediaTypes = list.list(of: "media types such as text/*", limit: maxMediaTypes).compactMap(
                 readMediaType
             )
         }
-        compression.minSize = section.read("min_size", default: compression.minSize) { $0.size(in: 0...1 << 30) }
+        compression.minResponseBytes = section.read("min_size", default: compression.minResponseBytes) {
+            $0.byteSize(in: 0...1 << 30)
+        }
         compression.level = section.read("level", default: compression.level) { $0.integer(in: 1...9) }
         return compression
     }
@@ -105,7 +111,7 @@ extension ResponseSettings.Compression {
         guard parts.count == 2, parts.allSatisfy(NameSyntax.isHTTPToken),
             text.filter({ $0 == "*" }).count <= 1 || text == "*/*"
         else {
-            field.failExpecting(expected, remedy: "leave charset and other parameters out")
+            field.reportExpected(expected, remedy: "leave charset and other parameters out")
             return nil
         }
         return text == "*/*" ? "*" : text.lowercased()
@@ -113,12 +119,12 @@ extension ResponseSettings.Compression {
 }
 
 extension ResponseSettings.ReverseRewrite {
-    private static let replacementLimit = 64
+    private static let maxReplacements = 64
 
     static func read(_ field: ConfigurationValue) -> Self? {
         if let isOn = field.value.boolValue { return Self(scope: isOn ? .all : .nothing) }
         let keys = ["locations", "cookie_paths", "cookie_domains"]
-        guard let section = Section(field, keys: keys) else { return nil }
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
         var back = Self()
         back.locations = section.read("locations", default: [], readReplacements)
         back.cookiePaths = section.read("cookie_paths", default: [], readReplacements)
@@ -127,14 +133,16 @@ extension ResponseSettings.ReverseRewrite {
     }
 
     private static func readReplacements(_ field: ConfigurationValue) -> [ResponseSettings.Replacement]? {
-        let entries = field.namedEntries("backend values and their replacements", limit: replacementLimit)
+        let entries = field.namedEntries("backend values and their replacements", limit: maxReplacements)
         return entries.compactMap { entry in
             guard let text = entry.field.text(expecting: "a replacement") else { return nil }
             guard !entry.name.isEmpty, NameSyntax.isVisibleASCII(entry.name),
                 text.isEmpty || NameSyntax.isVisibleASCII(text),
                 !(entry.name + text).contains(";")
             else {
-                entry.field.fail("both values must be visible ASCII without spaces or semicolons; encode the rest")
+                entry.field.reportError(
+                    "the value and its replacement must be visible ASCII without spaces or semicolons; encode the rest"
+                )
                 return nil
             }
             entry.field.warnAboutLiteralVariables()
@@ -145,13 +153,14 @@ extension ResponseSettings.ReverseRewrite {
 
 extension Route {
     /// Parses the route's response settings, and reports those that have no effect with its target.
-    mutating func readResponseSettings(_ section: Section) {
+    mutating func readResponseSettings(_ section: ConfigurationSection) {
         self.responseSettings = ResponseSettings.read(section)
-        guard let own = localResponseKey else { return }
+        guard let own = localResponseSettingName else { return }
         let useful =
-            (own == "redirect" ? [] : ["error_pages"]) + (self.files == nil ? [] : ["response_rules", "compression"])
-        for key in ResponseSettings.keys where !useful.contains(key) {
-            section.field(key)?.fail("has no effect with \(own), which uses no backend; remove it")
+            ["response_rules"] + (onlyRedirects ? [] : ["error_pages"])
+            + (self.staticFiles == nil ? [] : ["compression"])
+        for key in ResponseSettings.configurationKeys where !useful.contains(key) {
+            section.field(key)?.reportError("has no effect with \(own), which uses no backend; remove it")
         }
     }
 }

@@ -1,7 +1,7 @@
 extension RetrySettings {
     /// The allowed number of attempts per request.
     private static let attemptsRange = 1...5
-    private static let statusRange = 400...599
+    private static let retriableStatusRange = 400...599
     /// The `retries` keys allowed on a route; all others can be set only on a pool.
     private static let keysAllowedOnRoute = ["on", "attempts", "per_try_timeout", "hedge", "non_idempotent", "wait"]
 
@@ -18,58 +18,61 @@ extension RetrySettings {
     private static func read(_ field: ConfigurationValue, keys: [String]) -> Self? {
         var retries = Self.defaults
         if field.isOff {
-            retries.attempts = 1
+            retries.maxAttempts = 1
             return retries
         }
         guard case .mapping = field.value else {
-            field.failExpecting("off or a mapping with the keys \(keys.joined(separator: ", "))")
+            field.reportExpected("off or a mapping with the keys \(keys.joined(separator: ", "))")
             return nil
         }
-        guard let section = Section(field, keys: keys) else { return nil }
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
         if let reasons = section.field("on") { retries.readRetryConditions(reasons) }
-        retries.attempts = section.read("attempts", default: retries.attempts) { $0.integer(in: attemptsRange) }
-        retries.perTryTimeout = section.readOptional("per_try_timeout") { $0.duration(in: .timeouts) }
-        retries.hedges = section.read("hedge", default: false) { $0.boolean() }
-        if retries.hedges, section.field("per_try_timeout") == nil {
-            section.field("hedge")?.fail("needs per_try_timeout, after which a second backend is tried")
+        retries.maxAttempts = section.read("attempts", default: retries.maxAttempts) { $0.integer(in: attemptsRange) }
+        retries.perTryTimeout = section.readOptional("per_try_timeout") { $0.duration(in: .validTimeouts) }
+        retries.hedgesOnPerTryTimeout = section.read("hedge", default: false) { $0.boolean() }
+        if retries.hedgesOnPerTryTimeout, section.field("per_try_timeout") == nil {
+            section.field("hedge")?.reportError("needs 'per_try_timeout', after which a second backend is tried")
         }
-        retries.wait = section.read("wait", default: retries.wait) { $0.duration(in: .zero ... .seconds(60)) }
-        retries.includesNonIdempotent = section.read("non_idempotent", default: false) { $0.boolean() }
-        if let budget = section.field("budget") { retries.budget = budget.percentage() }
-        retries.limit = section.readOptional("limit") { $0.integer(in: 1...1_000_000) }
+        retries.backendRecoveryTimeout = section.read("wait", default: retries.backendRecoveryTimeout) {
+            $0.duration(in: .zero ... .seconds(60))
+        }
+        retries.retriesNonIdempotent = section.read("non_idempotent", default: false) { $0.boolean() }
+        if let budget = section.field("budget") { retries.budgetPercent = budget.parsePercentage() }
+        retries.maxConcurrentRetries = section.readOptional("limit") { $0.integer(in: 1...1_000_000) }
         return retries
     }
 
     private mutating func readRetryConditions(_ field: ConfigurationValue) {
-        onConnectFailure = false
-        onReset = false
+        retriesOnConnectFailure = false
+        retriesOnReset = false
         for reason in field.list(of: "reasons", limit: 64) {
             let text = reason.value.scalar ?? ""
             if text == "connect_failure" {
-                onConnectFailure = true
+                retriesOnConnectFailure = true
             } else if text == "reset" {
-                onReset = true
-            } else if let status = Quantity.integer(text), Self.statusRange.contains(status) {
-                statuses.append(status)
+                retriesOnReset = true
+            } else if let status = QuantitySyntax.parseInteger(text), Self.retriableStatusRange.contains(status) {
+                retriableStatuses.append(status)
             } else {
-                reason.failExpecting("connect_failure, reset or a status 400 to 599")
+                reason.reportExpected("connect_failure, reset or a status 400 to 599")
             }
         }
-        statuses = Set(statuses).sorted()
+        retriableStatuses = Set(retriableStatuses).sorted()
     }
 }
 
 extension ConfigurationValue {
     /// Parses a percentage such as `20%`; nil for `off`, or after reporting an invalid value.
-    func percentage() -> Int? {
+    func parsePercentage() -> Int? {
         if isOff { return nil }
-        if let text = value.scalar, text.hasSuffix("%"), let number = Quantity.integer(String(text.dropLast())),
+        if let text = value.scalar, text.hasSuffix("%"),
+            let number = QuantitySyntax.parseInteger(String(text.dropLast())),
             (0...100).contains(number)
         {
             return number
         }
-        let number = value.scalar.flatMap(Quantity.integer)
-        failExpecting("off or a percentage such as 20%", remedy: number.map { "write \($0)%" })
+        let number = value.scalar.flatMap(QuantitySyntax.parseInteger)
+        reportExpected("off or a percentage such as 20%", remedy: number.map { "write \($0)%" })
         return nil
     }
 }

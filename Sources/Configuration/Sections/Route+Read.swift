@@ -2,7 +2,7 @@ extension Route {
     /// The maximum number of hosts or methods per route.
     private static let maxHostsOrMethods = 256
     /// The maximum number of header, cookie or query conditions per route.
-    private static let conditionLimit = 64
+    private static let maxConditionsPerKind = 64
 
     /// Parses an entry of `routes` and whether it is a catch-all.
     ///
@@ -10,9 +10,10 @@ extension Route {
     static func read(_ field: ConfigurationValue, pools: PoolNameResolver, access: AccessSettings) -> (
         route: Route, isCatchAll: Bool
     )? {
-        let keys = ["match"] + targetKeys + actionKeys + ResponseSettings.keys + AccessSettings.configurationKeys
-        guard let section = Section(field, keys: keys) else { return nil }
-        TenantLimits.checkVariables(of: field)
+        let keys =
+            ["match"] + targetKeys + actionKeys + ResponseSettings.configurationKeys + AccessSettings.configurationKeys
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
+        DynamicConfigCostLimits.checkVariables(of: field)
         var match = Match()
         var isCatchAll = true
         if let matchField = section.field("match") {
@@ -24,13 +25,14 @@ extension Route {
             }
         }
         let target = readTarget(section, match: match, pools: pools)
-        // If the map yields no pool, the next route is tried.
+        // A route whose pool name comes from a map is not a catch-all: if the map yields no pool, the next route is
+        // tried.
         if case .named = target { isCatchAll = false }
-        var route = Route(match: match, target: target)
+        var route = Route(match: match, target: target, source: RouteDefinitionLocation(field))
         route.readActions(section, pools: pools)
         route.readResponseSettings(section)
         route.checkTemplates(section)
-        let own = AccessSettings(section, pools: pools, within: access)
+        let own = AccessSettings(section, pools: pools, inheriting: access)
         own.reportIneffectiveKeys(section, of: route)
         return (own.applied(to: route), isCatchAll)
     }
@@ -38,28 +40,40 @@ extension Route {
     private static func readMatch(_ field: ConfigurationValue) -> Match? {
         let paths = ["path", "path_prefix", "path_regex"]
         let keys = ["host"] + paths + ["methods", "headers", "cookies", "query", "maps", "body", "client"]
-        guard let section = Section(field, keys: keys) else { return nil }
-        let given = paths.filter { section.field($0) != nil }
-        if given.count > 1 {
-            field.fail("\(given.joined(separator: " and ")) exclude each other; keep one")
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
+        let presentKeys = paths.filter { section.field($0) != nil }
+        if presentKeys.count > 1 {
+            field.reportError("\(presentKeys.joined(separator: " and ")) are mutually exclusive; keep one")
         }
         var match = Match()
         match.hosts = readUniqueValues(section.field("host")?.list(of: "hosts", limit: maxHostsOrMethods), Host.read)
         match.path =
             section.readOptional("path") { Path.readMatchPath($0).map(Path.exact) }
             ?? section.readOptional("path_prefix") { Path.readMatchPath($0).map(Path.prefix(normalizing:)) }
-            ?? section.readOptional("path_regex") { $0.regex().map(Path.regex) }
+            ?? section.readOptional("path_regex") { $0.parseRegex().map(Path.regex) }
         match.methods = readUniqueValues(
             section.field("methods")?.list(of: "methods", limit: maxHostsOrMethods),
             readMethod
         )
-        match.headers = readNamedConditions(section.field("headers"), what: "header", name: headerName)
-        match.cookies = readNamedConditions(section.field("cookies"), what: "cookie", name: cookieName)
-        match.query = readNamedConditions(section.field("query"), what: "parameter", name: parameterName)
-        match.maps = readNamedConditions(section.field("maps"), what: "map", name: { $0 })
+        match.headers = readNamedConditions(
+            section.field("headers"),
+            conditionKind: "header",
+            validateName: validatedHeaderName
+        )
+        match.cookies = readNamedConditions(
+            section.field("cookies"),
+            conditionKind: "cookie",
+            validateName: validatedCookieName
+        )
+        match.query = readNamedConditions(
+            section.field("query"),
+            conditionKind: "parameter",
+            validateName: validatedParameterName
+        )
+        match.mapConditions = readNamedConditions(section.field("maps"), conditionKind: "map", validateName: { $0 })
         section.field("maps")?.checkMapNames()
         match.body = section.readOptional("body", Body.read)
-        match.client = section.readOptional("client", Client.read)
+        match.clientAddress = section.readOptional("client", Client.read)
         return match
     }
 
@@ -73,7 +87,7 @@ extension Route {
         return (fields ?? []).compactMap { field in
             guard let value = read(field) else { return nil }
             guard seen.insert(value).inserted else {
-                field.fail("\(field.value.displayText) is listed twice; keep one")
+                field.reportError("\(field.value.displayText) is listed twice; keep one")
                 return nil
             }
             return value
@@ -83,29 +97,34 @@ extension Route {
     private static func readMethod(_ field: ConfigurationValue) -> String? {
         guard let method = field.text(expecting: "a method such as GET") else { return nil }
         guard NameSyntax.isHTTPToken(method) else {
-            field.failExpecting(
+            field.reportExpected(
                 "a method such as GET",
-                remedy: DiagnosticText.suggestedList(in: method).map { "write a list: \($0)" }
+                remedy: DiagnosticFormatter.suggestedYAMLList(for: method).map { "write a list: \($0)" }
             )
             return nil
         }
-        if method.contains("*") { field.warn("* is taken literally; omit 'methods' to match all methods") }
+        if method.contains("*") { field.reportWarning("* is taken literally; omit 'methods' to match all methods") }
         let known = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "CONNECT", "TRACE"]
         if known.contains(method.uppercased()), method != method.uppercased() {
-            field.fail("methods are case-sensitive; write \(method.uppercased())")
+            field.reportError("methods are case-sensitive; write \(method.uppercased())")
             return nil
         }
         return method
     }
 
-    private static func readNamedConditions(_ field: ConfigurationValue?, what: String, name: (String) -> String?)
+    private static func readNamedConditions(
+        _ field: ConfigurationValue?,
+        conditionKind: String,
+        validateName name: (String) -> String?
+    )
         -> [NamedValue]
     {
         var seen: Set<String> = []
-        return (field?.namedEntries("\(what) names and values", limit: conditionLimit) ?? []).compactMap { entry in
+        return (field?.namedEntries("\(conditionKind) names and values", limit: maxConditionsPerKind) ?? []).compactMap
+        { entry in
             let value = Value.read(entry.field)
             guard let name = name(entry.name) else {
-                entry.reportErrorAtKey("not a valid \(what) name; use letters, digits and -")
+                entry.reportErrorAtKey("not a valid \(conditionKind) name; use letters, digits and -")
                 return nil
             }
             guard seen.insert(name).inserted else {
@@ -116,15 +135,15 @@ extension Route {
         }
     }
 
-    private static func headerName(_ text: String) -> String? {
+    private static func validatedHeaderName(_ text: String) -> String? {
         NameSyntax.isHTTPToken(text) ? text.lowercased() : nil
     }
 
-    private static func cookieName(_ text: String) -> String? {
+    private static func validatedCookieName(_ text: String) -> String? {
         NameSyntax.isHTTPToken(text) ? text : nil
     }
 
-    private static func parameterName(_ text: String) -> String? {
+    private static func validatedParameterName(_ text: String) -> String? {
         !text.isEmpty && NameSyntax.isPrintable(text) ? text : nil
     }
 }

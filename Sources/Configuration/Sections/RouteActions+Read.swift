@@ -1,18 +1,18 @@
-// Parsers for route actions.
+// Parses route actions, such as rewrites and header changes.
 
 extension Route {
-    /// The keys of the actions applied before a request goes to its target.
+    /// The configuration keys of the route actions that run before a request is sent to the route's target.
     package static let actionKeys = [
         "rewrite", "request_headers", "response_headers", "mirror", "timeouts", "limits", "retries", "rate_limit",
         "client_limit", "upgrades", "traces", "ban",
     ]
-    /// The action keys that also apply to static files.
+    /// The configuration keys of the route actions that also apply to static file routes.
     private static let staticFileActionKeys = ["rewrite", "timeouts", "rate_limit", "client_limit"]
 
     /// Parses the actions, and reports those that have no effect with the route's target.
-    mutating func readActions(_ section: Section, pools: PoolNameResolver) {
+    mutating func readActions(_ section: ConfigurationSection, pools: PoolNameResolver) {
         let match = self.match
-        self.files = section.readOptional("files", Files.read)
+        self.staticFiles = section.readOptional("files", Files.read)
         self.rewrite = section.read("rewrite", default: Rewrite()) { Rewrite.read($0, match: match) }
         self.requestHeaders = section.read("request_headers", default: HeaderChanges()) {
             HeaderChanges.read($0, for: .request)
@@ -24,15 +24,15 @@ extension Route {
         self.timeouts = section.read("timeouts", default: Timeouts(), Timeouts.read)
         self.limits = section.read("limits", default: Limits(), Limits.read)
         self.rateLimit = section.readOptional("rate_limit", RateLimit.read)
-        self.clientLimit = section.readOptional("client_limit", ClientLimit.read)
-        self.bans = BanRule.readAll(section, of: .route)
+        self.clientLimit = section.readOptional("client_limit", ClientConcurrencyLimit.read)
+        self.banRules = BanRule.readAll(section, in: .route)
         self.retries = section.readOptional("retries", RetrySettings.readForRoute)
-        self.upgrades = section.readOptional("upgrades") { $0.readUpgradeProtocols() }
+        self.allowedUpgradeProtocols = section.readOptional("upgrades") { $0.readUpgradeProtocols() }
         self.isTraced = section.read("traces", default: true) { $0.boolean() }
-        guard let own = localResponseKey else { return }
-        let useful = ["response_headers", "traces", "ban"] + (self.files == nil ? [] : Self.staticFileActionKeys)
+        guard let own = localResponseSettingName else { return }
+        let useful = ["response_headers", "traces", "ban"] + (self.staticFiles == nil ? [] : Self.staticFileActionKeys)
         for key in Self.actionKeys where !useful.contains(key) {
-            section.field(key)?.fail("has no effect with \(own), which uses no backend; remove it")
+            section.field(key)?.reportError("has no effect with \(own), which uses no backend; remove it")
         }
     }
 }
@@ -40,25 +40,28 @@ extension Route {
 extension Route.Rewrite {
     static func read(_ field: ConfigurationValue, match: Route.Match) -> Self? {
         let keys = ["path", "path_prefix", "query", "host"]
-        guard let section = Section(field, keys: keys) else { return nil }
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
         if keys.allSatisfy({ section.field($0) == nil }) {
-            field.fail("changes nothing; specify 'path', 'path_prefix', 'query' or 'host'")
+            field.reportError("changes nothing; specify 'path', 'path_prefix', 'query' or 'host'")
         }
         return Self(
             path: Route.PathChange.read(section, match: match),
             query: section.readOptional("query", Route.QueryChange.read),
-            host: section.readOptional("host") { $0.hostAndPort() }
+            host: section.readOptional("host") { $0.parseHostAndPort() }
         )
     }
 }
 
 extension Route.Mirror {
     static func read(_ field: ConfigurationValue, pools: PoolNameResolver) -> Self? {
-        guard let section = Section(field, keys: ["pool", "percent", "body_size"]) else { return nil }
+        guard let section = ConfigurationSection(field, keys: ["pool", "percent", "body_size"]) else { return nil }
         let rate = section.read("percent", default: 1_000_000, readRatePerMillion)
-        let bodySize = section.read("body_size", default: 64 << 10) { $0.size(in: 0...1 << 20) }
-        guard let pool = section.required("pool", "the pool to mirror to").flatMap(pools.index) else { return nil }
-        return Self(pool: pool, percent: rate / 10_000, fractionPerMillion: rate % 10_000, bodySize: bodySize)
+        let bodySize = section.read("body_size", default: 64 << 10) { $0.byteSize(in: 0...1 << 20) }
+        guard let pool = section.requiredField("pool", hintIfMissing: "the pool to mirror to").flatMap(pools.poolIndex)
+        else {
+            return nil
+        }
+        return Self(poolIndex: pool, percent: rate / 10_000, fractionPerMillion: rate % 10_000, maxBodyBytes: bodySize)
     }
 
     private static func readRatePerMillion(_ field: ConfigurationValue) -> Int? {
@@ -66,7 +69,7 @@ extension Route.Mirror {
             return field.integer(in: 1...100).map { $0 * 10_000 }
         }
         guard let percent = Double(text), (0.0001...100).contains(percent) else {
-            field.failExpecting("a percentage from 0.0001 to 100")
+            field.reportExpected("a percentage from 0.0001 to 100")
             return nil
         }
         return Int(percent * 10_000 + 0.5)
@@ -75,20 +78,28 @@ extension Route.Mirror {
 
 extension Route.Timeouts {
     static func read(_ field: ConfigurationValue) -> Self? {
-        guard let section = Section(field, keys: ["response", "idle", "body", "tunnel", "request"]) else { return nil }
+        guard
+            let section = ConfigurationSection(
+                field,
+                keys: ["response", "idle", "body", "tunnel", "request", "attempt"]
+            )
+        else {
+            return nil
+        }
         return Self(
-            response: section.readOptional("response") { $0.duration(in: .timeouts) },
-            idle: section.readOptional("idle") { $0.duration(in: .timeouts) },
-            body: section.readOptional("body") { $0.duration(in: .timeouts) },
-            tunnel: section.readOptional("tunnel") { $0.duration(in: .timeouts) },
-            request: section.readOptional("request") { $0.duration(in: .timeouts) }
+            response: section.readOptional("response") { $0.duration(in: .validTimeouts) },
+            idle: section.readOptional("idle") { $0.duration(in: .validTimeouts) },
+            body: section.readOptional("body") { $0.duration(in: .validTimeouts) },
+            tunnel: section.readOptional("tunnel") { $0.duration(in: .validTimeouts) },
+            request: section.readOptional("request") { $0.duration(in: .validTimeouts) },
+            attempt: section.readOptional("attempt") { $0.duration(in: .validTimeouts) }
         )
     }
 }
 
 extension Route.Limits {
     static func read(_ field: ConfigurationValue) -> Self? {
-        guard let section = Section(field, keys: ["body_size"]) else { return nil }
+        guard let section = ConfigurationSection(field, keys: ["body_size"]) else { return nil }
         return Self(bodySize: section.readOptional("body_size", Route.BodySize.read))
     }
 }
@@ -96,11 +107,11 @@ extension Route.Limits {
 extension Route.BodySize {
     static func read(_ field: ConfigurationValue) -> Self? {
         if field.isKeyword("unlimited") { return .unlimited }
-        guard field.value.scalar.flatMap(Quantity.size) != nil else {
-            let remedy = Quantity.sizeRemedy(field.value)
-            field.failExpecting("unlimited or a size such as 512B, 64KiB, 1MiB or 1GiB", remedy: remedy)
+        guard field.value.scalar.flatMap(QuantitySyntax.parseByteSize) != nil else {
+            let remedy = QuantitySyntax.invalidSizeHint(field.value)
+            field.reportExpected("unlimited or a size such as 512B, 64KiB, 1MiB or 1GiB", remedy: remedy)
             return nil
         }
-        return field.size(in: 0...1_024 << 30).map(Self.bytes)
+        return field.byteSize(in: 0...1_024 << 30).map(Self.bytes)
     }
 }

@@ -6,11 +6,13 @@ extension Route.Body {
     /// Parses `match.body`: an optional JSON pointer or form field, and exactly one comparison.
     static func read(_ field: ConfigurationValue) -> Self? {
         let keys = ["json_pointer", "form_field"] + comparisonKeys + ["limit"]
-        guard let section = Section(field, keys: keys) else { return nil }
-        let limit = section.read("limit", default: 64 << 10) { $0.size(in: 1...1 << 20) }
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
+        let limit = section.read("limit", default: 64 << 10) { $0.byteSize(in: 1...1 << 20) }
         let json = section.field("json_pointer")
         let form = section.field("form_field")
-        if json != nil, form != nil { field.fail("json_pointer and form_field exclude each other; keep one") }
+        if json != nil, form != nil {
+            field.reportError("'json_pointer' and 'form_field' are mutually exclusive; keep one")
+        }
         var selector = Selector.whole
         if let json {
             guard let pointer = readJSONPointer(json) else { return nil }
@@ -19,39 +21,45 @@ extension Route.Body {
             guard let name = form.text(expecting: "the name of a form's field") else { return nil }
             selector = .form(name: name)
         }
-        let given = comparisonKeys.filter { section.field($0) != nil }
-        guard given.count == 1 else {
-            field.fail("must have exactly one of equals, prefix, regex and present")
+        let presentKeys = comparisonKeys.filter { section.field($0) != nil }
+        guard presentKeys.count == 1 else {
+            field.reportError("must have exactly one of 'equals', 'prefix', 'regex' and 'present'")
             return nil
         }
-        if selector == .whole, let other = given.first, other != "regex" {
-            section.field(other)?.fail("needs json_pointer or form_field; only 'regex' can match the whole body")
+        if selector == .whole, let other = presentKeys.first, other != "regex" {
+            section.field(other)?.reportError(
+                "needs 'json_pointer' or 'form_field'; only 'regex' can match the whole body"
+            )
             return nil
         }
         guard let test = readComparison(section, isJSON: json != nil, isFullMatch: selector != .whole) else {
             return nil
         }
-        return Self(selector: selector, test: test, limit: limit)
+        return Self(selector: selector, test: test, maxBodyBytes: limit)
     }
 
-    private static func readComparison(_ section: Section, isJSON: Bool, isFullMatch: Bool) -> Test? {
+    private static func readComparison(_ section: ConfigurationSection, isJSON: Bool, isFullMatch: Bool) -> Test? {
         section.readOptional("equals") { field in
             if isJSON, case .plain(let text) = field.value, Self.isJSONLiteral(text) { return .literal(text) }
             let text = field.secretText(expecting: "a value")
-            if let regex = text.flatMap(PatternConversion.regex(forValue:)) {
-                field.warn("* is taken literally; write regex: \(DiagnosticText.quoted(regex)) instead of equals")
+            // The warning would print the secret.
+            if case .secret = field.value { return text.map(Test.text) }
+            if let regex = text.flatMap(GlobAndRegexConverter.regex(forGlobValue:)) {
+                field.reportWarning(
+                    "* is taken literally; write regex: \(DiagnosticFormatter.quoted(regex)) instead of equals"
+                )
             }
             return text.map(Test.text)
         }
             ?? section.readOptional("prefix") { field in
-                guard let text = field.text(expecting: "a prefix") else { return nil }
+                guard let text = field.secretText(expecting: "a prefix") else { return nil }
                 guard !text.isEmpty else {
-                    field.fail("must not be empty; {present: true} matches any value")
+                    field.reportError("must not be empty; {present: true} matches any value")
                     return nil
                 }
                 return .prefix(text)
             }
-            ?? section.readOptional("regex") { $0.regex(isFullMatch: isFullMatch).map(Test.regex) }
+            ?? section.readOptional("regex") { $0.parseRegex(isFullMatch: isFullMatch).map(Test.regex) }
             ?? section.readOptional("present") { $0.boolean().map(Test.present) }
     }
 
@@ -61,18 +69,18 @@ extension Route.Body {
         guard let text = field.text(expecting: expected) else { return nil }
         if text.isEmpty { return [] }
         guard text.hasPrefix("/") else {
-            field.failExpecting(expected, remedy: "a pointer must begin with /")
+            field.reportExpected(expected, remedy: "a pointer must begin with /")
             return nil
         }
         let tokens = text.dropFirst().split(separator: "/", omittingEmptySubsequences: false)
         guard tokens.count <= maxJSONPointerDepth else {
-            field.fail("must have at most \(maxJSONPointerDepth) steps, got \(tokens.count)")
+            field.reportError("must have at most \(maxJSONPointerDepth) segments, got \(tokens.count)")
             return nil
         }
         var unescaped: [String] = []
         for token in tokens {
-            guard let token = Self.unescape(token) else {
-                field.failExpecting(expected, remedy: "write ~0 for ~ and ~1 for / within a name")
+            guard let token = Self.unescapeJSONPointerToken(token) else {
+                field.reportExpected(expected, remedy: "write ~0 for ~ and ~1 for / within a name")
                 return nil
             }
             unescaped.append(token)
@@ -80,7 +88,7 @@ extension Route.Body {
         return unescaped
     }
 
-    private static func unescape(_ token: Substring) -> String? {
+    private static func unescapeJSONPointerToken(_ token: Substring) -> String? {
         var text = ""
         var characters = token.unicodeScalars.makeIterator()
         while let scalar = characters.next() {

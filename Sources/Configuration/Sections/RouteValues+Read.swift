@@ -6,8 +6,8 @@ extension Route.Client {
         var list = field
         var isNegated = false
         if case .mapping = field.value {
-            guard let section = Section(field, keys: ["not"]),
-                let others = section.required("not", "the networks that the client must not be in")
+            guard let section = ConfigurationSection(field, keys: ["not"]),
+                let others = section.requiredField("not", hintIfMissing: "the networks that the client must not be in")
             else { return nil }
             list = others
             isNegated = true
@@ -23,20 +23,20 @@ extension Route.Host {
         let expected = "a host such as api.example.com or \"*.example.com\""
         guard let written = field.text(expecting: expected) else { return nil }
         func fail(_ remedy: String) -> Self? {
-            field.failExpecting(expected, remedy: remedy)
+            field.reportExpected(expected, remedy: remedy)
             return nil
         }
         if !written.utf8.allSatisfy({ $0 < 0x80 }) { return fail("write an international name in its xn-- form") }
-        if let list = DiagnosticText.suggestedList(in: written) { return fail("write a list: \(list)") }
+        if let list = DiagnosticFormatter.suggestedYAMLList(for: written) { return fail("write a list: \(list)") }
         let text = written.lowercased()
         if text.hasPrefix("[") {
             guard text.hasSuffix("]") else { return fail("leave the port out; requests match on any port") }
-            return ScopedAddress(v6: text.dropFirst().dropLast()) == nil ? fail("invalid IPv6 address") : .exact(text)
+            return ScopedIPAddress(v6: text.dropFirst().dropLast()) == nil ? fail("invalid IPv6 address") : .exact(text)
         }
-        if text.contains("://") { return fail("leave the scheme and the path out") }
+        if text.contains("://") { return fail("remove the URL scheme and path") }
         if text.contains(":") { return fail("leave the port out; requests match on any port") }
         if text == "*" { return fail("omit 'host' to match every host") }
-        if text.hasSuffix(".") { return fail("leave the final dot out") }
+        if text.hasSuffix(".") { return fail("remove the trailing dot") }
         if text.hasPrefix("*.") {
             let suffix = String(text.dropFirst(2))
             return NameSyntax.isDomain(suffix) ? .wildcard(suffix: suffix) : fail("a domain must follow \"*.\"")
@@ -52,15 +52,15 @@ extension Route.Path {
         let expected = "a path such as /v1"
         guard let text = field.text(expecting: expected) else { return nil }
         guard text.hasPrefix("/") else {
-            field.failExpecting(expected, remedy: "a path must begin with /")
+            field.reportExpected(expected, remedy: "a path must begin with /")
             return nil
         }
         guard !text.contains("?"), !text.contains("#") else {
-            field.failExpecting(expected, remedy: "a path cannot contain ? or #; use the query key for parameters")
+            field.reportExpected(expected, remedy: "a path cannot contain ? or #; use 'query' for parameters")
             return nil
         }
         guard NameSyntax.isVisibleASCII(text) else {
-            field.failExpecting(expected, remedy: "percent-encode spaces and non-ASCII characters")
+            field.reportExpected(expected, remedy: "percent-encode spaces and non-ASCII characters")
             return nil
         }
         return text
@@ -83,18 +83,18 @@ extension Route.Path {
         guard let text = self.readPath(field) else { return nil }
         let expected = "a path such as /v1"
         if text.contains(";") {
-            field.failExpecting(expected, remedy: "routing ignores path parameters (after ';'); remove them")
+            field.reportExpected(expected, remedy: "routing ignores path parameters (after ';'); remove them")
             return nil
         }
         if text.split(separator: "/").contains(where: { $0 == "." || $0 == ".." }) {
-            field.failExpecting(
+            field.reportExpected(
                 expected,
                 remedy: "routes match normalized paths; write the path without . and .. segments"
             )
             return nil
         }
-        if let remedy = PatternConversion.suggestedPattern(forPath: text) {
-            field.warn("* is taken literally, so this hardly ever matches; write \(remedy)")
+        if let remedy = GlobAndRegexConverter.suggestedMatch(forGlobPath: text) {
+            field.reportWarning("* is taken literally, so this is unlikely to match; write \(remedy)")
         }
         return text
     }
@@ -117,24 +117,26 @@ extension Route.Value {
                 Self.exact
             )
         }
-        guard let section = Section(field, keys: ["exact", "prefix", "regex", "present"]) else { return nil }
+        guard let section = ConfigurationSection(field, keys: ["exact", "prefix", "regex", "present"]) else {
+            return nil
+        }
         guard entries.count == 1 else {
-            field.fail("must have exactly one of exact, prefix, regex and present")
+            field.reportError("must have exactly one of 'exact', 'prefix', 'regex' and 'present'")
             return nil
         }
         return section.readOptional("exact") { $0.readExactMatchValue(expecting: "a value").map(Self.exact) }
             ?? section.readOptional("prefix") { field in
                 guard let text = field.readMatchValue(expecting: "a prefix") else { return nil }
                 guard !text.isEmpty else {
-                    field.fail("must not be empty; {present: true} matches any value")
+                    field.reportError("must not be empty; {present: true} matches any value")
                     return nil
                 }
-                if PatternConversion.regex(forValue: text) != nil {
-                    field.warn("* is taken literally; a prefix needs none, so leave it out")
+                if GlobAndRegexConverter.regex(forGlobValue: text) != nil {
+                    field.reportWarning("* is taken literally; a prefix needs none, so leave it out")
                 }
                 return .prefix(text)
             }
-            ?? section.readOptional("regex") { $0.regex().map(Self.regex) }
+            ?? section.readOptional("regex") { $0.parseRegex().map(Self.regex) }
             ?? section.readOptional("present") { $0.boolean().map(Self.present) }
     }
 }
@@ -148,8 +150,8 @@ extension ConfigurationValue {
         let text = readMatchValue(expecting: expected)
         // Skip the wildcard warning for secrets, since it would print the value.
         if case .secret = value { return text }
-        if let expression = text.flatMap(PatternConversion.regex(forValue:)) {
-            warn("* is taken literally; write {regex: \(DiagnosticText.quoted(expression))}")
+        if let expression = text.flatMap(GlobAndRegexConverter.regex(forGlobValue:)) {
+            reportWarning("* is taken literally; write {regex: \(DiagnosticFormatter.quoted(expression))}")
         }
         return text
     }
@@ -158,7 +160,7 @@ extension ConfigurationValue {
     fileprivate func readMatchValue(expecting expected: String) -> String? {
         guard let text = secretText(expecting: expected) else { return nil }
         guard NameSyntax.isPrintable(text) else {
-            fail("never matches, because requests have no control characters in values; remove them")
+            reportError("never matches, because requests have no control characters in values; remove them")
             return nil
         }
         return isWithinLengthLimit(text) ? text : nil
@@ -167,15 +169,15 @@ extension ConfigurationValue {
     /// Parses a regex and queues it for validation.
     ///
     /// `isFullMatch` says whether it must match the whole value.
-    func regex(isFullMatch: Bool = true) -> String? {
+    func parseRegex(isFullMatch: Bool = true) -> String? {
         guard let text = text(expecting: "a regular expression (PCRE2)") else { return nil }
         guard !text.isEmpty else {
-            fail("must be a regular expression (PCRE2), got \"\"; it would match nothing but empty text")
+            reportError("must be a regular expression (PCRE2), got \"\"; it would match only an empty string")
             return nil
         }
         guard isWithinLengthLimit(text) else { return nil }
-        if isFullMatch, let whole = PatternConversion.fullMatchForm(of: text) {
-            warn("a regex must match the whole value; write \(DiagnosticText.quoted(whole))")
+        if isFullMatch, let whole = GlobAndRegexConverter.fullMatchRegexIfAnchored(of: text) {
+            reportWarning("a regex must match the whole value; write \(DiagnosticFormatter.quoted(whole))")
         }
         report.deferCheck(regex: text, at: self)
         return text
@@ -183,7 +185,7 @@ extension ConfigurationValue {
 
     private func isWithinLengthLimit(_ text: String) -> Bool {
         if text.utf8.count > Self.maxMatchValueLength {
-            fail("must be at most \(Self.maxMatchValueLength) bytes long, got \(text.utf8.count)")
+            reportError("must be at most \(Self.maxMatchValueLength) bytes long, got \(text.utf8.count)")
             return false
         }
         return true

@@ -8,20 +8,24 @@ extension Route.Files {
     static func read(_ field: ConfigurationValue) -> Self? {
         if field.value.scalar != nil { return readDirectory(field).map { Self(directory: $0) } }
         let keys = ["directory", "index", "try", "precompressed", "hidden", "types"]
-        guard let section = Section(field, keys: keys) else { return nil }
-        guard let path = section.required("directory", "the directory to serve").flatMap(readDirectory) else {
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
+        guard
+            let path = section.requiredField("directory", hintIfMissing: "the directory to serve").flatMap(
+                readDirectory
+            )
+        else {
             return nil
         }
         var files = Self(directory: path)
-        files.index = section.read("index", default: files.index) { field in
+        files.indexFileNames = section.read("index", default: files.indexFileNames) { field in
             field.list(of: "index file names", limit: maxIndexOrTryEntries).compactMap(readIndexFileName)
         }
         files.tryPaths = section.read("try", default: files.tryPaths) { field in
             field.list(of: "paths below the directory", limit: maxIndexOrTryEntries).compactMap(readTryPath)
         }
-        files.isPrecompressed = section.read("precompressed", default: false) { $0.boolean() }
+        files.servesPrecompressedFiles = section.read("precompressed", default: false) { $0.boolean() }
         files.servesDotfiles = section.read("hidden", default: false) { $0.boolean() }
-        files.types = section.read("types", default: [:], readMediaTypes)
+        files.mediaTypesByExtension = section.read("types", default: [:], readMediaTypes)
         return files
     }
 
@@ -29,12 +33,12 @@ extension Route.Files {
         let expected = "the absolute path of a directory"
         guard let text = field.text(expecting: expected) else { return nil }
         guard text.hasPrefix("/"), NameSyntax.isPrintable(text) else {
-            field.failExpecting(expected)
+            field.reportExpected(expected)
             return nil
         }
         let path = String(text.reversed().drop { $0 == "/" }.reversed())
         guard !path.isEmpty else {
-            field.fail("would expose all files on the host; name the directory to serve")
+            field.reportError("would expose all files on the host; name the directory to serve")
             return nil
         }
         field.report.deferCheck(file: .directory(path), at: field)
@@ -44,7 +48,7 @@ extension Route.Files {
     private static func readIndexFileName(_ field: ConfigurationValue) -> String? {
         guard let name = field.text(expecting: "a file name") else { return nil }
         guard !name.contains("/"), NameSyntax.isPrintable(name) else {
-            field.failExpecting("a file name such as index.html, without /")
+            field.reportExpected("a file name such as index.html, without /")
             return nil
         }
         return name
@@ -58,7 +62,7 @@ extension Route.Files {
             NameSyntax.isPrintable(tryPath),
             !fixed.contains(where: { $0.contains("${") || $0.components(separatedByASCII: "/").contains("..") })
         else {
-            field.failExpecting(expected)
+            field.reportExpected(expected)
             return nil
         }
         return tryPath
@@ -66,11 +70,11 @@ extension Route.Files {
 
     private static func readMediaTypes(_ field: ConfigurationValue) -> [String: String] {
         var types: [String: String] = [:]
-        for entry in field.namedEntries("extensions with a media type each", limit: maxMediaTypes) {
+        for entry in field.namedEntries("file extensions and their media types", limit: maxMediaTypes) {
             guard let type = entry.field.text(expecting: "a media type such as text/css") else { continue }
             let isVisible = type.unicodeScalars.allSatisfy { (0x20...0x7E).contains($0.value) }
             guard type.contains("/"), isVisible, !type.hasPrefix(" "), !type.hasSuffix(" ") else {
-                entry.field.failExpecting("a media type such as text/css")
+                entry.field.reportExpected("a media type such as text/css")
                 continue
             }
             let name = entry.name.lowercased()

@@ -1,4 +1,4 @@
-/// Finds HTTP and TCP routes that never match because earlier routes take all their traffic.
+/// Finds routes that never match because earlier routes take all their traffic.
 ///
 /// The check is conservative: for example, it does not compare different regexes.
 struct ShadowedRouteChecker {
@@ -16,21 +16,27 @@ struct ShadowedRouteChecker {
         var path: Route.Path?
     }
 
-    /// The maximum number of earlier routes that are compared per scope, which keeps the check linear.
-    private static let maxRoutesPerScope = 32
+    /// The maximum number of earlier routes compared per host and path, which keeps the check linear.
+    private static let maxComparedRoutesPerScope = 32
 
     private let routes: [Conditions]
-    private var earlierRoutes: [Scope: [Int]] = [:]
+    private var earlierRouteIndicesByScope: [Scope: [Int]] = [:]
 
     private init(_ listener: Listener) {
         routes =
-            listener.streams?.map {
+            listener.tcpRoutes?.map {
                 var match = Route.Match()
-                (match.hosts, match.methods, match.client) = ($0.names, $0.protocols, $0.client)
-                return Conditions(match: match, isSecure: $0.names.isEmpty && $0.protocols.isEmpty ? $0.isSecure : true)
+                (match.hosts, match.methods, match.clientAddress) = ($0.sniPatterns, $0.alpnProtocols, $0.clientAddress)
+                return Conditions(
+                    match: match,
+                    isSecure: $0.sniPatterns.isEmpty && $0.alpnProtocols.isEmpty ? $0.clientUsesTLS : true
+                )
             }
             ?? listener.routes.map {
-                Conditions(match: $0.match, mayFallThrough: $0.schemeOnlyRedirect != nil || $0.selectsPoolFromMap)
+                Conditions(
+                    match: $0.match,
+                    mayFallThrough: $0.schemeIfSchemeOnlyRedirect != nil || $0.selectsPoolFromMap
+                )
             }
     }
 
@@ -41,25 +47,25 @@ struct ShadowedRouteChecker {
             let fields = field.entry("routes")?.list(of: "routes", limit: .max), fields.count == checker.routes.count
         else { return }
         for (index, route) in fields.enumerated() {
-            guard let earlier = checker.add(index) else { continue }
-            route.warn(
-                "never matches, because the first matching route wins; move it before \(fields[earlier].path) "
+            guard let earlier = checker.addAndFindShadowingRoute(index) else { continue }
+            route.reportWarning(
+                "never matches, because the first matching route wins; move it before \(fields[earlier].keyPath) "
                     + "(\(field.report.formattedLocation(of: fields[earlier].location))), or remove it"
             )
         }
     }
 
-    /// Adds the next route and, if it is shadowed, returns the first route that takes its traffic.
-    private mutating func add(_ index: Int) -> Int? {
-        let route = routes[index]
+    /// Records the route at `routeIndex`, and returns the index of the first earlier route that makes it unreachable, if any.
+    private mutating func addAndFindShadowingRoute(_ routeIndex: Int) -> Int? {
+        let route = routes[routeIndex]
         let hosts: [Route.Host?] = route.match.hosts.isEmpty ? [nil] : route.match.hosts
         let paths = Self.paths(covering: route.match.path)
         let shadowing = hosts.compactMap { firstRoute(covering: route, host: $0, paths: paths) }
         if shadowing.count == hosts.count { return shadowing.min() }
         for host in hosts where !route.mayFallThrough {
             let scope = Scope(host: host, path: paths[0])
-            if earlierRoutes[scope, default: []].count < Self.maxRoutesPerScope {
-                earlierRoutes[scope, default: []].append(index)
+            if earlierRouteIndicesByScope[scope, default: []].count < Self.maxComparedRoutesPerScope {
+                earlierRouteIndicesByScope[scope, default: []].append(routeIndex)
             }
         }
         return nil
@@ -67,14 +73,14 @@ struct ShadowedRouteChecker {
 
     private func firstRoute(covering route: Conditions, host: Route.Host?, paths: [Route.Path?]) -> Int? {
         let scopes = Self.hosts(covering: host).flatMap { host in paths.map { Scope(host: host, path: $0) } }
-        return scopes.flatMap { earlierRoutes[$0] ?? [] }.filter { index in
+        return scopes.flatMap { earlierRouteIndicesByScope[$0] ?? [] }.filter { index in
             let earlier = routes[index]
             return (earlier.isSecure == nil || earlier.isSecure == route.isSecure)
-                && earlier.match.coversOtherConditions(of: route.match)
+                && earlier.match.coversIgnoringHostAndPath(route.match)
         }.min()
     }
 
-    /// Returns a host pattern and all wider ones.
+    /// Returns a host pattern and every wildcard pattern that covers it.
     private static func hosts(covering host: Route.Host?) -> [Route.Host?] {
         switch host {
         case nil: return [nil]
@@ -84,7 +90,7 @@ struct ShadowedRouteChecker {
         }
     }
 
-    /// Returns a path condition, followed by all wider ones.
+    /// Returns a path condition, followed by every condition that matches a superset of its paths.
     private static func paths(covering path: Route.Path?) -> [Route.Path?] {
         switch path {
         case nil, .prefix("/"), .regex(".*"), .regex("/.*"): return [nil]
@@ -98,14 +104,14 @@ struct ShadowedRouteChecker {
 
 extension Route.Match {
     /// Whether every request that meets the other conditions also meets these, ignoring hosts and paths.
-    fileprivate func coversOtherConditions(of other: Self) -> Bool {
+    fileprivate func coversIgnoringHostAndPath(_ other: Self) -> Bool {
         guard methods.isEmpty || !other.methods.isEmpty && other.methods.allSatisfy(methods.contains) else {
             return false
         }
-        if let client, other.client.map(client.covers) != true { return false }
+        if let clientAddress, other.clientAddress.map(clientAddress.covers) != true { return false }
         if body != nil, body != other.body { return false }
         return headers.covers(other.headers) && cookies.covers(other.cookies) && query.covers(other.query)
-            && maps.covers(other.maps)
+            && mapConditions.covers(other.mapConditions)
     }
 }
 
@@ -124,11 +130,11 @@ extension [Route.NamedValue] {
 }
 
 extension Route.Client {
-    /// The maximum number of pairs of ranges that are compared.
-    private static let maxComparisons = 1_024
+    /// The maximum number of address range comparisons when checking whether one client condition covers another.
+    private static let maxRangeComparisons = 1_024
 
     fileprivate func covers(_ other: Self) -> Bool {
-        guard isNegated == other.isNegated, ranges.count * other.ranges.count <= Self.maxComparisons else {
+        guard isNegated == other.isNegated, ranges.count * other.ranges.count <= Self.maxRangeComparisons else {
             return self == other
         }
         let (wider, narrower) = isNegated ? (other.ranges, ranges) : (ranges, other.ranges)

@@ -3,21 +3,23 @@ extension StickySettings {
     private static let drainDeadlineRange = Duration.zero...Duration.seconds(24 * 3_600)
 
     /// Parses a pool's `sticky`; nil unless exactly one of `cookie` and `app_cookie` is valid.
-    static func read(_ field: ConfigurationValue, pool: String) -> Self? {
+    static func read(_ field: ConfigurationValue, poolName: String) -> Self? {
         let keys = ["cookie", "app_cookie", "key_file", "drain_deadline"]
-        guard let section = Section(field, keys: keys) else { return nil }
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
         let deadline = section.read("drain_deadline", default: defaultDrainDeadline) {
             $0.duration(in: drainDeadlineRange)
         }
         let keyFile = section.readOptional("key_file") { $0.readKeyFilePath() }
-        let cookie = section.readOptional("cookie") { Cookie.read($0, pool: pool) }
+        let cookie = section.readOptional("cookie") { Cookie.read($0, poolName: poolName) }
         let appCookie = section.readOptional("app_cookie", readAppCookie)
         switch (section.field("cookie"), section.field("app_cookie")) {
         case (_?, let app?):
-            app.fail("cookie and app_cookie exclude each other; remove one")
+            app.reportError("'cookie' and 'app_cookie' are mutually exclusive; remove one")
             return nil
         case (nil, nil):
-            field.fail("needs 'cookie', such as {cookie: {ttl: 1h}}, or app_cookie with the application's cookie name")
+            field.reportError(
+                "needs 'cookie', such as {cookie: {ttl: 1h}}, or app_cookie with the application's cookie name"
+            )
             return nil
         default:
             guard let kind = cookie.map(Kind.cookie) ?? appCookie.map(Kind.appCookie) else { return nil }
@@ -26,7 +28,10 @@ extension StickySettings {
     }
 
     private static func readAppCookie(_ field: ConfigurationValue) -> String? {
-        Section(field, keys: ["name"])?.required("name", "the application's cookie, such as SESSIONID")?.cookieName()
+        ConfigurationSection(field, keys: ["name"])?.requiredField(
+            "name",
+            hintIfMissing: "the application's cookie, such as SESSIONID"
+        )?.parseCookieName()
     }
 
     private static var defaultDrainDeadline: Duration { .seconds(300) }
@@ -34,23 +39,23 @@ extension StickySettings {
 
 extension StickySettings.Cookie {
     /// Parses the settings of the cookie that Apus sets.
-    static func read(_ field: ConfigurationValue, pool: String) -> Self? {
+    static func read(_ field: ConfigurationValue, poolName: String) -> Self? {
         let keys = ["name", "ttl", "secure", "same_site", "path", "domain"]
-        guard let section = Section(field, keys: keys) else { return nil }
-        var cookie = Self(name: "apus-\(pool)", ttl: nil, secure: .auto, sameSite: .lax, path: "/", domain: nil)
-        cookie.name = section.read("name", default: cookie.name) { $0.cookieName() }
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
+        var cookie = Self(name: "apus-\(poolName)", ttl: nil, secure: .auto, sameSite: .lax, path: "/", domain: nil)
+        cookie.name = section.read("name", default: cookie.name) { $0.parseCookieName() }
         cookie.ttl = section.readOptional("ttl") { $0.duration(in: StickySettings.ttlRange) }
         cookie.secure = section.read("secure", default: .auto) {
-            $0.choice(of: StickySettings.Secure.allCases.map(\.rawValue)).flatMap(StickySettings.Secure.init)
+            $0.keyword(oneOf: StickySettings.Secure.allCases.map(\.rawValue)).flatMap(StickySettings.Secure.init)
         }
         cookie.sameSite = section.read("same_site", default: .lax) {
-            $0.choice(of: StickySettings.SameSite.allCases.map(\.rawValue)).flatMap(StickySettings.SameSite.init)
+            $0.keyword(oneOf: StickySettings.SameSite.allCases.map(\.rawValue)).flatMap(StickySettings.SameSite.init)
         }
         cookie.path = section.read("path", default: "/", readPath)
         cookie.domain = section.readOptional("domain", readDomain)
         if cookie.sameSite == .none, cookie.secure == .never {
-            section.field("same_site")?.fail(
-                "browsers require SameSite=None cookies to be Secure; remove secure: false"
+            section.field("same_site")?.reportError(
+                "browsers need SameSite=None cookies to be Secure; remove 'secure: false'"
             )
         }
         cookie.checkCookieNamePrefix(section.field("name") ?? field)
@@ -61,9 +66,11 @@ extension StickySettings.Cookie {
     private func checkCookieNamePrefix(_ field: ConfigurationValue) {
         let lower = self.name.lowercased()
         if lower.hasPrefix("__host-"), self.domain != nil || self.path != "/" || self.secure == .never {
-            field.fail("a __Host- cookie must be Secure, with path / and no domain; remove domain, path and secure")
+            field.reportError(
+                "a __Host- cookie must be Secure, with path / and no domain; remove domain, path and secure"
+            )
         } else if lower.hasPrefix("__secure-"), self.secure == .never {
-            field.fail("a __Secure- cookie must be Secure; remove secure: false")
+            field.reportError("a __Secure- cookie must be Secure; remove 'secure: false'")
         }
     }
 
@@ -73,7 +80,7 @@ extension StickySettings.Cookie {
         guard path.hasPrefix("/"), path.utf8.count <= 256, NameSyntax.isVisibleASCII(path),
             !path.utf8.contains(where: { ";,\"\\".utf8.contains($0) })
         else {
-            field.failExpecting(expected)
+            field.reportExpected(expected)
             return nil
         }
         return path
@@ -81,9 +88,9 @@ extension StickySettings.Cookie {
 
     private static func readDomain(_ field: ConfigurationValue) -> String? {
         guard let domain = field.text(expecting: "a domain such as example.com") else { return nil }
-        if domain.contains("${") { return field.keyTemplate(domain) }
+        if domain.contains("${") { return field.validatedKeyTemplate(domain) }
         guard NameSyntax.isDomain(domain) else {
-            field.failExpecting("a domain such as example.com")
+            field.reportExpected("a domain such as example.com")
             return nil
         }
         return domain.lowercased()
@@ -99,11 +106,11 @@ extension ConfigurationValue {
     }
 
     /// The name of a cookie: a token (RFC 6265, section 4.1.1) of at most 64 bytes.
-    fileprivate func cookieName() -> String? {
+    fileprivate func parseCookieName() -> String? {
         let expected = "a cookie's name of 1 to 64 letters, digits, - and _"
         guard let name = text(expecting: expected) else { return nil }
         guard NameSyntax.isHTTPToken(name), name.utf8.count <= 64 else {
-            failExpecting(expected)
+            reportExpected(expected)
             return nil
         }
         return name

@@ -2,7 +2,7 @@ extension Configuration.Syslog {
     /// The maximum length of APP-NAME (RFC 5424 section 6).
     private static let maxTagLength = 48
 
-    /// Parses an address, or a mapping with all options.
+    /// Parses `syslog`: a server address, or a mapping with all options.
     static func read(_ field: ConfigurationValue) -> Self? {
         var syslog = Self()
         guard case .mapping = field.value else {
@@ -10,17 +10,21 @@ extension Configuration.Syslog {
             syslog.address = address
             return syslog
         }
-        guard let section = Section(field, keys: ["address", "transport", "facility", "tag"]) else { return nil }
+        guard let section = ConfigurationSection(field, keys: ["address", "transport", "facility", "tag"]) else {
+            return nil
+        }
         syslog.address = section.read("address", default: syslog.address) { $0.endpoint(for: .connecting) }
         syslog.transport = section.read("transport", default: syslog.transport) { field in
-            field.choice(of: Transport.allCases.map(\.rawValue)).flatMap(Transport.init)
+            field.keyword(oneOf: Transport.allCases.map(\.rawValue)).flatMap(Transport.init)
         }
         syslog.facility = section.read("facility", default: syslog.facility) { field in
-            field.choice(of: Facility.allCases.map(\.rawValue)).flatMap(Facility.init)
+            field.keyword(oneOf: Facility.allCases.map(\.rawValue)).flatMap(Facility.init)
         }
         syslog.tag = section.read("tag", default: syslog.tag, readTag)
         if case .unix = syslog.address, let transport = section.field("transport") {
-            transport.warn("has no effect on a Unix socket; remove it, or name an address such as 10.0.0.5:514")
+            transport.reportWarning(
+                "has no effect on a Unix socket; remove it, or name an address such as 10.0.0.5:514"
+            )
         }
         return syslog
     }
@@ -29,7 +33,7 @@ extension Configuration.Syslog {
         let expected = "a name of up to \(maxTagLength) printable ASCII characters without spaces, such as apus"
         guard let tag = field.text(expecting: expected) else { return nil }
         guard !tag.isEmpty, tag.utf8.count <= maxTagLength, tag.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F }) else {
-            field.failExpecting(expected)
+            field.reportExpected(expected)
             return nil
         }
         return tag

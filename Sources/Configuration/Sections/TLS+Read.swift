@@ -2,24 +2,30 @@ import Base
 
 extension Listener.TLS {
     /// The maximum number of certificates per listener.
-    private static let certificateLimit = 1_024
+    private static let maxCertificates = 1_024
     /// The maximum number of ALPN protocols per listener.
     private static let maxALPNProtocols = 32
 
     /// Parses a listener's `tls`.
     ///
-    /// `routed` lists its routes' hosts; the dynamic `sources` may add more.
-    static func read(_ field: ConfigurationValue, routed: [Route.Host], sources: Set<FragmentSource> = []) -> Self? {
+    /// `routeHosts` lists the hosts of its static routes; the dynamic `sources` may add more.
+    static func read(_ field: ConfigurationValue, routeHosts: [Route.Host], sources: Set<DynamicConfigSourceKind> = [])
+        -> Self?
+    {
         let acceptsDynamicRoutes = !sources.isEmpty
         if field.isKeyword("auto") {
-            let names = readACMENames(field, routed: routed.certificateNames, isOpen: acceptsDynamicRoutes)
+            let names = readACMENames(
+                field,
+                routeHosts: routeHosts.certificateNames,
+                acceptsDynamicRoutes: acceptsDynamicRoutes
+            )
             return Self(
                 certificates: [],
                 acmeNames: names,
-                ordersForRouteHosts: true,
+                usesACMEForRouteHosts: true,
                 minimumVersion: .version12,
                 ciphers: TLSCiphers.mozillaIntermediate,
-                handshakes: .defaults
+                handshakeLimits: .defaults
             )
         }
         let keys = [
@@ -27,86 +33,92 @@ extension Listener.TLS {
             "handshakes",
             "alpn",
         ]
-        guard let section = Section(field, keys: keys) else { return nil }
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
         let auto = section.field("auto")
         let automatic =
-            auto.map { readACMENames($0, routed: routed.certificateNames, isOpen: acceptsDynamicRoutes) } ?? []
-        let followsRoutes = auto.map(Self.usesRouteHosts) ?? false
-        let purpose = "a listener with tls needs at least one, such as {certificate: FILE, key: FILE}, or auto"
+            auto.map {
+                readACMENames($0, routeHosts: routeHosts.certificateNames, acceptsDynamicRoutes: acceptsDynamicRoutes)
+            } ?? []
+        let followsRoutes = auto.map(Self.takesACMENamesFromRoutes) ?? false
+        let purpose = "a TLS listener needs a certificate, such as {certificate: FILE, key: FILE}, or 'auto'"
         let needsFiles = automatic.isEmpty && !(followsRoutes && acceptsDynamicRoutes) && !sources.contains(.kubernetes)
-        let files = needsFiles ? section.required("certificates", purpose) : section.field("certificates")
-        let list = files?.list(of: "certificates", limit: certificateLimit)
+        let files =
+            needsFiles ? section.requiredField("certificates", hintIfMissing: purpose) : section.field("certificates")
+        let list = files?.list(of: "certificates", limit: maxCertificates)
         let minimum = section.read("minimum_version", default: MinimumTLSVersion.version12, MinimumTLSVersion.read)
         var tls = Self(
             certificates: (list ?? []).compactMap(CertificateFiles.read),
             acmeNames: automatic,
-            ordersForRouteHosts: followsRoutes,
+            usesACMEForRouteHosts: followsRoutes,
             minimumVersion: minimum,
-            ciphers: TLSCiphers.read(section, minimum: minimum),
+            ciphers: TLSCiphers.read(section, minimumVersion: minimum),
             clientCertificates: section.readOptional("client_certificates", Listener.ClientCertificates.read),
             hsts: section.readOptional("hsts", Listener.HSTS.read),
-            handshakes: section.read("handshakes", default: .defaults, Listener.Handshakes.read)
+            handshakeLimits: section.read("handshakes", default: .defaults, Listener.Handshakes.read)
         )
-        tls.rejectsUnknownNames = section.read("strict_sni", default: false) { $0.boolean() }
+        tls.rejectsUnknownSNI = section.read("strict_sni", default: false) { $0.boolean() }
         let protocols = section.field("alpn")?.list(of: "protocols", limit: maxALPNProtocols)
-        tls.protocols = (protocols ?? []).compactMap(StreamRoute.readALPNProtocol)
+        tls.alpnProtocols = (protocols ?? []).compactMap(TCPListenerRoute.readALPNProtocol)
         return tls
     }
 }
 
 extension TLSCiphers {
     /// Parses `ciphers`, which applies only to TLS 1.2.
-    fileprivate static func read(_ section: Section, minimum: MinimumTLSVersion) -> [String] {
+    fileprivate static func read(_ section: ConfigurationSection, minimumVersion minimum: MinimumTLSVersion) -> [String]
+    {
         guard let field = section.field("ciphers") else { return self.mozillaIntermediate }
         if minimum == .version13 {
-            field.fail("applies only to TLS 1.2; remove it or set minimum_version to 1.2")
+            field.reportError("applies only to TLS 1.2; remove it or set minimum_version to 1.2")
         }
         return field.list(of: "cipher suites", limit: self.allSupported.count).compactMap {
-            $0.choice(of: self.allSupported)
+            $0.keyword(oneOf: self.allSupported)
         }
     }
 }
 
 extension Listener.ClientCertificates {
     static func read(_ field: ConfigurationValue) -> Self? {
-        guard let section = Section(field, keys: ["ca", "crl", "mode", "verify_depth"]) else { return nil }
-        let mode = section.read("mode", default: "required") { $0.choice(of: ["required", "optional"]) }
-        let caField = section.required("ca", "the CA file that verifies client certificates")
-        guard let path = caField?.caFile() else { return nil }
+        guard let section = ConfigurationSection(field, keys: ["ca", "crl", "mode", "verify_depth"]) else { return nil }
+        let mode = section.read("mode", default: "required") { $0.keyword(oneOf: ["required", "optional"]) }
+        let caField = section.requiredField("ca", hintIfMissing: "the CA file that verifies client certificates")
+        guard let path = caField?.parseCAFilePath() else { return nil }
         let revocations = section.readOptional("crl") { field in
             let list = field.absolutePath(of: "a file")
             if let list { field.report.deferCheck(file: .crlFile(list, caFile: path), at: field) }
             return list
         }
-        let depth = section.readOptional("verify_depth") { $0.integer(in: .verifyDepths) }
+        let depth = section.readOptional("verify_depth") { $0.integer(in: .validVerifyDepths) }
         return Self(caFile: path, crlFile: revocations, areRequired: mode == "required", verifyDepth: depth)
     }
 }
 
 extension Listener.HSTS {
     private static let maxAgeRange = Duration.zero...Duration.seconds(10 * 365 * 86_400)
-    /// The minimum `max_age` for the browsers' preload lists.
+    /// The minimum HSTS `max_age` that browsers' preload lists require.
     private static let minMaxAgeForPreload = Duration.seconds(365 * 86_400)
 
     /// Parses the HSTS `max_age`, requiring whole seconds because a value rounded down to 0 would turn HSTS off.
     private static func readMaxAge(_ field: ConfigurationValue) -> Duration? {
         guard let age = field.duration(in: maxAgeRange) else { return nil }
         guard age.components.attoseconds == 0 else {
-            field.fail("must be whole seconds, such as 31536000s; 0s lets browsers forget the host")
+            field.reportError("must be whole seconds, such as 31536000s; 0s clears the HSTS policy")
             return nil
         }
         return age
     }
 
     static func read(_ field: ConfigurationValue) -> Self? {
-        guard let section = Section(field, keys: ["max_age", "include_subdomains", "preload"]) else { return nil }
+        guard let section = ConfigurationSection(field, keys: ["max_age", "include_subdomains", "preload"]) else {
+            return nil
+        }
         let hsts = Self(
             maxAge: section.read("max_age", default: defaults.maxAge, readMaxAge),
             includesSubdomains: section.read("include_subdomains", default: false) { $0.boolean() },
-            isPreloaded: section.read("preload", default: false) { $0.boolean() }
+            sendsPreloadDirective: section.read("preload", default: false) { $0.boolean() }
         )
-        if hsts.isPreloaded, !hsts.includesSubdomains || hsts.maxAge < minMaxAgeForPreload {
-            section.field("preload")?.fail("needs include_subdomains: true and a max_age of 8760h or more")
+        if hsts.sendsPreloadDirective, !hsts.includesSubdomains || hsts.maxAge < minMaxAgeForPreload {
+            section.field("preload")?.reportError("needs include_subdomains: true and a max_age of 8760h or more")
         }
         return hsts
     }
@@ -114,10 +126,10 @@ extension Listener.HSTS {
 
 extension Listener.Handshakes {
     static func read(_ field: ConfigurationValue) -> Self? {
-        guard let section = Section(field, keys: ["limit", "timeout"]) else { return nil }
+        guard let section = ConfigurationSection(field, keys: ["limit", "timeout"]) else { return nil }
         return Self(
-            limit: section.read("limit", default: defaults.limit) { $0.integer(in: 1...1_000_000) },
-            timeout: section.read("timeout", default: defaults.timeout) { $0.duration(in: .timeouts) }
+            maxConcurrent: section.read("limit", default: defaults.maxConcurrent) { $0.integer(in: 1...1_000_000) },
+            timeout: section.read("timeout", default: defaults.timeout) { $0.duration(in: .validTimeouts) }
         )
     }
 }
@@ -126,31 +138,31 @@ extension Pool.TLS {
     /// Reads the `tls` of a pool with these backends.
     static func read(_ field: ConfigurationValue, backends: [Pool.Backend]) -> Self? {
         let keys = ["verify", "ca", "verify_depth", "server_name", "certificate", "key", "minimum_version", "ciphers"]
-        guard let section = Section(field, keys: keys) else { return nil }
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
         var tls = Self.defaults
-        tls.verifies = section.read("verify", default: tls.verifies) { $0.boolean() }
-        tls.caFile = section.readOptional("ca") { $0.caFile() }
-        tls.verifyDepth = section.readOptional("verify_depth") { $0.integer(in: .verifyDepths) }
+        tls.verifiesCertificate = section.read("verify", default: tls.verifiesCertificate) { $0.boolean() }
+        tls.caFile = section.readOptional("ca") { $0.parseCAFilePath() }
+        tls.verifyDepth = section.readOptional("verify_depth") { $0.integer(in: .validVerifyDepths) }
         if section.field("ca") == nil {
-            section.field("verify_depth")?.fail("requires a CA file; add 'ca', or remove 'verify_depth'")
+            section.field("verify_depth")?.reportError("requires a CA file; add 'ca', or remove 'verify_depth'")
         }
         tls.usesRequestHostForSNI = section.field("server_name")?.isKeyword("${host}") == true
         if !tls.usesRequestHostForSNI { tls.serverName = section.readOptional("server_name", readServerName) }
         tls.minimumVersion = section.read("minimum_version", default: tls.minimumVersion, MinimumTLSVersion.read)
-        tls.ciphers = TLSCiphers.read(section, minimum: tls.minimumVersion)
+        tls.ciphers = TLSCiphers.read(section, minimumVersion: tls.minimumVersion)
         if let weak = tls.ciphers.first(where: { !TLSCiphers.isForwardSecret($0) }) {
-            section.field("ciphers")?.warn(
+            section.field("ciphers")?.reportWarning(
                 "\(weak) has no forward secrecy; use it only for servers that support nothing better"
             )
         }
-        tls.certificate = CertificateFiles.read(section)
-        if !tls.verifies {
-            section.field("ca")?.fail("has no effect with 'verify: false'; remove 'ca' or enable 'verify'")
+        tls.clientCertificate = CertificateFiles.read(section)
+        if !tls.verifiesCertificate {
+            section.field("ca")?.reportError("has no effect with 'verify: false'; remove 'ca' or enable 'verify'")
         }
         let unixBackend = backends.first(where: \.isUnixSocket)
-        if tls.verifies, section.field("server_name") == nil, let unixBackend {
-            field.fail(
-                "needs server_name, since \(DiagnosticText.quoted(unixBackend.name)) has neither a host name nor an IP address"
+        if tls.verifiesCertificate, section.field("server_name") == nil, let unixBackend {
+            field.reportError(
+                "needs 'server_name', since \(DiagnosticFormatter.quoted(unixBackend.name)) has no host name or IP"
             )
         }
         return tls
@@ -159,8 +171,8 @@ extension Pool.TLS {
     private static func readServerName(_ field: ConfigurationValue) -> String? {
         let expected = "a host name such as app.example"
         guard let name = field.text(expecting: expected) else { return nil }
-        guard NameSyntax.isDomain(name), ScopedAddress(v4: name) == nil else {
-            field.failExpecting(expected)
+        guard NameSyntax.isDomain(name), ScopedIPAddress(v4: name) == nil else {
+            field.reportExpected(expected)
             return nil
         }
         return name
@@ -174,18 +186,20 @@ extension CertificateFiles {
             guard let path = field.absolutePath(of: "a file with a certificate and its key") else { return nil }
             field.report.deferCheck(file: .certificate(path), at: field)
             field.report.deferCheck(file: .key(path, certificate: path), at: field)
-            return Self(certificate: path, key: path)
+            return Self(certificatePath: path, privateKeyPath: path)
         }
-        guard let section = Section(field, keys: ["certificate", "key"]),
-            section.required("certificate", "the file with the certificate and its intermediates") != nil
+        guard let section = ConfigurationSection(field, keys: ["certificate", "key"]),
+            section.requiredField("certificate", hintIfMissing: "the file with the certificate and its intermediates")
+                != nil
         else { return nil }
         return read(section)
     }
 
-    /// Reads `certificate` and `key`, which may be left out where both are in one file; nil without a certificate.
-    static func read(_ section: Section) -> Self? {
+    /// Parses `certificate` and `key`, or returns nil without a certificate; `key` may be omitted if the certificate
+    /// file also contains the private key.
+    static func read(_ section: ConfigurationSection) -> Self? {
         guard let certificate = section.field("certificate") else {
-            section.field("key")?.fail("requires 'certificate'; remove it or add a certificate")
+            section.field("key")?.reportError("requires 'certificate'; remove it or add a certificate")
             return nil
         }
         guard let path = certificate.absolutePath(of: "a file") else { return nil }
@@ -194,24 +208,24 @@ extension CertificateFiles {
         certificate.report.deferCheck(file: .certificate(path), at: certificate)
         guard let keyPath else { return nil }
         certificate.report.deferCheck(file: .key(keyPath, certificate: path), at: key ?? certificate)
-        return Self(certificate: path, key: keyPath)
+        return Self(certificatePath: path, privateKeyPath: keyPath)
     }
 }
 
 extension MinimumTLSVersion {
     static func read(_ field: ConfigurationValue) -> Self? {
-        field.choice(of: allCases.map(\.rawValue)).flatMap(Self.init)
+        field.keyword(oneOf: allCases.map(\.rawValue)).flatMap(Self.init)
     }
 }
 
 extension ClosedRange<Int> {
     /// The range of `verify_depth`, in intermediate CAs.
-    fileprivate static var verifyDepths: Self { 0...100 }
+    fileprivate static var validVerifyDepths: Self { 0...100 }
 }
 
 extension ConfigurationValue {
     /// Parses the absolute path of a CA file.
-    func caFile() -> String? {
+    func parseCAFilePath() -> String? {
         guard let path = absolutePath(of: "a file") else { return nil }
         report.deferCheck(file: .caFile(path), at: self)
         return path

@@ -1,28 +1,30 @@
 extension TracingSettings {
-    /// The maximum number of custom attributes.
-    private static let attributeLimit = 64
+    /// The maximum number of OpenTelemetry resource attributes in `traces.attributes`.
+    private static let maxAttributes = 64
 
     /// Parses the `traces` section; nil if it is `off` or has no valid collector URL.
     static func read(_ field: ConfigurationValue) -> Self? {
         if field.isOff { return nil }
-        guard let section = Section(field, keys: ["to", "sample", "headers", "ca", "attributes", "queue"]) else {
+        guard let section = ConfigurationSection(field, keys: ["to", "sample", "headers", "ca", "attributes", "queue"])
+        else {
             return nil
         }
         let purpose = "the URL of a collector, such as http://127.0.0.1:4318"
-        let url = section.required("to", purpose).flatMap(readCollectorURL)
-        var traces = Self(url: url ?? "")
-        traces.sample = section.read("sample", default: Sampling(), Sampling.read)
-        traces.headers = section.read("headers", default: []) { $0.headerLines(for: .traceExport) }
-        traces.caFile = section.readOptional("ca") { $0.caFile() }
-        traces.attributes = section.read("attributes", default: [:], readAttributes)
-        traces.queueSize = section.read("queue", default: traces.queueSize) { $0.size(in: 1 << 20...1 << 30) }
+        let url = section.requiredField("to", hintIfMissing: purpose).flatMap(readCollectorURL)
+        var traces = Self(collectorURL: url ?? "")
+        traces.sampling = section.read("sample", default: Sampling(), Sampling.read)
+        traces.exportHeaders = section.read("headers", default: []) { $0.parseHeaderLines(for: .traceExport) }
+        traces.caFile = section.readOptional("ca") { $0.parseCAFilePath() }
+        traces.resourceAttributes = section.read("attributes", default: [:], readAttributes)
+        traces.maxQueuedBytes = section.read("queue", default: traces.maxQueuedBytes) {
+            $0.byteSize(in: 1 << 20...1 << 30)
+        }
         return url == nil ? nil : traces
     }
 
     private static func readAttributes(_ field: ConfigurationValue) -> [String: String]? {
         var attributes: [String: String] = [:]
-        for entry in field.namedEntries("names and values, such as deployment.environment.name", limit: attributeLimit)
-        {
+        for entry in field.namedEntries("names and values, such as deployment.environment.name", limit: maxAttributes) {
             guard !entry.name.isEmpty, NameSyntax.isPrintable(entry.name) else {
                 entry.reportErrorAtKey("must be the name of an attribute, such as deployment.environment.name")
                 continue
@@ -34,14 +36,14 @@ extension TracingSettings {
 
     // MARK: The URL
 
-    /// Parses the collector URL, appending `/v1/traces` unless it has a traces path or a query.
+    /// Parses the OTLP collector URL, appending `/v1/traces` unless it ends in `/traces` or has a query.
     private static func readCollectorURL(_ field: ConfigurationValue) -> String? {
         let expected = "the URL of an OTLP/HTTP collector, such as http://127.0.0.1:4318"
-        guard let url = field.webURL(expecting: expected) else { return nil }
+        guard let url = field.parseHTTPURL(expecting: expected) else { return nil }
         if url.port == 4317 {
-            field.warn("4317 is the OTLP/gRPC port; OTLP/HTTP uses 4318")
+            field.reportWarning("4317 is the OTLP/gRPC port; OTLP/HTTP uses 4318")
         }
-        var path = url.target
+        var path = url.pathAndQuery
         if path.contains("?") || path.hasSuffix("/traces") { return url.text }
         while path.hasSuffix("/") { path.removeLast() }
         return "\(url.origin)\(path)/v1/traces"
@@ -49,26 +51,26 @@ extension TracingSettings {
 }
 
 extension TracingSettings.Sampling {
-    /// Parses a sampling rate, or a mapping.
+    /// Parses sampling settings, given as a rate alone or as a mapping of options.
     static func read(_ field: ConfigurationValue) -> Self? {
         var sample = Self()
         guard case .mapping = field.value else {
             sample.ratePerMillion = readSamplingRate(field)
             return sample
         }
-        guard let section = Section(field, keys: ["share", "header", "parent"]) else { return nil }
+        guard let section = ConfigurationSection(field, keys: ["share", "header", "parent"]) else { return nil }
         sample.ratePerMillion = section.readOptional("share", readSamplingRate)
-        sample.header = section.readOptional("header") { field in
+        sample.controlHeader = section.readOptional("header") { field in
             let expected = "a request header, such as x-trace"
             guard let name = field.text(expecting: expected) else { return nil }
             guard NameSyntax.isHTTPToken(name) else {
-                field.failExpecting(expected)
+                field.reportExpected(expected)
                 return nil
             }
             return name.lowercased()
         }
-        sample.followsParents = section.readOptional("parent") { field in
-            field.choice(of: ["follow", "ignore"]).map { $0 == "follow" }
+        sample.honorsTraceparent = section.readOptional("parent") { field in
+            field.keyword(oneOf: ["follow", "ignore"]).map { $0 == "follow" }
         }
         return sample
     }
@@ -76,21 +78,24 @@ extension TracingSettings.Sampling {
     private static func readSamplingRate(_ field: ConfigurationValue) -> Int? {
         let expected = "a rate of 0% to 100%, such as 10% or 0.1%"
         guard let text = field.value.scalar else {
-            field.failExpecting(expected)
+            field.reportExpected(expected)
             return nil
         }
-        guard text.hasSuffix("%"), let share = partsPerMillion(text.dropLast()), share <= 1_000_000 else {
-            let isNumber = partsPerMillion(text[...]).map { $0 <= 1_000_000 } ?? false
-            field.failExpecting(expected, remedy: isNumber ? "write \(text)% for a percentage" : nil)
+        guard text.hasSuffix("%"), let share = partsPerMillion(fromPercentage: text.dropLast()), share <= 1_000_000
+        else {
+            let isNumber = partsPerMillion(fromPercentage: text[...]).map { $0 <= 1_000_000 } ?? false
+            field.reportExpected(expected, remedy: isNumber ? "write \(text)% for a percentage" : nil)
             return nil
         }
         return share
     }
 
     /// Converts a percentage with up to four decimals to parts per million.
-    private static func partsPerMillion(_ text: Substring) -> Int? {
+    private static func partsPerMillion(fromPercentage text: Substring) -> Int? {
         let parts = text.split(separator: ".", omittingEmptySubsequences: false).map(String.init)
-        guard parts.count <= 2, let whole = Quantity.unsignedInteger(parts[0]), whole <= 1_000 else { return nil }
+        guard parts.count <= 2, let whole = QuantitySyntax.parseUnsignedInteger(parts[0]), whole <= 1_000 else {
+            return nil
+        }
         guard parts.count == 2 else { return whole * 10_000 }
         let decimals = parts[1]
         guard (1...4).contains(decimals.utf8.count), decimals.utf8.allSatisfy({ (0x30...0x39).contains($0) }) else {
@@ -103,18 +108,18 @@ extension TracingSettings.Sampling {
 
 extension Listener {
     /// Parses whether the listener's requests are traced, and how they are sampled.
-    mutating func readTraces(_ field: ConfigurationValue?) {
+    mutating func readTraceSampling(_ field: ConfigurationValue?) {
         switch field?.value.boolValue {
-        case false?: sample = nil
-        case true?: sample = TracingSettings.Sampling()
-        case nil: sample = field.flatMap(TracingSettings.Sampling.read) ?? TracingSettings.Sampling()
+        case false?: traceSampling = nil
+        case true?: traceSampling = TracingSettings.Sampling()
+        case nil: traceSampling = field.flatMap(TracingSettings.Sampling.read) ?? TracingSettings.Sampling()
         }
     }
 
     /// Returns the listener with unset sampling settings taken from `traces`; tracing is off without that section.
-    func inheritingTraceSampling(by traces: TracingSettings?) -> Self {
+    func inheritingTraceSampling(from traces: TracingSettings?) -> Self {
         var listener = self
-        listener.sample = traces.flatMap { traces in self.sample?.inheriting(traces.sample) }
+        listener.traceSampling = traces.flatMap { traces in self.traceSampling?.inheriting(traces.sampling) }
         return listener
     }
 }

@@ -1,17 +1,17 @@
 extension ConfigurationValue {
-    /// The maximum number of protocols in the list.
+    /// The maximum number of protocols in an `upgrades` list.
     private static let maxUpgradeProtocols = 16
     private static let expectedProtocolDescription = "a protocol such as websocket"
-    /// HTTP itself, and protocols that carry it: requests inside such a connection would bypass routes and limits.
-    private static let smugglingProtocols: Set<String> = ["h2c", "h2", "http", "tls"]
+    /// The protocols that `upgrades` may not list, because they can carry HTTP requests that would bypass routes and limits.
+    private static let forbiddenUpgradeProtocols: Set<String> = ["h2c", "h2", "http", "tls"]
 
-    /// Reads `upgrades`: `off`, a protocol or a list of them; in lower case.
+    /// Parses the `upgrades` setting, which is `off`, one protocol or a list, and returns the protocol names in lowercase.
     func readUpgradeProtocols() -> [String]? {
         if isOff { return [] }
         var names: [String] = []
         for field in list(of: "protocols such as websocket", limit: Self.maxUpgradeProtocols) {
             guard let name = field.readUpgradeProtocol() else { continue }
-            if names.contains(name) { field.fail("\(field.value.displayText) is listed twice; keep one") }
+            if names.contains(name) { field.reportError("\(field.value.displayText) is listed twice; keep one") }
             names.append(name)
         }
         return names
@@ -22,11 +22,11 @@ extension ConfigurationValue {
         let name = text.lowercased()
         let parts = name.split(separator: "/", omittingEmptySubsequences: false).map(String.init)
         guard parts.count <= 2, parts.allSatisfy(NameSyntax.isHTTPToken), name != "off" else {
-            failExpecting(Self.expectedProtocolDescription)
+            reportExpected(Self.expectedProtocolDescription)
             return nil
         }
-        guard !Self.smugglingProtocols.contains(parts[0]) else {
-            fail("\(name) would let requests bypass the routes; remove it")
+        guard !Self.forbiddenUpgradeProtocols.contains(parts[0]) else {
+            reportError("an upgrade to \(name) would let later requests bypass the routes; remove it")
             return nil
         }
         return name

@@ -3,11 +3,11 @@ package struct ConfigurationTree: Sendable, Equatable {
     package var value: Value
     package var location: SourceLocation
 
-    /// The content of a node.
+    /// The content of a YAML node.
     ///
     /// Each key's parser interprets plain scalars; YAML's implicit typing is never used.
     package indirect enum Value: Sendable, Equatable {
-        /// Text without quotes.
+        /// An unquoted YAML scalar.
         case plain(String)
         /// A quoted or block scalar.
         case quoted(String)
@@ -46,7 +46,7 @@ package struct ConfigurationTree: Sendable, Equatable {
 }
 
 extension ConfigurationTree {
-    /// Converts a generated setting; `location` returns the source location for a key path.
+    /// Creates a configuration tree from a generated setting; `location` returns the source location for a key path.
     package init(_ setting: Setting, at path: [String] = [], locating location: ([String]) -> SourceLocation) {
         switch setting {
         case .text(let text):

@@ -2,23 +2,23 @@
 ///
 /// It runs in linear time: aliases are not expanded, and nodes nested too deeply are skipped.
 struct YAMLComposer: ~Copyable {
-    /// The maximum nesting depth; the schema needs eight.
-    static let depthLimit = 32
-    /// The nesting depth at which parsing aborts; shallower over-nested nodes are only skipped, so later errors are
-    /// still reported.
+    /// The maximum YAML nesting depth; a valid configuration needs only eight levels.
+    static let maxNestingDepth = 32
+    /// The YAML nesting depth at which parsing aborts.
     ///
-    /// libyaml's cost per token grows with depth: 1,000 levels would take 14 s for a 1 MiB file.
-    private static let parserDepthLimit = 128
+    /// Between ``maxNestingDepth`` and this depth, nodes are skipped and parsing continues. libyaml's cost per token
+    /// grows with depth: 1,000 levels would take 14 s for a 1 MiB file.
+    private static let fatalNestingDepth = 128
 
     private var parser: YAMLParser
 
     /// The root of the single document; nil if there is none.
-    static func root(of yaml: String) throws(YAMLFailure) -> YAMLNode? {
+    static func parseRootNode(of yaml: String) throws(YAMLParseFailure) -> YAMLNode? {
         var composer = YAMLComposer(parser: try makeParser(of: yaml))
         return try composer.parseDocument()
     }
 
-    private static func makeParser(of yaml: String) throws(YAMLFailure) -> YAMLParser {
+    private static func makeParser(of yaml: String) throws(YAMLParseFailure) -> YAMLParser {
         do {
             return try YAMLParser(yaml)
         } catch {
@@ -30,7 +30,7 @@ struct YAMLComposer: ~Copyable {
         self.parser = parser
     }
 
-    private mutating func parseDocument() throws(YAMLFailure) -> YAMLNode? {
+    private mutating func parseDocument() throws(YAMLParseFailure) -> YAMLNode? {
         var root: YAMLNode?
         while true {
             let event = try nextEvent()
@@ -48,7 +48,7 @@ struct YAMLComposer: ~Copyable {
         }
     }
 
-    private mutating func nextEvent() throws(YAMLFailure) -> YAMLEvent {
+    private mutating func nextEvent() throws(YAMLParseFailure) -> YAMLEvent {
         do {
             return try parser.next()
         } catch {
@@ -56,9 +56,9 @@ struct YAMLComposer: ~Copyable {
         }
     }
 
-    private mutating func parseNode(_ event: YAMLEvent, depth: Int) throws(YAMLFailure) -> YAMLNode {
+    private mutating func parseNode(_ event: YAMLEvent, depth: Int) throws(YAMLParseFailure) -> YAMLNode {
         var node = YAMLNode(content: .tooDeep, location: event.location)
-        let isTooDeep = depth > Self.depthLimit
+        let isTooDeep = depth > Self.maxNestingDepth
         switch event.kind {
         case .alias(let name):
             node.content = .alias(name: name)
@@ -68,14 +68,14 @@ struct YAMLComposer: ~Copyable {
         case .sequenceStart(let properties):
             (node.anchor, node.tag) = (properties.anchor, properties.tag)
             if isTooDeep {
-                try skipCollection(from: depth)
+                try skipCollection(atDepth: depth)
             } else {
                 node.content = .sequence(try parseSequence(depth: depth + 1))
             }
         case .mappingStart(let properties):
             (node.anchor, node.tag) = (properties.anchor, properties.tag)
             if isTooDeep {
-                try skipCollection(from: depth)
+                try skipCollection(atDepth: depth)
             } else {
                 node.content = .mapping(try parseMapping(depth: depth + 1))
             }
@@ -85,7 +85,7 @@ struct YAMLComposer: ~Copyable {
         return node
     }
 
-    private mutating func parseSequence(depth: Int) throws(YAMLFailure) -> [YAMLNode] {
+    private mutating func parseSequence(depth: Int) throws(YAMLParseFailure) -> [YAMLNode] {
         var elements: [YAMLNode] = []
         while true {
             let event = try nextEvent()
@@ -94,7 +94,7 @@ struct YAMLComposer: ~Copyable {
         }
     }
 
-    private mutating func parseMapping(depth: Int) throws(YAMLFailure) -> [(key: YAMLNode, value: YAMLNode)] {
+    private mutating func parseMapping(depth: Int) throws(YAMLParseFailure) -> [(key: YAMLNode, value: YAMLNode)] {
         var pairs: [(key: YAMLNode, value: YAMLNode)] = []
         while true {
             let event = try nextEvent()
@@ -105,14 +105,14 @@ struct YAMLComposer: ~Copyable {
     }
 
     /// Skips the rest of the current sequence or mapping.
-    private mutating func skipCollection(from depth: Int) throws(YAMLFailure) {
+    private mutating func skipCollection(atDepth depth: Int) throws(YAMLParseFailure) {
         var level = depth
         while level >= depth {
             let event = try nextEvent()
             switch event.kind {
             case .sequenceStart, .mappingStart:
                 level += 1
-                guard level <= Self.parserDepthLimit else { throw .nesting(event.location) }
+                guard level <= Self.fatalNestingDepth else { throw .nesting(event.location) }
             case .sequenceEnd, .mappingEnd:
                 level -= 1
             case .alias, .scalar:

@@ -7,7 +7,7 @@ package struct YAMLDocument: Sendable {
     package var line: Int
 
     package indirect enum Value: Sendable {
-        /// Any scalar.
+        /// A scalar of any type, stored as a string.
         case text(String)
         case list([YAMLDocument])
         /// A mapping, in the text's order.
@@ -17,7 +17,7 @@ package struct YAMLDocument: Sendable {
     /// A key of a mapping and its value.
     package struct Entry: Sendable {
         package var key: String
-        /// The line of the key, from 1.
+        /// The 1-based line number of the key.
         package var line: Int
         package var document: YAMLDocument
 
@@ -31,7 +31,7 @@ package struct YAMLDocument: Sendable {
     /// The scalar's text; nil for a list or mapping.
     package var text: String? { if case .text(let text) = value { text } else { nil } }
 
-    /// The value of a key of a mapping; nil for anything else.
+    /// The value for `key` in a mapping; nil if the key is missing or this is not a mapping.
     package subscript(key: String) -> YAMLDocument? {
         guard case .mapping(let entries) = value else { return nil }
         return entries.first { $0.key == key }?.document
@@ -43,67 +43,71 @@ package struct YAMLDocument: Sendable {
     package static func read(_ bytes: [UInt8], file: String) throws(ConfigurationErrors) -> YAMLDocument? {
         let report = ValidationReport(file: file)
         var yaml = ""
-        do throws(SourceText.Problem) {
-            yaml = try SourceText.yaml(of: bytes)
+        do throws(YAMLSourceText.Problem) {
+            yaml = try YAMLSourceText.decodeForYAMLParser(bytes)
         } catch {
-            report.add(error.message, at: error.location)
+            report.addError(error.message, at: error.location)
         }
         var document: YAMLDocument?
         if report.errors.isEmpty {
-            do throws(YAMLFailure) {
+            do throws(YAMLParseFailure) {
                 var reader = Reader(report: report)
-                document = try YAMLComposer.root(of: yaml).map { reader.document($0) }
+                document = try YAMLComposer.parseRootNode(of: yaml).map { reader.makeDocument($0) }
             } catch {
-                YAMLSyntaxError(error, in: yaml).add(to: report, source: 0)
+                YAMLSyntaxDiagnostic(error, in: yaml).add(to: report, fileIndex: 0)
             }
         }
-        if let errors = report.finish() { throw errors }
+        if let errors = report.finalizeErrors() { throw errors }
         return document
     }
 
     /// Decodes a file leniently, replacing invalid bytes, which mostly occur in comments.
     package static func lenientlyDecodedText(of bytes: [UInt8]) -> String {
-        let text = String(decoding: TextFile.utf8(of: bytes) ?? bytes, as: UTF8.self)
-        return text.replacing(text.utf8.contains(UInt8(ascii: "\n")) ? "\r\n" : "\r", with: "\n")
+        let text = String(decoding: TextFileNormalizer.convertedToUTF8(of: bytes) ?? bytes, as: UTF8.self)
+        guard text.utf8.contains(UInt8(ascii: "\n")) else { return text.replacing("\r", with: "\n") }
+        // Also handle CR CR LF, which results from converting a file to CRLF twice.
+        return text.replacing("\r\r\n", with: "\n").replacing("\r\n", with: "\n")
     }
 
     private struct Reader {
         let report: ValidationReport
         /// Anchored values by name, each with its node count.
-        private var anchors: [String: (document: YAMLDocument, count: Int)] = [:]
+        private var valuesByAnchorName: [String: (document: YAMLDocument, count: Int)] = [:]
         /// The number of nodes so far, including alias expansions.
-        private var count = 0
+        private var nodeCount = 0
 
         init(report: ValidationReport) { self.report = report }
 
-        mutating func document(_ node: YAMLNode) -> YAMLDocument {
-            let before = count
-            count += 1
-            let document = YAMLDocument(value: value(node), line: node.location.line)
-            if let anchor = node.anchor { anchors[anchor] = (document, count - before) }
+        mutating func makeDocument(_ node: YAMLNode) -> YAMLDocument {
+            let before = nodeCount
+            nodeCount += 1
+            let document = YAMLDocument(value: makeValue(node), line: node.location.line)
+            if let anchor = node.anchor { valuesByAnchorName[anchor] = (document, nodeCount - before) }
             return document
         }
 
-        private mutating func value(_ node: YAMLNode) -> Value {
+        private mutating func makeValue(_ node: YAMLNode) -> Value {
             switch node.content {
             case .scalar(let text, _):
                 return .text(text)
             case .sequence(let elements):
-                return .list(elements.map { document($0) })
+                return .list(elements.map { makeDocument($0) })
             case .mapping(let pairs):
                 return .mapping(entries(pairs))
             case .alias(let name):
-                guard let anchored = anchors[name], count + anchored.count <= YAMLReader.aliasExpansionLimit else {
-                    report.add(
-                        "*\(DiagnosticText.sanitized(name)) is an undefined or oversized alias",
+                guard let anchored = valuesByAnchorName[name],
+                    nodeCount + anchored.count <= YAMLReader.maxAliasExpansionNodes
+                else {
+                    report.addError(
+                        "*\(DiagnosticFormatter.sanitized(name)) is an undefined or oversized alias",
                         at: node.location
                     )
                     return .text("")
                 }
-                count += anchored.count
+                nodeCount += anchored.count
                 return anchored.document.value
             case .tooDeep:
-                report.add("is nested too deeply", at: node.location)
+                report.addError("is nested too deeply", at: node.location)
                 return .text("")
             }
         }
@@ -112,10 +116,10 @@ package struct YAMLDocument: Sendable {
             var entries: [Entry] = []
             for (key, value) in pairs {
                 guard case .scalar(let name, _) = key.content else {
-                    report.add("a key must be text", at: key.location)
+                    report.addError("a key must be text", at: key.location)
                     continue
                 }
-                let document = document(value)
+                let document = makeDocument(value)
                 if name == "<<", case .mapping(let merged) = document.value {
                     entries += merged.filter { entry in !entries.contains { $0.key == entry.key } }
                 } else {

@@ -11,7 +11,7 @@ struct YAMLEvent {
         case documentEnd
         /// A YAML alias (`*name`), which refers to an anchor.
         case alias(name: String)
-        /// `isPlain` is false for quoted and block scalars.
+        /// A YAML scalar; `isPlain` is false for quoted and block scalars.
         case scalar(text: String, isPlain: Bool, properties: Properties)
         case sequenceStart(Properties)
         case sequenceEnd
@@ -22,7 +22,7 @@ struct YAMLEvent {
 
     /// A node's anchor and tag.
     struct Properties {
-        /// The name in `&name`; nil without one.
+        /// The YAML anchor name (`&name`), if any.
         var anchor: String?
         /// The resolved tag; nil if it is implicit.
         var tag: String?
@@ -30,15 +30,15 @@ struct YAMLEvent {
 }
 
 /// A syntax error from libyaml.
-struct YAMLError: Error, Equatable {
-    /// What went wrong, in libyaml's words.
+struct LibYAMLError: Error, Equatable {
+    /// The error message from libyaml.
     var problem: String
     /// The error's position, which may be one line past the end of the text.
     var location: SourceLocation
-    /// The construct being parsed and its start.
+    /// The YAML construct that was being parsed when the error occurred, and its start location.
     var context: Context?
-    /// The scalar just before the error.
-    var scalar: Scalar?
+    /// The YAML scalar that was parsed just before the error.
+    var precedingScalar: Scalar?
 
     /// The construct being parsed when an error occurred.
     struct Context: Equatable {
@@ -46,7 +46,7 @@ struct YAMLError: Error, Equatable {
         var text: String
         var location: SourceLocation
     }
-    /// A scalar's style and extent.
+    /// A YAML scalar's quoting style and source range.
     struct Scalar: Equatable {
         var isPlain: Bool
         var begin: SourceLocation

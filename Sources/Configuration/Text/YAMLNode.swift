@@ -8,22 +8,22 @@ struct YAMLNode {
     var tag: String?
 
     indirect enum Content {
-        /// `isPlain` is false for quoted and block scalars.
+        /// A YAML scalar; `isPlain` is false for quoted and block scalars.
         case scalar(text: String, isPlain: Bool)
         case sequence([YAMLNode])
         /// A mapping, in the text's order; keys may repeat.
         case mapping([(key: YAMLNode, value: YAMLNode)])
         /// A reference to an earlier anchor.
         case alias(name: String)
-        /// A node that was skipped because it exceeds ``YAMLComposer/depthLimit``.
+        /// A node that was skipped because it exceeds ``YAMLComposer/maxNestingDepth``.
         case tooDeep
     }
 }
 
 /// An error that stops YAML parsing.
-enum YAMLFailure: Error {
-    case syntax(YAMLError)
-    /// The nesting is too deep to continue parsing cheaply.
+enum YAMLParseFailure: Error {
+    case syntax(LibYAMLError)
+    /// The document is nested so deeply that parsing the rest would be too slow.
     case nesting(SourceLocation)
     case secondDocument(SourceLocation)
 }

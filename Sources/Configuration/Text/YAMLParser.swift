@@ -6,44 +6,44 @@ import CYAML
 /// value.
 struct YAMLParser: ~Copyable {
     private let parser: UnsafeMutablePointer<yaml_parser_t>
-    private let text: UnsafeMutableBufferPointer<UInt8>
+    private let inputBuffer: UnsafeMutableBufferPointer<UInt8>
     /// The last non-empty scalar; reset by any non-scalar event.
-    private var scalar: YAMLError.Scalar?
+    private var lastScalar: LibYAMLError.Scalar?
 
     /// Creates a parser, throwing if memory runs out.
-    init(_ yaml: String) throws(YAMLError) {
+    init(_ yaml: String) throws(LibYAMLError) {
         parser = .allocate(capacity: 1)
         parser.initialize(to: yaml_parser_t())
-        text = .allocate(capacity: yaml.utf8.count)
-        _ = text.initialize(from: yaml.utf8)
+        inputBuffer = .allocate(capacity: yaml.utf8.count)
+        _ = inputBuffer.initialize(from: yaml.utf8)
         // A failed initialization leaves the parser zeroed, which is safe for deinit to delete.
         guard yaml_parser_initialize(parser) == 1 else { throw Self.error(of: parser) }
         yaml_parser_set_encoding(parser, YAML_UTF8_ENCODING)
-        yaml_parser_set_input_string(parser, text.baseAddress, text.count)
+        yaml_parser_set_input_string(parser, inputBuffer.baseAddress, inputBuffer.count)
     }
 
     deinit {
         yaml_parser_delete(parser)
         parser.deinitialize(count: 1)
         parser.deallocate()
-        text.deallocate()
+        inputBuffer.deallocate()
     }
 
     /// Returns the next event, repeating `streamEnd` at the end.
     ///
     /// After a syntax error, every call throws that error.
-    mutating func next() throws(YAMLError) -> YAMLEvent {
+    mutating func next() throws(LibYAMLError) -> YAMLEvent {
         var event = yaml_event_t()
         // Also frees a partly built event after an error.
         defer { yaml_event_delete(&event) }
         guard parser.pointee.error == YAML_NO_ERROR, yaml_parser_parse(parser, &event) == 1 else {
             var error = Self.error(of: parser)
-            error.scalar = self.scalar
+            error.precedingScalar = self.lastScalar
             throw error
         }
         let isEmpty = event.start_mark.index == event.end_mark.index
         if event.type != YAML_SCALAR_EVENT || !isEmpty {
-            self.scalar = event.type == YAML_SCALAR_EVENT ? YAMLError.Scalar(event) : nil
+            self.lastScalar = event.type == YAML_SCALAR_EVENT ? LibYAMLError.Scalar(event) : nil
         }
         return YAMLEvent(kind: Self.kind(of: event), location: SourceLocation(event.start_mark))
     }
@@ -59,7 +59,7 @@ struct YAMLParser: ~Copyable {
         case YAML_ALIAS_EVENT:
             return .alias(name: string(event.data.alias.anchor) ?? "")
         case YAML_SCALAR_EVENT:
-            return scalar(event.data.scalar)
+            return scalarEventKind(event.data.scalar)
         case YAML_SEQUENCE_START_EVENT:
             let start = event.data.sequence_start
             return .sequenceStart(properties(anchor: start.anchor, tag: start.tag, isImplicit: start.implicit == 1))
@@ -76,7 +76,9 @@ struct YAMLParser: ~Copyable {
         }
     }
 
-    private static func scalar(_ scalar: yaml_event_s.__Unnamed_union_data.__Unnamed_struct_scalar) -> YAMLEvent.Kind {
+    private static func scalarEventKind(_ scalar: yaml_event_s.__Unnamed_union_data.__Unnamed_struct_scalar)
+        -> YAMLEvent.Kind
+    {
         .scalar(
             // Use the length, since the scalar may contain NULs.
             text: String(decoding: UnsafeBufferPointer(start: scalar.value, count: scalar.length), as: UTF8.self),
@@ -102,23 +104,23 @@ struct YAMLParser: ~Copyable {
         pointer.map { String(cString: $0) }
     }
 
-    private static func error(of parser: UnsafePointer<yaml_parser_t>) -> YAMLError {
+    private static func error(of parser: UnsafePointer<yaml_parser_t>) -> LibYAMLError {
         let state = parser.pointee
         guard state.error == YAML_SCANNER_ERROR || state.error == YAML_PARSER_ERROR else {
-            // Memory and encoding errors have no location; the latter are caught earlier.
-            return YAMLError(problem: "", location: SourceLocation(line: 1, column: 1))
+            // libyaml gives no line or column for out-of-memory and encoding errors, so report the start of the file.
+            return LibYAMLError(problem: "", location: SourceLocation(line: 1, column: 1))
         }
-        return YAMLError(
+        return LibYAMLError(
             problem: state.problem.map { String(cString: $0) } ?? "",
             location: SourceLocation(state.problem_mark),
             context: state.context.map { text in
-                YAMLError.Context(text: String(cString: text), location: SourceLocation(state.context_mark))
+                LibYAMLError.Context(text: String(cString: text), location: SourceLocation(state.context_mark))
             }
         )
     }
 }
 
-extension YAMLError.Scalar {
+extension LibYAMLError.Scalar {
     fileprivate init(_ event: yaml_event_t) {
         self.init(
             isPlain: event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE,

@@ -1,4 +1,4 @@
-// Duplicate keys and merge keys (`<<: *name`) in mappings.
+// Handles duplicate keys and merge keys (`<<: *name`) in YAML mappings.
 
 extension YAMLReader {
     /// A mapping entry before merge keys are applied.
@@ -16,7 +16,11 @@ extension YAMLReader {
         // Read in source order, since an alias may refer to any earlier anchor.
         for (key, value) in pairs {
             let name = keyString(of: key, path: path, depth: depth)
-            let tree = tree(value, path: name.map { DiagnosticText.keyPath(path, key: $0) } ?? path, depth: depth)
+            let tree = makeTree(
+                value,
+                path: name.map { DiagnosticFormatter.keyPath(path, appending: $0) } ?? path,
+                depth: depth
+            )
             guard let name else { continue }
             let entry = ConfigurationTree.Entry(key: name, keyLocation: sourceLocation(of: key), tree: tree)
             written.append(RawEntry(key: entry, isMergeKey: Self.isMergeKey(key, value)))
@@ -24,24 +28,24 @@ extension YAMLReader {
         let last = Dictionary(written.indices.map { (written[$0].key.key, $0) }, uniquingKeysWith: max)
         var entries: [ConfigurationTree.Entry] = []
         var merged: Set<String> = []
-        for (index, one) in written.enumerated() {
-            if let other = last[one.key.key], other != index {
-                reportDuplicate(one, line: written[other].key.keyLocation.line, path: path)
-            } else if one.isMergeKey {
+        for (index, rawEntry) in written.enumerated() {
+            if let other = last[rawEntry.key.key], other != index {
+                reportDuplicateKey(rawEntry, repeatedOnLine: written[other].key.keyLocation.line, path: path)
+            } else if rawEntry.isMergeKey {
                 // Explicit entries take precedence over merged ones (`<<`), and earlier merges over later ones.
-                entries += self.entriesToMerge(one.key.tree, path: path)
+                entries += self.entriesToMerge(rawEntry.key.tree, path: path)
                     .filter { last[$0.key] == nil && merged.insert($0.key).inserted }
             } else {
-                entries.append(one.key)
+                entries.append(rawEntry.key)
             }
         }
         return entries
     }
 
-    private func reportDuplicate(_ one: RawEntry, line: Int, path: String) {
-        let remedy = one.isMergeKey ? "write one list, such as <<: [*one, *two]" : "keep one"
-        let path = DiagnosticText.keyPath(path, key: one.key.key)
-        report.add("the key appears again on line \(line); \(remedy)", path: path, at: one.key.keyLocation)
+    private func reportDuplicateKey(_ rawEntry: RawEntry, repeatedOnLine line: Int, path: String) {
+        let remedy = rawEntry.isMergeKey ? "write one list, such as <<: [*one, *two]" : "keep one"
+        let path = DiagnosticFormatter.keyPath(path, appending: rawEntry.key.key)
+        report.addError("the key appears again on line \(line); \(remedy)", path: path, at: rawEntry.key.keyLocation)
     }
 
     /// Whether a key is a merge key.
@@ -56,7 +60,7 @@ extension YAMLReader {
         }
     }
 
-    /// The entries of a mapping, or of all mappings of a list.
+    /// Returns the entries that a merge key (`<<`) adds from a mapping or a list of mappings.
     private func entriesToMerge(_ tree: ConfigurationTree, path: String) -> [ConfigurationTree.Entry] {
         switch tree.value {
         case .mapping(let entries): return entries
@@ -71,20 +75,20 @@ extension YAMLReader {
     }
 
     private func reportInvalidMerge(_ tree: ConfigurationTree, path: String) -> [ConfigurationTree.Entry] {
-        let path = DiagnosticText.keyPath(path, key: "<<")
-        report.add("must refer to a mapping, got \(tree.value.displayText)", path: path, at: tree.location)
+        let path = DiagnosticFormatter.keyPath(path, appending: "<<")
+        report.addError("must refer to a mapping, got \(tree.value.displayText)", path: path, at: tree.location)
         return []
     }
 
     /// The text of a key; reports an error and returns nil for a non-scalar.
     private mutating func keyString(of key: YAMLNode, path: String, depth: Int) -> String? {
         if case .scalar(let text, _) = key.content, key.anchor == nil, key.tag == nil { return text }
-        let key = tree(key, path: path, depth: depth)
+        let key = makeTree(key, path: path, depth: depth)
         switch key.value {
         case .plain(let name), .quoted(let name):
             return name
         case .list, .mapping, .secret:
-            report.add("a key must be text, got \(key.value.displayText)", path: path, at: key.location)
+            report.addError("a key must be text, got \(key.value.displayText)", path: path, at: key.location)
             return nil
         case .invalid:
             return nil

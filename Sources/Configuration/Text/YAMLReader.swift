@@ -3,67 +3,72 @@
 /// There is no implicit typing: `on`, `010` and `1:30` stay strings.
 struct YAMLReader {
     /// The maximum number of nodes that aliases may expand to per file, which prevents "billion laughs" attacks.
-    static let aliasExpansionLimit = 100_000
+    static let maxAliasExpansionNodes = 100_000
 
     let report: ValidationReport
-    private let source: Int
+    private let fileIndex: Int
     private let expander: VariableExpander
     /// Anchored values by name.
-    private var anchors: [String: AnchoredValue] = [:]
+    private var valuesByAnchorName: [String: AnchoredValue] = [:]
     /// The number of nodes that aliases have expanded to so far.
     private var expandedNodeCount = 0
 
     /// A value with an anchor.
     private struct AnchoredValue {
         var value: ConfigurationTree.Value
-        /// The number of nodes, including this one.
+        /// The number of YAML nodes in this subtree, including its root.
         var nodeCount: Int
-        /// The nesting depth, including this node.
+        /// The nesting depth of this YAML subtree, including its root.
         var nestingDepth: Int
     }
 
-    /// Parses a file; reports an error and returns nil on failure.
+    /// Parses a configuration file; reports an error and returns nil on failure.
     ///
-    /// `source` is the file's index in the report, and `expander` substitutes `${env:NAME}` and `${file:PATH}`.
-    static func tree(
+    /// `fileIndex` identifies the file in the validation report, and `expander` substitutes `${env:NAME}` and
+    /// `${file:PATH}`.
+    static func makeTree(
         of yaml: String,
         report: ValidationReport,
-        source: Int = 0,
-        expander: VariableExpander = VariableExpander(environment: EmptyConfigurationEnvironment(), directory: "")
+        fileIndex: Int = 0,
+        expander: VariableExpander = VariableExpander(environment: EmptyConfigurationEnvironment(), baseDirectory: "")
     ) -> ConfigurationTree? {
-        do throws(YAMLFailure) {
-            guard let root = try YAMLComposer.root(of: yaml) else {
-                // An included file may have nothing but comments.
-                if source > 0 {
+        do throws(YAMLParseFailure) {
+            guard let root = try YAMLComposer.parseRootNode(of: yaml) else {
+                // An included file may be empty or contain only comments, unlike the main file.
+                if fileIndex > 0 {
                     return ConfigurationTree(value: .mapping([]), location: SourceLocation(line: 1, column: 1))
                 }
-                report.add("is empty; it needs at least listeners and pools")
+                report.addError("is empty; a configuration needs at least 'listeners' and 'pools'")
                 return nil
             }
-            var reader = YAMLReader(report: report, source: source, expander: expander)
-            return reader.tree(root, path: "", depth: 1)
+            var reader = YAMLReader(report: report, fileIndex: fileIndex, expander: expander)
+            return reader.makeTree(root, path: "", depth: 1)
         } catch {
-            YAMLSyntaxError(error, in: yaml).add(to: report, source: source)
+            YAMLSyntaxDiagnostic(error, in: yaml).add(to: report, fileIndex: fileIndex)
             return nil
         }
     }
 
-    private init(report: ValidationReport, source: Int, expander: VariableExpander) {
+    private init(report: ValidationReport, fileIndex: Int, expander: VariableExpander) {
         self.report = report
-        self.source = source
+        self.fileIndex = fileIndex
         self.expander = expander
     }
 
     /// Converts the node at a key path, `depth` levels below the root.
-    mutating func tree(_ node: YAMLNode, path: String, depth: Int) -> ConfigurationTree {
+    mutating func makeTree(_ node: YAMLNode, path: String, depth: Int) -> ConfigurationTree {
         let value: ConfigurationTree.Value
         if case .alias(let name) = node.content {
-            value = self.value(named: name, path: path, at: sourceLocation(of: node), depth: depth)
+            value = self.resolveAlias(named: name, path: path, at: sourceLocation(of: node), depth: depth)
         } else {
-            value = self.value(node, path: path, depth: depth)
+            value = self.makeValue(from: node, path: path, depth: depth)
         }
         if let anchor = node.anchor {
-            anchors[anchor] = AnchoredValue(value: value, nodeCount: value.nodeCount, nestingDepth: value.nestingDepth)
+            valuesByAnchorName[anchor] = AnchoredValue(
+                value: value,
+                nodeCount: value.nodeCount,
+                nestingDepth: value.nestingDepth
+            )
         }
         return ConfigurationTree(value: value, location: sourceLocation(of: node))
     }
@@ -71,11 +76,11 @@ struct YAMLReader {
     /// A node's location, including the file index.
     func sourceLocation(of node: YAMLNode) -> SourceLocation {
         var location = node.location
-        location.fileIndex = source
+        location.fileIndex = fileIndex
         return location
     }
 
-    private mutating func value(_ node: YAMLNode, path: String, depth: Int) -> ConfigurationTree.Value {
+    private mutating func makeValue(from node: YAMLNode, path: String, depth: Int) -> ConfigurationTree.Value {
         switch node.content {
         case .tooDeep, .alias:
             reportTooDeep(path: path, at: sourceLocation(of: node))
@@ -85,7 +90,7 @@ struct YAMLReader {
             if isPlain { warnOfCurlyQuotes(of: text, path: path, at: sourceLocation(of: node)) }
             return expander.expandedValue(
                 of: text,
-                isPlain: isPlain,
+                isPlainScalar: isPlain,
                 path: path,
                 at: sourceLocation(of: node),
                 report: report
@@ -94,7 +99,7 @@ struct YAMLReader {
             guard hasSupportedTag(node, path: path) else { return .invalid }
             var trees: [ConfigurationTree] = []
             for (index, element) in elements.enumerated() {
-                trees.append(tree(element, path: "\(path)[\(index)]", depth: depth + 1))
+                trees.append(makeTree(element, path: "\(path)[\(index)]", depth: depth + 1))
             }
             return .list(trees)
         case .mapping(let pairs):
@@ -104,27 +109,31 @@ struct YAMLReader {
     }
 
     /// Resolves an alias.
-    private mutating func value(named name: String, path: String, at location: SourceLocation, depth: Int)
+    private mutating func resolveAlias(named name: String, path: String, at location: SourceLocation, depth: Int)
         -> ConfigurationTree.Value
     {
-        guard let anchored = anchors[name] else {
-            report.add(
-                "no earlier anchor is named &\(DiagnosticText.sanitized(name)); put text that begins with * in quotes",
+        guard let anchored = valuesByAnchorName[name] else {
+            report.addError(
+                "no earlier anchor is named &\(DiagnosticFormatter.sanitized(name)); put text that begins with * in quotes",
                 path: path,
                 at: location
             )
             return .invalid
         }
-        guard depth + anchored.nestingDepth - 1 <= YAMLComposer.depthLimit else {
+        guard depth + anchored.nestingDepth - 1 <= YAMLComposer.maxNestingDepth else {
             reportTooDeep(path: path, at: location)
             return .invalid
         }
-        let isFirstBeyond = expandedNodeCount <= Self.aliasExpansionLimit
+        let isFirstBeyond = expandedNodeCount <= Self.maxAliasExpansionNodes
         expandedNodeCount += anchored.nodeCount
-        guard expandedNodeCount <= Self.aliasExpansionLimit else {
+        guard expandedNodeCount <= Self.maxAliasExpansionNodes else {
             if isFirstBeyond {
-                let limit = Self.aliasExpansionLimit
-                report.add("aliases expand to more than \(limit) values; use fewer", path: path, at: location)
+                let limit = Self.maxAliasExpansionNodes
+                report.addError(
+                    "aliases expand to more than \(limit) values; use fewer aliases",
+                    path: path,
+                    at: location
+                )
             }
             return .invalid
         }
@@ -132,25 +141,30 @@ struct YAMLReader {
     }
 
     private func reportTooDeep(path: String, at location: SourceLocation) {
-        report.add("is nested too deeply; the limit is \(YAMLComposer.depthLimit) levels", path: path, at: location)
+        report.addError(
+            "is nested too deeply; the limit is \(YAMLComposer.maxNestingDepth) levels",
+            path: path,
+            at: location
+        )
     }
 
     /// Warns of a scalar in curly quotes, which YAML treats as part of the text.
     private func warnOfCurlyQuotes(of text: String, path: String, at location: SourceLocation) {
         guard let first = text.unicodeScalars.first, let last = text.unicodeScalars.last,
-            HiddenCharacters.isCurlyQuote(first), HiddenCharacters.isCurlyQuote(last)
+            InvisibleCharacterChecker.isCurlyQuote(first), InvisibleCharacterChecker.isCurlyQuote(last)
         else { return }
         report.warnUnlessErrors("the curly quotes are part of the value; use \" to quote it", path: path, at: location)
     }
 
-    /// Rejects tags, which would reintroduce YAML typing, except for the redundant `str`, `seq` and `map`.
+    /// Reports an error for any YAML tag except `str`, `seq` and `map`, because the reader treats all scalars as
+    /// strings.
     private func hasSupportedTag(_ node: YAMLNode, path: String) -> Bool {
         switch node.tag {
         case nil, "tag:yaml.org,2002:str", "tag:yaml.org,2002:seq", "tag:yaml.org,2002:map":
             return true
         case let tag?:
-            report.add(
-                "tags are not supported; remove \(DiagnosticText.quoted(tag))",
+            report.addError(
+                "tags are not supported; remove \(DiagnosticFormatter.quoted(tag))",
                 path: path,
                 at: sourceLocation(of: node)
             )
@@ -160,7 +174,7 @@ struct YAMLReader {
 }
 
 extension ConfigurationTree.Value {
-    /// The number of nodes, including this one.
+    /// The number of YAML nodes in this subtree, including its root.
     fileprivate var nodeCount: Int {
         switch self {
         case .plain, .quoted, .secret, .invalid: 1
@@ -169,7 +183,7 @@ extension ConfigurationTree.Value {
         }
     }
 
-    /// The nesting depth, including this node.
+    /// The nesting depth of this YAML subtree, including its root.
     fileprivate var nestingDepth: Int {
         switch self {
         case .plain, .quoted, .secret, .invalid: 1

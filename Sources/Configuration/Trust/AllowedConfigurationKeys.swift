@@ -4,13 +4,14 @@
 /// `docs/security.md` before you add it.
 package enum AllowedConfigurationKeys {
     /// The keys of an `apus.backend.KEY` label; the address always comes from the container engine.
-    package static let backendLabels: Set<String> = ["weight", "max_connections", "zone", "backup", "name"]
+    package static let forBackendLabels: Set<String> = ["weight", "max_connections", "zone", "backup", "name"]
 
     /// The keys that the ingress controller's ConfigMap may set.
-    static let controllerConfigMap: Set<String> = keyPaths(in: "listeners: accept_proxy trusted_proxies")
+    static let forControllerConfigMap: Set<String> = keyPaths(in: "listeners: accept_proxy trusted_proxies")
 
-    /// The keys for container labels and Kubernetes objects: none reads a local file, fetches a URL or affects the whole node.
-    static let tenant: Set<String> = keyPaths(
+    /// The configuration keys that container labels and Kubernetes objects may set: none reads a local file, fetches a
+    /// URL or affects the whole node.
+    static let forTenants: Set<String> = keyPaths(
         in: """
             listeners.routes: error_pages intercept_errors pool request_id traces upgrades
             listeners.routes.basic_auth: realm user_header users
@@ -33,7 +34,7 @@ package enum AllowedConfigurationKeys {
             listeners.routes.rate_limit.key: cookie header
             listeners.routes.redirect: host path path_prefix port scheme status strip_query
             listeners.routes.redirect.query: remove set
-            listeners.routes.request_headers: add remove set
+            listeners.routes.request_headers: add remove remove_variants set
             listeners.routes.respond: body headers status
             listeners.routes.response_headers: add remove set
             listeners.routes.response_rules: expires status
@@ -46,7 +47,7 @@ package enum AllowedConfigurationKeys {
             listeners.routes.rewrite.query: remove set
             listeners.routes.rewrite_back: cookie_domains cookie_paths locations
             listeners.routes.split_key: cookie header
-            listeners.routes.timeouts: body idle request response tunnel
+            listeners.routes.timeouts: attempt body idle request response tunnel
             pools: abort_on_close algorithm concurrent_streams drain_deadline keepalive max_connections on_down
             pools: hash_balance_factor panic_threshold protocol request_buffering send_proxy
             pools.backends: address addresses backup max_connections name weight zone
@@ -68,15 +69,15 @@ package enum AllowedConfigurationKeys {
     )
 
     /// The keys that a rollout may set: none runs a program or controls the host, the cluster or the admin API.
-    static let rollout: Set<String> = tenant.union(rolloutOnly).union(layer4)
+    static let forRollouts: Set<String> = forTenants.union(forRolloutsOnly).union(forLayer4Listeners)
 
     /// The keys that exist only on TCP and UDP listeners.
-    static let layer4: Set<String> = [
+    static let forLayer4Listeners: Set<String> = [
         "listeners.client_limit.sessions", "listeners.rate_limit.connections", "listeners.rate_limit.sessions",
         "listeners.routes.match.alpn", "listeners.routes.match.sni", "listeners.routes.match.tls",
     ]
 
-    private static let rolloutOnly: Set<String> = keyPaths(
+    private static let forRolloutsOnly: Set<String> = keyPaths(
         in: """
             : include
             certificates: chain challenge email profile

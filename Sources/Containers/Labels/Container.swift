@@ -1,4 +1,4 @@
-/// A container as its engine lists it.
+/// A container as reported by the Docker-compatible engine.
 package struct Container: Sendable, Equatable {
     package struct Network: Sendable, Equatable {
         package var name: String
@@ -17,7 +17,7 @@ package struct Container: Sendable, Equatable {
     package var labels: [String: String]
     package var networks: [Network]
     /// The exposed TCP ports, in ascending order.
-    package var ports: [Int]
+    package var exposedTCPPorts: [Int]
     /// Whether the container is running and passes its health check, if it has one.
     package var isReady: Bool
     /// The creation time in Unix seconds.
@@ -27,14 +27,14 @@ package struct Container: Sendable, Equatable {
         name: String,
         labels: [String: String],
         networks: [Network],
-        ports: [Int],
+        exposedTCPPorts: [Int],
         isReady: Bool,
         creationTime: Int
     ) {
         self.name = name
         self.labels = labels
         self.networks = networks
-        self.ports = ports
+        self.exposedTCPPorts = exposedTCPPorts
         self.isReady = isReady
         self.creationTime = creationTime
     }
@@ -53,5 +53,5 @@ extension Container {
     var isComposeOneOff: Bool { labels["com.docker.compose.oneoff"]?.lowercased() == "true" }
 
     /// The container's display name in error messages.
-    var origin: String { "container \(name)" }
+    var displayName: String { "container \(name)" }
 }

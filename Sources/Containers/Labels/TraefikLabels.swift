@@ -5,7 +5,8 @@ struct TraefikLabels {
     /// One label of a router, service or middleware.
     struct Option {
         var label: String
-        /// The lowercase key after the object's name: `loadbalancer.server.port`.
+        /// The lowercase part of a Traefik label after the router, service or middleware name, such as
+        /// `loadbalancer.server.port`.
         var key: String
         var value: String
 
@@ -14,16 +15,16 @@ struct TraefikLabels {
         var subkey: String { String(key.dropFirst(firstKeyComponent.count + 1)) }
         var isTrue: Bool { ["true", "t", "1"].contains(value.lowercased()) }
         /// The value as a duration; a bare number means seconds.
-        var duration: String { Quantity.unsignedInteger(value) == nil ? value : "\(value)s" }
+        var duration: String { QuantitySyntax.parseUnsignedInteger(value) == nil ? value : "\(value)s" }
     }
 
-    /// Options by lowercase object name.
+    /// Traefik options, keyed by the lowercase name of their router, service or middleware.
     typealias OptionsByName = [String: [Option]]
 
     private(set) var routers: OptionsByName = [:]
     private(set) var services: OptionsByName = [:]
     private(set) var middlewares: OptionsByName = [:]
-    /// TCP and UDP labels.
+    /// The names of Traefik's TCP and UDP labels, which Apus does not support.
     private(set) var nonHTTPLabels: [String] = []
 
     init(_ labels: [String: String]) {
@@ -41,17 +42,18 @@ struct TraefikLabels {
         }
     }
 
-    /// One label of each middleware that `others` defines with different options.
-    func labelsOfMiddlewares(conflictingWith others: OptionsByName) -> [String] {
+    /// Finds the Traefik middlewares that `otherMiddlewares` defines differently, and returns one label of each for error messages.
+    func labelsOfMiddlewares(conflictingWith otherMiddlewares: OptionsByName) -> [String] {
         func definition(_ options: [Option]) -> Set<[String]> { Set(options.map { [$0.key, $0.value] }) }
-        return middlewares.filter { definition($1) != definition(others[$0] ?? $1) }.map { $1[0].label }.sorted()
+        return middlewares.filter { definition($1) != definition(otherMiddlewares[$0] ?? $1) }.map { $1[0].label }
+            .sorted()
     }
 
     /// The middlewares of all containers, which any router may use unless its own container defines the name.
     ///
     /// If names conflict, an enabled container wins, then the older one.
     static func middlewares(of containers: [Container]) -> OptionsByName {
-        let ranked = containers.map { (rank: ($0.traefikEnableRank, $0.creationTime), labels: $0.labels) }
+        let ranked = containers.map { (rank: ($0.traefikMiddlewareConflictRank, $0.creationTime), labels: $0.labels) }
         return ranked.sorted { $0.rank < $1.rank }.reduce(into: [:]) { all, container in
             all.merge(Self(container.labels).middlewares) { first, _ in first }
         }

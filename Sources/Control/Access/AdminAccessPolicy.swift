@@ -7,10 +7,10 @@ import NIOHTTP1
 /// any web page in a local browser, including through DNS rebinding. Browser requests are therefore checked by their
 /// `Host` header, and commands also by their `Origin` header.
 struct AdminAccessPolicy: Sendable {
-    private typealias Rejection = RouteTable.Rejection
+    private typealias Rejection = ControlServerRouter.Rejection
 
     private let isUnixSocket: Bool
-    private let access: Configuration.AdminAccess
+    private let accessSettings: Configuration.AdminAccess
     /// The bearer tokens from `admin.token_file`, or nil if this address requires none.
     private let tokens: AdminTokens?
     /// The tokens that authorize rollouts.
@@ -23,42 +23,43 @@ struct AdminAccessPolicy: Sendable {
     /// A Unix socket requires no token.
     init(
         at endpoint: Endpoint,
-        access: Configuration.AdminAccess,
+        accessSettings: Configuration.AdminAccess,
         tokens: AdminTokens?,
         rolloutTokens: AdminTokens? = nil
     ) {
         self.rolloutTokens = rolloutTokens
         isUnixSocket = if case .unix = endpoint { true } else { false }
-        self.access = access
+        self.accessSettings = accessSettings
         self.tokens = isUnixSocket ? nil : tokens
     }
 
-    /// The reason commands are rejected at this address.
-    ///
-    /// Nil if clients that may read reports may also drain backends and set weights.
+    /// Why this admin address rejects commands that change state, such as draining a backend; nil if it accepts them.
     var commandRejectionReason: String? {
-        guard !isUnixSocket, access.commands == .socket else { return nil }
+        guard !isUnixSocket, accessSettings.commandPolicy == .socket else { return nil }
         return "commands are only accepted on a Unix socket, see admin.commands"
     }
 
-    /// Whether callers are authenticated, by socket permissions or a token, and so may see client data.
-    var allowsClientData: Bool { isUnixSocket || tokens != nil }
+    /// Whether callers may see client IP addresses and request paths, which requires a Unix socket or a token.
+    var mayRevealClientData: Bool { isUnixSocket || tokens != nil }
 
-    /// Throws if the request is not allowed.
-    ///
-    /// `use` is the access level of its route.
-    func check(_ request: ControlRequest, _ use: RouteTable.AccessLevel) throws(RouteTable.Rejection) {
-        let isCommand = use == .command || use == .legacyCommand
-        if isFromBrowser(request) { try checkBrowser(request, isCommand: isCommand) }
+    /// Throws if the caller may not use a route with the given access level.
+    func authorize(_ request: ControlRequest, for accessLevel: ControlServerRouter.AccessLevel)
+        throws(ControlServerRouter.Rejection)
+    {
+        let isCommand = accessLevel == .command || accessLevel == .legacyCommand
+        if isFromBrowser(request) { try authorizeBrowserRequest(request, isCommand: isCommand) }
         guard !isUnixSocket else { return }
-        guard use != .rollout else { return try checkRollout(request) }
+        guard accessLevel != .rollout else { return try authorizeRollout(request) }
         if isCommand, let commandRejectionReason { throw Rejection(.forbidden, commandRejectionReason) }
         if let tokens {
-            guard use == .probe || use == .dashboardAsset || tokens.accepts(request.headers["Authorization"]) else {
+            guard
+                accessLevel == .probe || accessLevel == .dashboardAsset
+                    || tokens.accepts(authorizationHeaders: request.headers["Authorization"])
+            else {
                 let message = "a token from this node's admin.token_file is required; pass it with --token-file"
                 throw Rejection(.unauthorized, message, headers: ["WWW-Authenticate": "Bearer realm=\"apus\""])
             }
-        } else if use == .command || use == .clientData {
+        } else if accessLevel == .command || accessLevel == .clientData {
             throw Rejection(
                 .forbidden,
                 "this \(isCommand ? "command" : "report") requires a Unix socket or a token: add a socket such as unix:/run/apus/admin.sock to "
@@ -67,14 +68,14 @@ struct AdminAccessPolicy: Sendable {
         }
     }
 
-    private func checkRollout(_ request: ControlRequest) throws(RouteTable.Rejection) {
+    private func authorizeRollout(_ request: ControlRequest) throws(ControlServerRouter.Rejection) {
         guard let rolloutTokens else {
             throw Rejection(
                 .forbidden,
                 "rollouts require a Unix socket or a rollout token: set rollout.token_file"
             )
         }
-        guard rolloutTokens.accepts(request.headers["Authorization"]) else {
+        guard rolloutTokens.accepts(authorizationHeaders: request.headers["Authorization"]) else {
             let message = "a token from this node's rollout.token_file is required; pass it with --token-file"
             throw Rejection(.unauthorized, message, headers: ["WWW-Authenticate": "Bearer realm=\"apus rollouts\""])
         }
@@ -82,9 +83,9 @@ struct AdminAccessPolicy: Sendable {
 
     // MARK: Browsers
 
-    /// Whether a browser sent the request.
+    /// Whether the request has headers that identify a browser.
     ///
-    /// Scripts can neither set nor omit these headers (Fetch, "forbidden request-header").
+    /// Web pages can neither set nor remove these headers (Fetch, "forbidden request-header").
     private func isFromBrowser(_ request: ControlRequest) -> Bool {
         request.headers.contains { header in
             let name = header.name.lowercased()
@@ -92,9 +93,11 @@ struct AdminAccessPolicy: Sendable {
         }
     }
 
-    private func checkBrowser(_ request: ControlRequest, isCommand: Bool) throws(RouteTable.Rejection) {
+    private func authorizeBrowserRequest(_ request: ControlRequest, isCommand: Bool) throws(ControlServerRouter
+        .Rejection)
+    {
         let hosts = request.headers["Host"]
-        guard hosts.count == 1, let host = hosts.first, isTrusted(host) else {
+        guard hosts.count == 1, let host = hosts.first, isTrusted(host: host) else {
             throw Rejection(
                 .forbidden,
                 "browsers must use an IP address, localhost or a name in admin.hosts, not "
@@ -103,36 +106,38 @@ struct AdminAccessPolicy: Sendable {
         }
         guard isCommand else { return }
         let origins = request.headers["Origin"]
-        guard origins.count == 1, let origin = origins.first, isTrusted(origin: origin, at: host) else {
+        guard origins.count == 1, let origin = origins.first, isTrusted(origin: origin, requestHost: host) else {
             throw Rejection(.forbidden, "cross-origin commands are not allowed; list trusted hosts in admin.hosts")
         }
     }
 
     /// Whether the origin matches the request's `Host` or a name in `admin.hosts`.
-    private func isTrusted(origin: String, at host: String) -> Bool {
+    private func isTrusted(origin: String, requestHost host: String) -> Bool {
         guard let scheme = ["http://", "https://"].first(where: { origin.hasPrefix($0) }) else { return false }
         let authority = origin.dropFirst(scheme.count).lowercased()
-        return authority == host.lowercased() || Self.hostName(in: authority).map { access.hosts.contains($0) } ?? false
+        return authority == host.lowercased()
+            || Self.hostName(inAuthority: authority).map { accessSettings.allowedHostNames.contains($0) } ?? false
     }
 
     /// Whether the host is safe from DNS rebinding: an IP address, `localhost` or a name in `admin.hosts`.
-    private func isTrusted(_ host: String) -> Bool {
-        Self.isIPOrLocalhost(host) || Self.hostName(in: host).map { access.hosts.contains($0) } ?? false
+    private func isTrusted(host: String) -> Bool {
+        Self.isIPOrLocalhost(host)
+            || Self.hostName(inAuthority: host).map { accessSettings.allowedHostNames.contains($0) } ?? false
     }
 
     /// Whether a `Host` is an IP address or `localhost`, neither of which is resolved through DNS.
     static func isIPOrLocalhost(_ host: String) -> Bool {
-        if case .ip? = endpoint(in: host) { return true }
-        return hostName(in: host) == "localhost"
+        if case .ip? = endpoint(inAuthority: host) { return true }
+        return hostName(inAuthority: host) == "localhost"
     }
 
-    private static func hostName(in host: String) -> String? {
-        guard case .host(let name, _)? = endpoint(in: host) else { return nil }
+    private static func hostName(inAuthority authority: String) -> String? {
+        guard case .host(let name, _)? = endpoint(inAuthority: authority) else { return nil }
         return (name.hasSuffix(".") ? String(name.dropLast()) : name).lowercased()
     }
 
     /// Parses a `Host` header value, in which the port is optional.
-    private static func endpoint(in host: String) -> Endpoint? {
-        Endpoint(text: host) ?? Endpoint(text: host + ":80")
+    private static func endpoint(inAuthority authority: String) -> Endpoint? {
+        Endpoint(text: authority) ?? Endpoint(text: authority + ":80")
     }
 }

@@ -28,16 +28,16 @@ package enum TokenFile {
             bytes = try FileContents(path: path, maxSize: maxFileSize).bytes
         } catch {
             let remedy = if case .system = error { "" } else { "; specify a token file" }
-            throw LoadError(description: "\(path): cannot be read: \(error.text)\(remedy)")
+            throw LoadError(description: "\(path): cannot be read: \(error.reason)\(remedy)")
         }
         guard bytes.count <= maxFileSize else {
             throw LoadError(description: "\(path): is larger than \(maxFileSize >> 10) KiB; specify a token file")
         }
-        return try parseTokens(in: bytes, of: path)
+        return try parseTokens(in: bytes, fromFile: path)
     }
 
-    static func parseTokens(in bytes: [UInt8], of path: String) throws(LoadError) -> [String] {
-        let bytes = TextFile.normalized(bytes)
+    static func parseTokens(in bytes: [UInt8], fromFile path: String) throws(LoadError) -> [String] {
+        let bytes = TextFileNormalizer.normalized(bytes)
         var tokens: [String] = []
         for (index, line) in bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).enumerated() {
             let text = line.drop { " \t\r".utf8.contains($0) }

@@ -3,7 +3,7 @@ package import Statistics
 
 /// A blocking client for a node's admin API, used by the CLI.
 package struct AdminClient: Sendable {
-    /// The maximum response size.
+    /// The maximum response size in bytes.
     ///
     /// `/v1/pools` needs a few hundred bytes for each of possibly thousands of backends.
     private static let maxResponseSize = 16 << 20
@@ -11,7 +11,7 @@ package struct AdminClient: Sendable {
     private let endpoint: Endpoint
     private let timeout: Duration
     /// The `Authorization` header line including CRLF, or empty if there is no token.
-    private let authorization: String
+    private let authorizationHeaderLine: String
 
     /// Creates a client without connecting.
     ///
@@ -22,7 +22,7 @@ package struct AdminClient: Sendable {
     package init(endpoint: Endpoint, timeout: Duration = .seconds(5), token: String? = nil) {
         self.endpoint = endpoint
         self.timeout = timeout
-        self.authorization = token.map { "Authorization: Bearer \($0)\r\n" } ?? ""
+        self.authorizationHeaderLine = token.map { "Authorization: Bearer \($0)\r\n" } ?? ""
     }
 
     package func status() throws(AdminClientError) -> StatusReport {
@@ -33,10 +33,12 @@ package struct AdminClient: Sendable {
         try decode(MembersDocument.self, from: get("/v1/members")).members
     }
 
-    package func pools() throws(AdminClientError) -> [PoolReport] { try poolsWithErrors().pools }
+    package func pools() throws(AdminClientError) -> [PoolReport] { try poolsAndSourceErrors().pools }
 
     /// Returns the pools, and the errors of configuration sources other than the main file.
-    package func poolsWithErrors() throws(AdminClientError) -> (pools: [PoolReport], faults: [OriginDiagnostic]) {
+    package func poolsAndSourceErrors() throws(AdminClientError) -> (
+        pools: [PoolReport], sourceErrors: [ConfigurationSourceDiagnostic]
+    ) {
         let document = try decode(PoolsDocument.self, from: get("/v1/pools"))
         return (document.pools, document.sourceErrors ?? [])
     }
@@ -51,38 +53,40 @@ package struct AdminClient: Sendable {
     /// - Parameter command: The change. The node validates the names.
     /// - Returns: The backend's new state on the node, and whether the override was persisted.
     /// - Throws: ``AdminClientError``.
-    package func send(_ command: BackendCommand) throws(AdminClientError) -> BackendCommandResponse {
-        let path = BackendPath(pool: command.pool, backend: command.backend).text
-        return try decode(BackendCommandResponse.self, from: put(path, CommandBody.encode(command)))
+    package func send(_ command: BackendOverrideCommand) throws(AdminClientError) -> BackendOverrideResponse {
+        let path = BackendAdminAPIPath(pool: command.pool, backend: command.backend).encodedPath
+        return try decode(BackendOverrideResponse.self, from: put(path, AdminCommandBodyCodec.encode(command)))
     }
 
     /// Drains or undrains the node and returns its new status.
     package func setNodeDrain(_ isDraining: Bool, isHostWide: Bool = false) throws(AdminClientError) -> StatusReport {
         try decode(
             StatusReport.self,
-            from: put("/v1/node", CommandBody.encode(drain: isDraining, isHostWide: isHostWide))
+            from: put("/v1/node", AdminCommandBodyCodec.encode(drain: isDraining, isHostWide: isHostWide))
         )
     }
 
     /// Removes a dead or departed member from the cluster's member list.
     package func forgetMember(_ name: String) throws(AdminClientError) {
-        _ = try successBody(of: sendRequest(command: "DELETE", MemberPath.encodedPath(name), "{}"))
+        _ = try successBody(
+            of: sendRequest(method: "DELETE", path: MemberAdminAPIPath.encodedPath(forMember: name), json: "{}")
+        )
     }
 
     /// Fetches `/v1/additions`, the backends that operators added to or removed from pools.
     package func backendListOverrides() throws(AdminClientError) -> [BackendListOverrideReport] {
-        try decode(BackendListOverridesDocument.self, from: get("/v1/additions")).additions
+        try decode(BackendListOverridesDocument.self, from: get("/v1/additions")).overrides
     }
 
     /// Fetches `/v1/decisions`, the active backend overrides.
-    package func overrides() throws(AdminClientError) -> [OverrideReport] {
-        try decode(OverridesDocument.self, from: get("/v1/decisions")).overrides
+    package func overrides() throws(AdminClientError) -> [BackendOverrideReport] {
+        try decode(BackendOverridesDocument.self, from: get("/v1/decisions")).overrides
     }
 
     /// Removes all overrides of a backend.
     package func removeOverrides(pool: String, backend: String) throws(AdminClientError) {
-        let body = OverrideRoutes.encodeBody(pool: pool, backend: backend)
-        _ = try self.successBody(of: sendRequest(command: "DELETE", "/v1/decisions", body))
+        let body = BackendOverrideAdminRoutes.encodeRequestBody(pool: pool, backend: backend)
+        _ = try self.successBody(of: sendRequest(method: "DELETE", path: "/v1/decisions", json: body))
     }
 
     package func certificates() throws(AdminClientError) -> [CertificateReport] {
@@ -91,7 +95,13 @@ package struct AdminClient: Sendable {
 
     /// Makes the node order a new ACME certificate for a domain name.
     package func renewCertificate(_ name: String) throws(AdminClientError) {
-        _ = try successBody(of: sendRequest(command: "POST", CertificateRenewalPath.encodedPath(name), "{}"))
+        _ = try successBody(
+            of: sendRequest(
+                method: "POST",
+                path: CertificateRenewalAdminAPIPath.encodedPath(forDomain: name),
+                json: "{}"
+            )
+        )
     }
 
     /// Adds a backend to a pool, or removes one.
@@ -99,15 +109,24 @@ package struct AdminClient: Sendable {
     /// - Parameter command: The change. The node validates the names.
     /// - Returns: The resulting override, and whether it was persisted.
     /// - Throws: ``AdminClientError``.
-    package func send(_ command: BackendListCommand) throws(AdminClientError) -> BackendListResponse {
-        let body = BackendListCommandBody.encode(command)
+    package func send(_ command: AddRemoveBackendCommand) throws(AdminClientError) -> AddRemoveBackendResponse {
+        let body = AddRemoveBackendBodyCodec.encode(command)
         let response =
             switch command.change {
-            case .add: try sendRequest(command: "POST", BackendListPath.encodedPath(command.pool), body)
+            case .add:
+                try sendRequest(
+                    method: "POST",
+                    path: PoolBackendsAdminAPIPath.encodedPath(forPool: command.pool),
+                    json: body
+                )
             case .remove:
-                try sendRequest(command: "DELETE", BackendPath(pool: command.pool, backend: command.backend).text, body)
+                try sendRequest(
+                    method: "DELETE",
+                    path: BackendAdminAPIPath(pool: command.pool, backend: command.backend).encodedPath,
+                    json: body
+                )
             }
-        return try decode(BackendListResponse.self, from: self.successBody(of: response))
+        return try decode(AddRemoveBackendResponse.self, from: self.successBody(of: response))
     }
 
     /// Runs a connectivity check between all members, which takes a few seconds.
@@ -115,7 +134,7 @@ package struct AdminClient: Sendable {
     /// - Returns: The raw JSON and the decoded report.
     /// - Throws: ``AdminClientError``, with `rejected` if the node is not in a cluster.
     package func checkConnectivity() throws(AdminClientError) -> (json: [UInt8], report: ConnectivityReport) {
-        let json = try successBody(of: sendRequest(command: "POST", "/v1/members/check", "{}"))
+        let json = try successBody(of: sendRequest(method: "POST", path: "/v1/members/check", json: "{}"))
         return (json, try decode(ConnectivityReport.self, from: json))
     }
 
@@ -133,8 +152,9 @@ package struct AdminClient: Sendable {
     /// - Returns: The result of the reload.
     /// - Throws: ``AdminClientError``, with `rejected` if the node cannot reload now.
     package func reload() throws(AdminClientError) -> ReloadResponse {
-        let response = try sendRequest(command: "POST", "/v1/reload", "{}")
-        if response.status == 422, let document = try? JSONDocument.decode(ErrorDocument.self, from: response.body),
+        let response = try sendRequest(method: "POST", path: "/v1/reload", json: "{}")
+        if response.status == 422,
+            let document = try? JSONDocumentCodec.decode(ErrorDocument.self, from: response.body),
             let reasons = document.error.reasons
         {
             return .rejected(reasons)
@@ -146,14 +166,14 @@ package struct AdminClient: Sendable {
     ///
     /// Throws unless the status is 200.
     package func get(_ path: String) throws(AdminClientError) -> [UInt8] {
-        try successBody(of: forward("GET", path, nil))
+        try successBody(of: forwardRequest(method: "GET", target: path, jsonBody: nil))
     }
 
     /// Sends a PUT request with a JSON body and returns the response body.
     ///
     /// Throws unless the status is 200.
     package func put(_ path: String, _ json: String) throws(AdminClientError) -> [UInt8] {
-        try successBody(of: sendRequest(command: "PUT", path, json))
+        try successBody(of: sendRequest(method: "PUT", path: path, json: json))
     }
 
     /// Fetches and decodes the JSON document at a path.
@@ -166,8 +186,8 @@ package struct AdminClient: Sendable {
         -> Value
     {
         // Commands contain only strings and integers, so encoding cannot fail.
-        let json = String(decoding: (try? JSONDocument.encode(command)) ?? [], as: UTF8.self)
-        return try decode(Value.self, from: successBody(of: sendRequest(command: method, path, json)))
+        let json = String(decoding: (try? JSONDocumentCodec.encode(command)) ?? [], as: UTF8.self)
+        return try decode(Value.self, from: successBody(of: sendRequest(method: method, path: path, json: json)))
     }
 
     /// Forwards a request to the node.
@@ -175,23 +195,23 @@ package struct AdminClient: Sendable {
     /// - Parameters:
     ///   - method: The HTTP method.
     ///   - target: The percent-encoded path and query.
-    ///   - json: The request body, if any.
+    ///   - jsonBody: The request body, if any.
     /// - Returns: The unmodified response, whatever its status.
     /// - Throws: ``AdminClientError`` if no response arrives.
-    func forward(_ method: String, _ target: String, _ json: String?) throws(AdminClientError) -> AdminResponse {
-        if let json { return try sendRequest(command: method, target, json) }
+    func forwardRequest(method: String, target: String, jsonBody: String?) throws(AdminClientError) -> AdminResponse {
+        if let jsonBody { return try sendRequest(method: method, path: target, json: jsonBody) }
         return try sendRequest(
-            "\(method) \(target) HTTP/1.1\r\nHost: apus\r\n\(authorization)Accept: */*\r\nConnection: close\r\n\r\n"
+            "\(method) \(target) HTTP/1.1\r\nHost: apus\r\n\(authorizationHeaderLine)Accept: */*\r\nConnection: close\r\n\r\n"
         )
     }
 
     private func sendRequest(
-        command method: String,
-        _ path: String,
-        _ json: String
+        method: String,
+        path: String,
+        json: String
     ) throws(AdminClientError) -> AdminResponse {
         try sendRequest(
-            "\(method) \(path) HTTP/1.1\r\nHost: apus\r\n\(authorization)Accept: */*\r\n"
+            "\(method) \(path) HTTP/1.1\r\nHost: apus\r\n\(authorizationHeaderLine)Accept: */*\r\n"
                 + "Content-Type: application/json\r\nContent-Length: \(json.utf8.count)\r\nConnection: close\r\n\r\n\(json)"
         )
     }
@@ -223,15 +243,17 @@ package struct AdminClient: Sendable {
 
     private func successBody(of response: AdminResponse) throws(AdminClientError) -> [UInt8] {
         guard response.status == 200 else {
-            let document = try? JSONDocument.decode(ErrorDocument.self, from: response.body)
-            throw .rejected(status: response.status, message: document?.error.message ?? "no reason given")
+            let document = try? JSONDocumentCodec.decode(ErrorDocument.self, from: response.body)
+            let message =
+                document?.error.message ?? "not an admin API response; check that --admin is the admin address"
+            throw .rejected(status: response.status, message: message)
         }
         return response.body
     }
 
     private func decode<Value: Decodable>(_ type: Value.Type, from bytes: [UInt8]) throws(AdminClientError) -> Value {
         do {
-            return try JSONDocument.decode(type, from: bytes)
+            return try JSONDocumentCodec.decode(type, from: bytes)
         } catch {
             throw invalidResponseError("unexpected JSON structure")
         }

@@ -12,6 +12,8 @@ package enum AdminClientError: Error, Equatable, CustomStringConvertible {
     /// A one-line error message.
     package var description: String {
         switch self {
+        case .unreachable(let address, let reason) where address.hasPrefix("unix:") && reason == "Permission denied":
+            "cannot reach a node at \(address): \(reason); use sudo, or select another node with --admin"
         case .unreachable(let address, let reason): "cannot reach a node at \(address): \(reason)"
         case .invalidResponse(let address, let reason): "invalid response from \(address): \(reason)"
         case .rejected(let status, let message): "the node returned \(status): \(message)"

@@ -83,10 +83,10 @@ struct BlockingSocket: ~Copyable {
             guard let address = SocketAddressBytes(unixPath: path) else { throw .pathTooLong }
             return [address]
         case .ip(let host, let port), .host(let host, let port):
-            do throws(HostLookup.Failure) {
-                return try HostLookup.addresses(of: host, port: port)
+            do throws(BlockingHostResolver.Failure) {
+                return try BlockingHostResolver.addresses(of: host, port: port)
             } catch {
-                throw .resolution(error.text)
+                throw .resolution(error.message)
             }
         }
     }

@@ -3,7 +3,9 @@ import Base
 /// Percent-encodes and decodes names in admin API paths.
 enum AdminPathSegment {
     /// The error for a path with invalid percent-encoding.
-    static let decodingError = CommandBody.ParseError(message: "the path must be UTF-8, percent-encoded (%25 for %)")
+    static let decodingError = AdminCommandBodyCodec.ParseError(
+        message: "the path must be UTF-8, percent-encoded (%25 for %)"
+    )
 
     /// Percent-encodes everything except letters, digits and `-._~`.
     static func encoded(_ name: String) -> String { PercentEncoding.encodeURLComponent(name.utf8) }

@@ -1,7 +1,7 @@
 /// The result of a configuration reload.
 package enum ReloadOutcome: Sendable, Equatable {
     case applied
-    /// Nothing changed (422).
+    /// The new configuration was rejected and nothing changed (422).
     ///
     /// Carries one or more reasons, as `apus check` prints them.
     case rejected([String])
@@ -10,7 +10,7 @@ package enum ReloadOutcome: Sendable, Equatable {
     /// The node cannot reload now, and nothing changed (503).
     case unavailable(String)
 
-    /// A short description for the status line.
+    /// The phrase that completes "the last reload ..." in the systemd status and the readiness report.
     package var summary: String {
         switch self {
         case .applied: "was applied"

@@ -3,16 +3,20 @@ import NIOCore
 import NIOHTTP1
 
 struct DashboardAsset: Sendable {
-    /// The URL path.
+    /// The URL path at which the asset is served.
     var path: String
-    var type: String
+    var contentType: String
     var body: ByteBuffer
 
     static let all = EmbeddedFile.all.map { file in
-        DashboardAsset(path: "/" + file.name, type: mediaType(of: file.name), body: ByteBuffer(bytes: file.bytes))
+        DashboardAsset(
+            path: "/" + file.name,
+            contentType: mediaType(ofFileNamed: file.name),
+            body: ByteBuffer(bytes: file.bytes)
+        )
     }
 
-    private static func mediaType(of name: String) -> String {
+    private static func mediaType(ofFileNamed name: String) -> String {
         switch name.split(separator: ".").last {
         case "css": "text/css; charset=utf-8"
         case "js": "text/javascript; charset=utf-8"

@@ -20,7 +20,7 @@ package final class DashboardProxy: Sendable {
         }
     }
 
-    private let path: String
+    private let oneTimeLoginPath: String
     private let server: ControlServer
 
     /// Creates a proxy, which does not listen until ``run()``.
@@ -31,9 +31,9 @@ package final class DashboardProxy: Sendable {
     ///   - group: The event loop group to run on.
     ///   - logger: Receives errors.
     package init(to client: AdminClient, port: Int, group: any EventLoopGroup, logger: Logger) {
-        let (session, path) = DashboardSession.random()
+        let (session, path) = DashboardSession.makeWithOneTimeLoginLink()
         let forwarder = Forwarder(session, client)
-        self.path = path
+        self.oneTimeLoginPath = path
         server = ControlServer(name: "page", endpoint: .ip("127.0.0.1", port: port), group: group, logger: logger) {
             await forwarder.respond(to: $0)
         }
@@ -42,8 +42,8 @@ package final class DashboardProxy: Sendable {
     /// The single-use link that opens the dashboard.
     ///
     /// Waits until the server is listening, and throws ``ControlServerError`` if it cannot listen.
-    package var link: String {
-        get async throws { "http://\(try await server.boundAddress.text)\(path)" }
+    package var oneTimeLoginURL: String {
+        get async throws { "http://\(try await server.boundAddress.text)\(oneTimeLoginPath)" }
     }
 
     /// Serves until ``stop()``; throws ``ControlServerError`` when it cannot listen.
@@ -53,10 +53,11 @@ package final class DashboardProxy: Sendable {
 }
 
 extension DashboardProxy.Forwarder {
-    /// An HTML page that redirects from the single-use link to the dashboard.
+    /// An HTML page that redirects from the single-use login link to the dashboard.
     ///
-    /// After an HTTP redirect, browsers would attribute the request to the linking site and omit the cookie.
-    private static let redirectPage = """
+    /// After an HTTP redirect, browsers would treat the request as cross-site and omit the `SameSite=Strict` session
+    /// cookie.
+    private static let postLoginRedirectHTML = """
         <!doctype html>
         <meta charset="utf-8">
         <meta http-equiv="refresh" content="0;url=./">
@@ -65,19 +66,20 @@ extension DashboardProxy.Forwarder {
 
         """
 
-    private static let reportPaths: [String] = [
-        "/v1/cluster", "/v1/cluster/history", BanRoutes.path, RequestRoutes.paths.requests, RequestRoutes.paths.top,
+    private static let forwardedReportPaths: [String] = [
+        "/v1/cluster", "/v1/cluster/history", BanAdminRoutes.path, RequestInspectionRoutes.paths.requests,
+        RequestInspectionRoutes.paths.top,
     ]
 
     fileprivate func respond(to request: ControlRequest) async -> ControlResponse {
-        let (verdict, cookie) = session.withLock { ($0.authorize(request), $0.cookie) }
+        let (verdict, cookie) = session.withLock { ($0.authorize(request), $0.setCookieHeaderValue) }
         switch verdict {
         case .reject(let status, let message): return .error(status, message)
         case .startSession:
             let file = DashboardAsset(
                 path: "/",
-                type: "text/html; charset=utf-8",
-                body: ByteBuffer(string: Self.redirectPage)
+                contentType: "text/html; charset=utf-8",
+                body: ByteBuffer(string: Self.postLoginRedirectHTML)
             )
             var response = ControlResponse.asset(file)
             response.headers.add(name: "Set-Cookie", value: cookie)
@@ -92,12 +94,12 @@ extension DashboardProxy.Forwarder {
         case .GET where path == "/v1/cluster/events":
             let first = await send(.GET, "/v1/cluster\(query)")
             guard first.status == .ok else { return first }
-            return .eventStream(first) {
+            return .eventStream(startingWith: first) {
                 let next = await self.send(.GET, "/v1/cluster\(query)")
-                // After an error the dashboard reconnects and receives the error as a response.
+                // End the event stream if the node returns an error. The dashboard then reconnects and gets the error as an HTTP response.
                 return next.status == .ok ? next.body : nil
             }
-        case .GET where Self.reportPaths.contains(path):
+        case .GET where Self.forwardedReportPaths.contains(path):
             return await send(.GET, path + query)
         case .GET:
             guard var file = DashboardAsset.all.first(where: { $0.path == path }) else { break }
@@ -105,13 +107,13 @@ extension DashboardProxy.Forwarder {
             guard response.status == .ok else { return response }
             file.body = response.body
             return .asset(file)
-        case .PUT where BackendPath.matches(path):
+        case .PUT where BackendAdminAPIPath.matches(path):
             return await send(.PUT, path, String(decoding: request.body, as: UTF8.self))
-        case .POST where path == BanRoutes.path, .DELETE where path == BanRoutes.path:
+        case .POST where path == BanAdminRoutes.path, .DELETE where path == BanAdminRoutes.path:
             return await send(
                 request.method,
                 path,
-                BanRoutes.addingOperatorAddress(AdminClient.operatorAddress, in: request.body)
+                BanAdminRoutes.addingOperatorAddress(AdminClient.sshClientAddress, toRequestBody: request.body)
             )
         default: break
         }
@@ -123,9 +125,9 @@ extension DashboardProxy.Forwarder {
         let client = self.client
         do {
             let response = try await NIOThreadPool.singleton.runIfActive {
-                try client.forward(method.rawValue, target, json)
+                try client.forwardRequest(method: method.rawValue, target: target, jsonBody: json)
             }
-            return .forwarded(HTTPResponseStatus(statusCode: response.status), response.body)
+            return .forwardedJSON(HTTPResponseStatus(statusCode: response.status), response.body)
         } catch {
             return .error(.serviceUnavailable, "\(error)")
         }

@@ -30,7 +30,7 @@ package struct MetricFamily: Sendable, Equatable {
 }
 
 /// A metric definition that derives its samples from records, such as pool reports.
-package struct Metric<Record>: Sendable {
+package struct MetricDefinition<Record>: Sendable {
     private let name: String
     private let help: String
     private let kind: MetricFamily.Kind
@@ -43,8 +43,10 @@ package struct Metric<Record>: Sendable {
         _ name: String,
         _ help: String,
         _ value: @escaping @Sendable (Record) -> Int?
-    ) -> Metric {
-        Metric(name: name, help: help, kind: .counter) { value($0).map { [MetricSample(.integer($0))] } ?? [] }
+    ) -> MetricDefinition {
+        MetricDefinition(name: name, help: help, kind: .counter) {
+            value($0).map { [MetricSample(.integer($0))] } ?? []
+        }
     }
 
     /// Defines a counter with one sample for each value of an additional label.
@@ -53,8 +55,8 @@ package struct Metric<Record>: Sendable {
         _ help: String,
         by label: String,
         _ values: @escaping @Sendable (Record) -> [String: Int]
-    ) -> Metric {
-        Metric(name: name, help: help, kind: .counter) { record in
+    ) -> MetricDefinition {
+        MetricDefinition(name: name, help: help, kind: .counter) { record in
             values(record).sorted { $0.key < $1.key }.map { MetricSample([.init(label, $0)], .integer($1)) }
         }
     }
@@ -63,9 +65,9 @@ package struct Metric<Record>: Sendable {
         _ name: String,
         _ help: String,
         _ value: @escaping @Sendable (Record) -> Int?
-    ) -> Metric {
+    ) -> MetricDefinition {
         let metric = counter(name, help, value)
-        return Metric(name: name, help: help, kind: .gauge, samples: metric.samples)
+        return MetricDefinition(name: name, help: help, kind: .gauge, samples: metric.samples)
     }
 
     package static func gauge(
@@ -73,9 +75,9 @@ package struct Metric<Record>: Sendable {
         _ help: String,
         by label: String,
         _ values: @escaping @Sendable (Record) -> [String: Int]
-    ) -> Metric {
+    ) -> MetricDefinition {
         let metric = counter(name, help, by: label, values)
-        return Metric(name: name, help: help, kind: .gauge, samples: metric.samples)
+        return MetricDefinition(name: name, help: help, kind: .gauge, samples: metric.samples)
     }
 
     /// Defines a floating-point gauge.
@@ -83,20 +85,20 @@ package struct Metric<Record>: Sendable {
         _ name: String,
         _ help: String,
         _ value: @escaping @Sendable (Record) -> Double?
-    ) -> Metric {
-        Metric(name: name, help: help, kind: .gauge) { value($0).map { [MetricSample(.real($0))] } ?? [] }
+    ) -> MetricDefinition {
+        MetricDefinition(name: name, help: help, kind: .gauge) { value($0).map { [MetricSample(.real($0))] } ?? [] }
     }
 
     package static func histogram(
         _ name: String,
         _ help: String,
         _ value: @escaping @Sendable (Record) -> Histogram
-    ) -> Metric {
-        Metric(name: name, help: help, kind: .histogram) { [MetricSample(.histogram(value($0)))] }
+    ) -> MetricDefinition {
+        MetricDefinition(name: name, help: help, kind: .histogram) { [MetricSample(.histogram(value($0)))] }
     }
 
     /// Builds the metric family from all records, adding each record's labels to its samples.
-    fileprivate func family(_ records: [(labels: [MetricSample.Label], record: Record)]) -> MetricFamily {
+    fileprivate func makeFamily(_ records: [(labels: [MetricSample.Label], record: Record)]) -> MetricFamily {
         let all = records.flatMap { labels, record in
             samples(record).map { MetricSample(labels + $0.labels, $0.value) }
         }
@@ -106,11 +108,11 @@ package struct Metric<Record>: Sendable {
 
 extension MetricFamily {
     /// Builds a family for each metric definition, in order.
-    package static func all<Record>(
-        _ table: [Metric<Record>],
+    package static func makeFamilies<Record>(
+        _ definitions: [MetricDefinition<Record>],
         _ records: [(labels: [MetricSample.Label], record: Record)]
     ) -> [MetricFamily] {
-        table.map { $0.family(records) }
+        definitions.map { $0.makeFamily(records) }
     }
 }
 

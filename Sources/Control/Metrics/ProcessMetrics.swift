@@ -19,7 +19,7 @@ package enum ProcessMetrics {
             )
         ]
         if let stat = contents(of: "/proc/self/stat").flatMap(ProcessStat.init(line:)) {
-            families += statFamilies(stat)
+            families += processStatMetrics(stat)
         }
         if let count = openDescriptorCount() {
             families.append(gauge("open_fds", "Open file descriptors.", .integer(count)))
@@ -31,7 +31,7 @@ package enum ProcessMetrics {
         return families
     }
 
-    private static func statFamilies(_ stat: ProcessStat) -> [MetricFamily] {
+    private static func processStatMetrics(_ stat: ProcessStat) -> [MetricFamily] {
         let ticksPerSecond = Double(max(1, sysconf(Int32(_SC_CLK_TCK))))
         let pageSize = max(1, sysconf(Int32(_SC_PAGESIZE)))
         let resident = Int(clamping: stat.residentPages).multipliedReportingOverflow(by: pageSize).partialValue
@@ -45,7 +45,7 @@ package enum ProcessMetrics {
             ),
         ]
         if let bootTime = bootTime() {
-            let start = Double(bootTime) + Double(stat.startTicks) / ticksPerSecond
+            let start = Double(bootTime) + Double(stat.startTicksSinceBoot) / ticksPerSecond
             families.append(gauge("start_time_seconds", "Process start time in Unix seconds.", .real(start)))
         }
         return families

@@ -5,10 +5,10 @@ package struct ProcessStat: Equatable {
     /// Processor time in the kernel, in clock ticks.
     var systemTicks: UInt64
     /// Start of the process after boot, in clock ticks.
-    package var startTicks: UInt64
+    package var startTicksSinceBoot: UInt64
     var residentPages: UInt64
 
-    /// Parses the file's single line, or returns nil if it is malformed.
+    /// Parses the line in `/proc/PID/stat`, or returns nil if it is malformed.
     package init?(line: String) {
         // The second field is the program's name in parentheses and may itself hold spaces and parentheses.
         guard let nameEnd = line.lastIndex(of: ")") else { return nil }
@@ -23,7 +23,7 @@ package struct ProcessStat: Equatable {
         }
         userTicks = user
         systemTicks = system
-        startTicks = start
+        startTicksSinceBoot = start
         residentPages = resident
     }
 }

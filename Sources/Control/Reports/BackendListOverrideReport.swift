@@ -1,12 +1,12 @@
 /// An active override that adds a backend to a pool or removes one.
-package struct BackendListOverrideReport: Sendable, Equatable, JSONRecord {
+package struct BackendListOverrideReport: Sendable, Equatable, JSONFieldCodable {
     package var pool = ""
     package var address = ""
     package var change = Change.added
     /// The weight of an added backend, or nil for a removed one.
     package var weight: Int?
     /// The node on which the override was made.
-    package var origin = ""
+    package var originNode = ""
     /// Seconds until the override expires, or nil for never.
     package var secondsUntilExpiry: Double?
 
@@ -22,30 +22,30 @@ package struct BackendListOverrideReport: Sendable, Equatable, JSONRecord {
         address: String,
         change: Change,
         weight: Int? = nil,
-        origin: String,
+        originNode: String,
         secondsUntilExpiry: Double? = nil
     ) {
         self.pool = pool
         self.address = address
         self.change = change
         self.weight = weight
-        self.origin = origin
+        self.originNode = originNode
         self.secondsUntilExpiry = secondsUntilExpiry
     }
 
-    package mutating func fields(_ json: inout JSONFields) throws {
-        try json.value("pool", &pool)
-        try json.value("address", &address)
-        try json.value("change", &change)
-        try json.nullable("weight", &weight)
-        try json.value("origin", &origin)
-        try json.nullable("expires_seconds", &secondsUntilExpiry)
+    package mutating func encodeOrDecodeFields(_ json: inout JSONFieldCoder) throws {
+        try json.field("pool", &pool)
+        try json.field("address", &address)
+        try json.field("change", &change)
+        try json.nullableField("weight", &weight)
+        try json.field("origin", &originNode)
+        try json.nullableField("expires_seconds", &secondsUntilExpiry)
     }
 }
 
 /// The body of `/v1/additions`.
 struct BackendListOverridesDocument: Codable {
-    var additions: [BackendListOverrideReport]
+    var overrides: [BackendListOverrideReport]
 
-    private enum CodingKeys: String, CodingKey { case additions }
+    private enum CodingKeys: String, CodingKey { case overrides = "additions" }
 }

@@ -1,6 +1,6 @@
 /// The state of an ACME-managed domain name.
-package struct CertificateReport: Sendable, Equatable, JSONRecord {
-    package var name = ""
+package struct CertificateReport: Sendable, Equatable, JSONFieldCodable {
+    package var domainName = ""
     /// The issuer of the current certificate, if there is one.
     package var issuer: String?
     /// Seconds until the current certificate expires.
@@ -11,44 +11,44 @@ package struct CertificateReport: Sendable, Equatable, JSONRecord {
     package var secondsUntilRenewal: Int?
     /// The member that is currently ordering a certificate, if any.
     package var orderingMember: String?
-    /// The number of failed attempts since the last issuance.
-    package var failures = 0
-    /// The error of the last attempt, if it failed.
-    package var error: String?
+    /// The number of failed ACME orders since the certificate was last issued.
+    package var failedAttemptCount = 0
+    /// The error of the last attempt to obtain the certificate, if it failed.
+    package var lastError: String?
     /// The ACME challenge type, or nil if the node does not report it.
     package var challengeType: String?
 
     package init() {}
 
     package init(
-        name: String,
+        domainName: String,
         issuer: String?,
         secondsUntilExpiry: Int?,
         secondsUntilRenewal: Int?,
         orderingMember: String?,
-        failures: Int,
-        error: String?,
+        failedAttemptCount: Int,
+        lastError: String?,
         challengeType: String? = nil
     ) {
-        self.name = name
+        self.domainName = domainName
         self.issuer = issuer
         self.secondsUntilExpiry = secondsUntilExpiry
         self.secondsUntilRenewal = secondsUntilRenewal
         self.orderingMember = orderingMember
-        self.failures = failures
-        self.error = error
+        self.failedAttemptCount = failedAttemptCount
+        self.lastError = lastError
         self.challengeType = challengeType
     }
 
-    package mutating func fields(_ json: inout JSONFields) throws {
-        try json.value("name", &name)
-        try json.nullable("issuer", &issuer)
-        try json.nullable("expires_seconds", &secondsUntilExpiry)
-        try json.nullable("next_seconds", &secondsUntilRenewal)
-        try json.nullable("ordered_by", &orderingMember)
-        try json.value("failures", &failures)
-        try json.nullable("error", &error)
-        try json.optional("proof", &challengeType)
+    package mutating func encodeOrDecodeFields(_ json: inout JSONFieldCoder) throws {
+        try json.field("name", &domainName)
+        try json.nullableField("issuer", &issuer)
+        try json.nullableField("expires_seconds", &secondsUntilExpiry)
+        try json.nullableField("next_seconds", &secondsUntilRenewal)
+        try json.nullableField("ordered_by", &orderingMember)
+        try json.field("failures", &failedAttemptCount)
+        try json.nullableField("error", &lastError)
+        try json.optionalField("proof", &challengeType)
     }
 }
 

@@ -1,7 +1,7 @@
 package import Statistics
 
 /// A request for the state of the cluster.
-package struct OverviewQuery: Sendable, Equatable {
+package struct ClusterOverviewQuery: Sendable, Equatable {
     /// The member to report on, or nil for cluster totals.
     package var member: String?
     /// The pools whose backends to include, or nil for all.
@@ -18,29 +18,29 @@ package struct TimeSeriesQuery: Sendable, Equatable {
     /// The member to report on, or nil for cluster totals.
     package var member: String?
     /// The backend to report on, or nil for total and per-pool traffic.
-    package var backend: TrafficSubject?
-    /// Only samples after this time are returned.
+    package var backend: TrafficStatsKey?
+    /// Only data points after this time, in Unix seconds, are returned.
     ///
-    /// It is in Unix seconds, taken from the previous response.
-    package var after: UInt64
+    /// Clients take the value from the previous response.
+    package var afterTimestamp: UInt64
 
-    package init(member: String? = nil, backend: TrafficSubject? = nil, after: UInt64 = 0) {
+    package init(member: String? = nil, backend: TrafficStatsKey? = nil, afterTimestamp: UInt64 = 0) {
         self.member = member
         self.backend = backend
-        self.after = after
+        self.afterTimestamp = afterTimestamp
     }
 }
 
 /// A snapshot of the whole cluster, aggregated by one node.
 ///
 /// This is the body of `/v1/cluster`.
-package struct ClusterOverview: Sendable, JSONRecord, TrafficDocument {
+package struct ClusterOverview: Sendable, JSONFieldCodable, TrafficStatsDocument {
     /// The name of the responding node.
-    package var node = ""
+    package var respondingNode = ""
     /// The snapshot time in Unix seconds.
-    package var time = 0.0
+    package var snapshotUnixSeconds = 0.0
     /// The member that these statistics describe, or nil for cluster totals.
-    package var member: String?
+    package var selectedMember: String?
     /// The responding node's cluster membership status, or nil on a standalone node.
     package var cluster: ClusterStatus?
     /// All known members, sorted by name.
@@ -52,31 +52,31 @@ package struct ClusterOverview: Sendable, JSONRecord, TrafficDocument {
     package var report = NodeReport()
     /// The state of configuration rollouts, or nil before the first rollout.
     package var rollouts: RolloutsDocument?
-    /// The reason the caller may not send commands, or nil if it may.
+    /// Why the admin API client may not send commands, such as draining a backend; nil if it may.
     var commandRejectionReason: String?
-    /// True if the caller may read requests, top lists and bans, otherwise nil.
-    package internal(set) var allowsClientData: Bool?
+    /// True if the admin API client may see sampled requests, top clients and bans; otherwise nil.
+    package internal(set) var mayRevealClientData: Bool?
 
     package init() {}
 
-    package mutating func fields(_ json: inout JSONFields) throws {
-        try json.value("node", &node)
-        try json.value("time", &time)
-        try json.optional("member", &member)
-        try json.optional("cluster", &cluster)
-        try json.value("members", &members)
-        try json.value("silent", &unresponsiveMembers)
-        try json.value("older", &outdatedMembers)
-        try json.optional("commands_refused", &commandRejectionReason)
-        try json.optional("rollouts", &rollouts)
-        try json.optional("shows_clients", &allowsClientData)
-        try json.value("traffic", &report.traffic)
-        try json.value("pools", &report.pools)
-        try json.value("listeners", &report.listeners)
-        try json.value("certificates", &report.certificates)
-        try json.value("messages", &report.messages)
-        var sourceErrors = report.originErrors.isEmpty ? nil : report.originErrors
-        try json.optional("faults", &sourceErrors)
-        report.originErrors = sourceErrors ?? []
+    package mutating func encodeOrDecodeFields(_ json: inout JSONFieldCoder) throws {
+        try json.field("node", &respondingNode)
+        try json.field("time", &snapshotUnixSeconds)
+        try json.optionalField("member", &selectedMember)
+        try json.optionalField("cluster", &cluster)
+        try json.field("members", &members)
+        try json.field("silent", &unresponsiveMembers)
+        try json.field("older", &outdatedMembers)
+        try json.optionalField("commands_refused", &commandRejectionReason)
+        try json.optionalField("rollouts", &rollouts)
+        try json.optionalField("shows_clients", &mayRevealClientData)
+        try json.field("traffic", &report.traffic)
+        try json.field("pools", &report.pools)
+        try json.field("listeners", &report.listeners)
+        try json.field("certificates", &report.certificates)
+        try json.field("messages", &report.recentLogMessages)
+        var sourceErrors = report.sourceDiagnostics.isEmpty ? nil : report.sourceDiagnostics
+        try json.optionalField("faults", &sourceErrors)
+        report.sourceDiagnostics = sourceErrors ?? []
     }
 }

@@ -1,37 +1,37 @@
 /// The cluster a node belongs to; `cluster` in `/v1/status`.
-package struct ClusterStatus: Sendable, Equatable, JSONRecord {
+package struct ClusterStatus: Sendable, Equatable, JSONFieldCodable {
     package var name = ""
     /// A non-secret identifier of the gossip encryption key, or nil if there is no key.
     package var keyID: String?
     /// Whether the operator explicitly disabled gossip encryption.
-    package var insecure = false
+    package var isEncryptionDisabled = false
     /// Whether this node has pulled the cluster state from another member since it started.
-    package var joined = false
+    package var hasJoined = false
     /// Whether seeds are configured but no other member is known to be alive.
     ///
     /// Nil if not reported.
-    package var isAlone: Bool?
-    /// Whether the node is alone although some seeds are on other hosts or cannot be resolved.
+    package var hasNoLivePeers: Bool?
+    /// Whether the node has no live peers although its gossip seeds include remote or unresolvable hosts.
     ///
-    /// Nil if not reported.
-    package var isIsolated: Bool?
+    /// Nil if the node does not report it.
+    package var isCutOffFromRemoteSeeds: Bool?
     /// The gossip protocol version that all live members support.
     ///
     /// Nil from releases without protocol versions.
-    package var protocolNumber: Int?
+    package var gossipProtocolVersion: Int?
 
     /// Configured seed addresses that are not cluster members, each with the reason.
     ///
     /// Nil if the node does not report them.
     package var missingSeeds: [PeerProblem]?
-    /// Live members to which some of this node's traffic is blocked.
+    /// The live members that this node can reach only in part, for example because TCP is blocked.
     ///
-    /// Nil if not reported.
-    package var blockedMembers: [PeerProblem]?
+    /// Nil if the node does not report them.
+    package var partlyUnreachableMembers: [PeerProblem]?
 
-    /// A problem with a seed or a member.
-    package struct PeerProblem: Sendable, Equatable, JSONRecord {
-        /// The configured seed address, or the member's name.
+    /// A problem in communicating with a gossip seed or a cluster member.
+    package struct PeerProblem: Sendable, Equatable, JSONFieldCodable {
+        /// The address of the seed, or the name of the member, that has the problem.
         package var name = ""
         /// A machine-readable code, such as `other_key` or `tcp_blocked`.
         package var code = ""
@@ -44,10 +44,10 @@ package struct ClusterStatus: Sendable, Equatable, JSONRecord {
             (self.name, self.code, self.message) = (name, code, message)
         }
 
-        package mutating func fields(_ json: inout JSONFields) throws {
-            try json.value("name", &name)
-            try json.value("trouble", &code)
-            try json.value("text", &message)
+        package mutating func encodeOrDecodeFields(_ json: inout JSONFieldCoder) throws {
+            try json.field("name", &name)
+            try json.field("trouble", &code)
+            try json.field("text", &message)
         }
     }
 
@@ -56,34 +56,34 @@ package struct ClusterStatus: Sendable, Equatable, JSONRecord {
     package init(
         name: String,
         keyID: String?,
-        insecure: Bool,
-        joined: Bool,
-        isAlone: Bool? = nil,
-        isIsolated: Bool? = nil,
-        protocolNumber: Int? = nil,
+        isEncryptionDisabled: Bool,
+        hasJoined: Bool,
+        hasNoLivePeers: Bool? = nil,
+        isCutOffFromRemoteSeeds: Bool? = nil,
+        gossipProtocolVersion: Int? = nil,
         missingSeeds: [PeerProblem]? = nil,
         blockedMembers: [PeerProblem]? = nil
     ) {
         self.name = name
         self.keyID = keyID
-        self.insecure = insecure
-        self.joined = joined
-        self.isAlone = isAlone
-        self.isIsolated = isIsolated
-        self.protocolNumber = protocolNumber
+        self.isEncryptionDisabled = isEncryptionDisabled
+        self.hasJoined = hasJoined
+        self.hasNoLivePeers = hasNoLivePeers
+        self.isCutOffFromRemoteSeeds = isCutOffFromRemoteSeeds
+        self.gossipProtocolVersion = gossipProtocolVersion
         self.missingSeeds = missingSeeds
-        self.blockedMembers = blockedMembers
+        self.partlyUnreachableMembers = blockedMembers
     }
 
-    package mutating func fields(_ json: inout JSONFields) throws {
-        try json.value("name", &name)
-        try json.nullable("key_id", &keyID)
-        try json.value("insecure", &insecure)
-        try json.value("joined", &joined)
-        try json.nullable("alone", &isAlone)
-        try json.nullable("cut_off", &isIsolated)
-        try json.nullable("protocol", &protocolNumber)
-        try json.optional("missing_seeds", &missingSeeds)
-        try json.optional("blocked_members", &blockedMembers)
+    package mutating func encodeOrDecodeFields(_ json: inout JSONFieldCoder) throws {
+        try json.field("name", &name)
+        try json.nullableField("key_id", &keyID)
+        try json.field("insecure", &isEncryptionDisabled)
+        try json.field("joined", &hasJoined)
+        try json.nullableField("alone", &hasNoLivePeers)
+        try json.nullableField("cut_off", &isCutOffFromRemoteSeeds)
+        try json.nullableField("protocol", &gossipProtocolVersion)
+        try json.optionalField("missing_seeds", &missingSeeds)
+        try json.optionalField("blocked_members", &partlyUnreachableMembers)
     }
 }

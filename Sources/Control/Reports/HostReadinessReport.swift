@@ -5,31 +5,35 @@
 package struct HostReadinessReport: Sendable, Equatable, Codable {
     /// The name of the responding instance.
     package var instance: String
-    package var local: ReadinessReport
+    package var instanceReadiness: ReadinessReport
     /// The readiness of the host's other instances, by name.
-    package var siblings: [String: ReadinessReport.Check]
+    package var siblingReadiness: [String: ReadinessReport.Check]
 
     /// Whether any instance on the host is ready.
-    package var ready: Bool { local.ready || siblings.values.contains(where: \.ok) }
+    package var ready: Bool { instanceReadiness.ready || siblingReadiness.values.contains(where: \.ok) }
 
-    package init(instance: String, local: ReadinessReport, siblings: [String: ReadinessReport.Check]) {
+    package init(
+        instance: String,
+        instanceReadiness: ReadinessReport,
+        siblingReadiness: [String: ReadinessReport.Check]
+    ) {
         self.instance = instance
-        self.local = local
-        self.siblings = siblings
+        self.instanceReadiness = instanceReadiness
+        self.siblingReadiness = siblingReadiness
     }
 
     private enum CodingKeys: String, CodingKey {
-        case ready, instance, checks, siblings
+        case ready, instance, readinessChecks = "checks", siblingReadiness = "siblings"
         case instanceReady = "instance_ready"
     }
 
-    /// Decodes the checks, from which `ready` and `instance_ready` are derived.
+    /// Decodes the report, recomputing `ready` and `instance_ready` from the individual readiness checks.
     package init(from decoder: any Decoder) throws {
         let container = try decoder.container(keyedBy: CodingKeys.self)
         typealias Checks = [String: ReadinessReport.Check]
         instance = try container.decode(String.self, forKey: .instance)
-        local = ReadinessReport(checks: try container.decode(Checks.self, forKey: .checks))
-        siblings = try container.decode(Checks.self, forKey: .siblings)
+        instanceReadiness = ReadinessReport(checks: try container.decode(Checks.self, forKey: .readinessChecks))
+        siblingReadiness = try container.decode(Checks.self, forKey: .siblingReadiness)
     }
 
     /// Writes `{"ready", "instance", "instance_ready", "checks", "siblings"}`.
@@ -37,8 +41,8 @@ package struct HostReadinessReport: Sendable, Equatable, Codable {
         var container = encoder.container(keyedBy: CodingKeys.self)
         try container.encode(ready, forKey: .ready)
         try container.encode(instance, forKey: .instance)
-        try container.encode(local.ready, forKey: .instanceReady)
-        try container.encode(local.checks, forKey: .checks)
-        try container.encode(siblings, forKey: .siblings)
+        try container.encode(instanceReadiness.ready, forKey: .instanceReady)
+        try container.encode(instanceReadiness.checks, forKey: .readinessChecks)
+        try container.encode(siblingReadiness, forKey: .siblingReadiness)
     }
 }

@@ -4,12 +4,13 @@ package struct HostStatus: Sendable, Equatable, Codable {
     package var ready: Bool
     /// Whether an operator has drained the host.
     package var drained: Bool
-    /// Whether the host is drained, the notice period is over, and no instance has clients.
+    /// Whether the host is safe to power off: it is drained, the layer 4 load balancer has had time to notice, and no
+    /// instance has clients.
     package var idle: Bool
     /// The reasons why a drained host is not idle, or why an undrain is incomplete; nil if there are none.
-    package var pending: [String]?
+    package var pendingReasons: [String]?
 
-    private enum CodingKeys: String, CodingKey { case ready, drained, idle, pending }
+    private enum CodingKeys: String, CodingKey { case ready, drained, idle, pendingReasons = "pending" }
 
     package init(ready: Bool, drained: Bool, idle: Bool) {
         (self.ready, self.drained, self.idle) = (ready, drained, idle)

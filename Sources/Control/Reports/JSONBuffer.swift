@@ -6,13 +6,13 @@ struct JSONBuffer {
     private struct OpenContainer {
         let isObject: Bool
         /// The container's start offset in `bytes`.
-        let start: Int
+        let startOffset: Int
         /// The index in `members` of the container's first key-value pair.
-        let firstMember: Int
+        let firstMemberIndex: Int
     }
 
     /// The byte offsets of an object member's key and value.
-    private struct Member {
+    private struct ObjectMemberOffsets {
         let start: Int
         let keyEnd: Int
         var end = 0
@@ -21,7 +21,7 @@ struct JSONBuffer {
     private(set) var bytes: [UInt8] = []
     private var openContainers: [OpenContainer] = []
     /// The key-value pairs of all JSON objects that are still open.
-    private var members: [Member] = []
+    private var members: [ObjectMemberOffsets] = []
 
     /// The number of open objects and arrays.
     var depth: Int { openContainers.count }
@@ -29,7 +29,9 @@ struct JSONBuffer {
     // MARK: Objects and arrays
 
     mutating func beginContainer(isObject: Bool) {
-        openContainers.append(OpenContainer(isObject: isObject, start: bytes.count, firstMember: members.count))
+        openContainers.append(
+            OpenContainer(isObject: isObject, startOffset: bytes.count, firstMemberIndex: members.count)
+        )
         bytes.append(UInt8(ascii: isObject ? "{" : "["))
     }
 
@@ -41,7 +43,7 @@ struct JSONBuffer {
         endMember()
         let start = bytes.count
         append(key)
-        members.append(Member(start: start, keyEnd: bytes.count))
+        members.append(ObjectMemberOffsets(start: start, keyEnd: bytes.count))
         bytes.append(UInt8(ascii: ":"))
     }
 
@@ -50,12 +52,12 @@ struct JSONBuffer {
     /// The caller must write the value next.
     mutating func beginElement(depth: Int) {
         closeContainers(downTo: depth)
-        if bytes.count > openContainers[depth - 1].start + 1 { bytes.append(UInt8(ascii: ",")) }
+        if bytes.count > openContainers[depth - 1].startOffset + 1 { bytes.append(UInt8(ascii: ",")) }
     }
 
     /// Closes open containers until `depth` remain.
     mutating func closeContainers(downTo depth: Int) {
-        precondition(depth <= openContainers.count, "a container was used after its parent")
+        precondition(depth <= openContainers.count, "a JSON container was written to after it was closed")
         while let last = openContainers.last, openContainers.count > depth {
             if last.isObject { endObject(last) } else { bytes.append(UInt8(ascii: "]")) }
             openContainers.removeLast()
@@ -64,7 +66,7 @@ struct JSONBuffer {
 
     /// Ends the current key-value pair of the innermost open JSON object.
     private mutating func endMember() {
-        if let last = openContainers.last, members.count > last.firstMember {
+        if let last = openContainers.last, members.count > last.firstMemberIndex {
             members[members.count - 1].end = bytes.count
         }
     }
@@ -72,17 +74,17 @@ struct JSONBuffer {
     /// Sorts an object's members by key and closes the object.
     private mutating func endObject(_ object: OpenContainer) {
         endMember()
-        let sorted = members[object.firstMember...].sorted { one, other in
+        let sorted = members[object.firstMemberIndex...].sorted { one, other in
             bytes[one.start..<one.keyEnd].lexicographicallyPrecedes(bytes[other.start..<other.keyEnd])
         }
-        members.removeSubrange(object.firstMember...)
+        members.removeSubrange(object.firstMemberIndex...)
         var text: [UInt8] = []
-        text.reserveCapacity(bytes.count - object.start + sorted.count)
+        text.reserveCapacity(bytes.count - object.startOffset + sorted.count)
         for member in sorted {
             if !text.isEmpty { text.append(UInt8(ascii: ",")) }
             text += bytes[member.start..<member.end]
         }
-        bytes.replaceSubrange((object.start + 1)..., with: text)
+        bytes.replaceSubrange((object.startOffset + 1)..., with: text)
         bytes.append(UInt8(ascii: "}"))
     }
 

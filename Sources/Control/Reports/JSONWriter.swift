@@ -7,17 +7,17 @@
 final class JSONWriter: Encoder {
     let codingPath: [any CodingKey] = []
     let userInfo: [CodingUserInfoKey: Any] = [:]
-    /// Whether the document is a ``TrafficDocument``.
-    let includesTraffic: Bool
+    /// Whether pools and backends are written with traffic rates instead of counters, and nil values are omitted.
+    let includesTrafficStats: Bool
     private(set) var buffer = JSONBuffer()
 
-    private init(includesTraffic: Bool) { self.includesTraffic = includesTraffic }
+    private init(includesTraffic: Bool) { self.includesTrafficStats = includesTraffic }
 
     /// Encodes a value.
     ///
     /// Throws `EncodingError` for infinity and NaN.
-    static func bytes(of value: some Encodable, includesTraffic: Bool = false) throws -> [UInt8] {
-        let writer = JSONWriter(includesTraffic: includesTraffic)
+    static func bytes(of value: some Encodable, includesTrafficStats: Bool = false) throws -> [UInt8] {
+        let writer = JSONWriter(includesTraffic: includesTrafficStats)
         try writer.encode(value)
         return writer.buffer.bytes
     }
@@ -45,7 +45,7 @@ final class JSONWriter: Encoder {
 
     func singleValueContainer() -> any SingleValueEncodingContainer { self }
 
-    fileprivate func begin(_ key: some CodingKey, depth: Int) -> JSONWriter {
+    fileprivate func beginMember(_ key: some CodingKey, depth: Int) -> JSONWriter {
         buffer.beginMember(key.stringValue, depth: depth)
         return self
     }
@@ -87,21 +87,21 @@ private struct JSONObjectWriter<Key: CodingKey>: KeyedEncodingContainerProtocol 
     let depth: Int
     var codingPath: [any CodingKey] { [] }
 
-    func encodeNil(forKey key: Key) { writer.begin(key, depth: depth).encodeNil() }
+    func encodeNil(forKey key: Key) { writer.beginMember(key, depth: depth).encodeNil() }
     func encode(_ value: some Encodable, forKey key: Key) throws {
         try writer.encode(value, for: key.stringValue, depth: depth)
     }
 
     func nestedContainer<Inner>(keyedBy type: Inner.Type, forKey key: Key) -> KeyedEncodingContainer<Inner> {
-        writer.begin(key, depth: depth).container(keyedBy: type)
+        writer.beginMember(key, depth: depth).container(keyedBy: type)
     }
 
     func nestedUnkeyedContainer(forKey key: Key) -> any UnkeyedEncodingContainer {
-        writer.begin(key, depth: depth).unkeyedContainer()
+        writer.beginMember(key, depth: depth).unkeyedContainer()
     }
 
-    func superEncoder() -> any Encoder { writer.begin(JSONFields.Key(stringValue: "super"), depth: depth) }
-    func superEncoder(forKey key: Key) -> any Encoder { writer.begin(key, depth: depth) }
+    func superEncoder() -> any Encoder { writer.beginMember(JSONFieldCoder.Key(stringValue: "super"), depth: depth) }
+    func superEncoder(forKey key: Key) -> any Encoder { writer.beginMember(key, depth: depth) }
 }
 
 private struct JSONArrayWriter: UnkeyedEncodingContainer {
@@ -112,18 +112,18 @@ private struct JSONArrayWriter: UnkeyedEncodingContainer {
 
     init(writer: JSONWriter, depth: Int) { (self.writer, self.depth) = (writer, depth) }
 
-    private mutating func begin() -> JSONWriter {
+    private mutating func beginElement() -> JSONWriter {
         count += 1
         return writer.beginElement(depth: depth)
     }
 
-    mutating func encodeNil() { begin().encodeNil() }
-    mutating func encode(_ value: some Encodable) throws { try begin().encode(value) }
+    mutating func encodeNil() { beginElement().encodeNil() }
+    mutating func encode(_ value: some Encodable) throws { try beginElement().encode(value) }
 
     mutating func nestedContainer<Inner>(keyedBy type: Inner.Type) -> KeyedEncodingContainer<Inner> {
-        begin().container(keyedBy: type)
+        beginElement().container(keyedBy: type)
     }
 
-    mutating func nestedUnkeyedContainer() -> any UnkeyedEncodingContainer { begin().unkeyedContainer() }
-    mutating func superEncoder() -> any Encoder { begin() }
+    mutating func nestedUnkeyedContainer() -> any UnkeyedEncodingContainer { beginElement().unkeyedContainer() }
+    mutating func superEncoder() -> any Encoder { beginElement() }
 }

@@ -4,26 +4,26 @@ package import Statistics
 // The JSON form of pools and backends. `/v1/pools` reports one node's counters and overrides, and `/v1/cluster` reports
 // cluster-wide traffic.
 
-extension PoolReport: JSONRecord {
-    package mutating func fields(_ json: inout JSONFields) throws {
-        try json.value("name", &name)
-        try json.value("algorithm", &algorithm)
-        try json.optional("origin", &origin)
-        if json.includesTraffic {
-            try json.value("waiting", &waiting)
-            try json.value("traffic", &traffic)
+extension PoolReport: JSONFieldCodable {
+    package mutating func encodeOrDecodeFields(_ json: inout JSONFieldCoder) throws {
+        try json.field("name", &name)
+        try json.field("algorithm", &algorithm)
+        try json.optionalField("origin", &configurationSource)
+        if json.includesTrafficStats {
+            try json.field("waiting", &queuedRequestCount)
+            try json.field("traffic", &traffic)
             var (states, shown) = (backendCountsByState, omitsBackends ? nil : backends)
             var instead = omitsBackends ? failingBackends : nil
-            try json.value("states", &states)
-            try json.optional("backends", &shown)
-            try json.optional("troubled", &instead)
+            try json.field("states", &states)
+            try json.optionalField("backends", &shown)
+            try json.optionalField("troubled", &instead)
             backends = shown ?? []
         } else {
-            try json.optional("tls", &tlsVerification)
-            try json.optional("limit_mode", &limitMode)
-            try json.optional("limit_mode_reason", &limitModeReason)
-            try json.value("backends", &backends)
-            try json.optional("sources", &sources)
+            try json.optionalField("tls", &tlsVerification)
+            try json.optionalField("limit_mode", &connectionLimitMode)
+            try json.optionalField("limit_mode_reason", &approximateLimitReason)
+            try json.field("backends", &backends)
+            try json.optionalField("sources", &discoverySources)
         }
     }
 }
@@ -39,61 +39,61 @@ extension PoolReport {
     }
 
     /// The maximum number of down backends to list.
-    private static var maxDownBackends: Int { 3 }
+    private static var maxListedDownBackends: Int { 3 }
 
-    /// A summary for a pool whose backends are omitted: the first few that are down, then the one with the highest
-    /// failure rate.
+    /// The backends to highlight when a report omits the pool's full backend list: the first few that are down, then
+    /// the one with the highest failure rate.
     private var failingBackends: [FailingBackend]? {
-        let down = backends.lazy.filter { $0.state == .down }.prefix(Self.maxDownBackends)
+        let down = backends.lazy.filter { $0.state == .down }.prefix(Self.maxListedDownBackends)
         let worst = backends.lazy.filter { $0.state != .down && $0.traffic.failuresPerSecond > 0 }
             .max { $0.traffic.failuresPerSecond < $1.traffic.failuresPerSecond }
         let all = Array(down) + [worst].compactMap(\.self)
-        return all.isEmpty ? nil : all.map { FailingBackend(backend: $0.name, state: $0.state, reason: $0.reason) }
+        return all.isEmpty ? nil : all.map { FailingBackend(backend: $0.name, state: $0.state, reason: $0.downReason) }
     }
 }
 
-extension BackendReport: JSONRecord {
-    package mutating func fields(_ json: inout JSONFields) throws {
-        try json.value("name", &name)
-        try json.value("entry", &entry)
-        try json.value("address", &address)
-        try json.value("zone", &zone)
-        try json.value("state", &state)
-        try json.value("last_success", &lastSuccess)
-        try json.value("weight", &weight)
-        try json.defaulted("configured_weight", &configuredWeight, missing: weight)
-        try json.defaulted("keeps_sessions", &keepsSessions, missing: false)
-        var number = sessions?.estimate
-        try json.optional("sessions", &number)
-        sessions = sessions ?? number.map(SessionCount.init)
-        if json.includesTraffic {
-            try json.optional("reason", &reason)
-            try json.value("down_seconds", &downSeconds)
-            try json.value("warmth", &slowStartPercent)
-            try json.optional("weight_decision", &weightOverride)
-            try json.optional("drain_decision", &activeDrain)
-            try json.value("traffic", &traffic)
-            try json.value("in_flight_here", &inFlight.local)
-            try json.optional("elsewhere", &differingStates)
+extension BackendReport: JSONFieldCodable {
+    package mutating func encodeOrDecodeFields(_ json: inout JSONFieldCoder) throws {
+        try json.field("name", &name)
+        try json.field("entry", &configuredEntryName)
+        try json.field("address", &address)
+        try json.field("zone", &zone)
+        try json.field("state", &state)
+        try json.field("last_success", &lastSuccessUnixSeconds)
+        try json.field("weight", &weight)
+        try json.fieldWithDefault("configured_weight", &configuredWeight, ifMissing: weight)
+        try json.fieldWithDefault("keeps_sessions", &servesStickySessions, ifMissing: false)
+        var number = recentStickySessions?.estimate
+        try json.optionalField("sessions", &number)
+        recentStickySessions = recentStickySessions ?? number.map(StickySessionCountEstimator.init)
+        if json.includesTrafficStats {
+            try json.optionalField("reason", &downReason)
+            try json.field("down_seconds", &downSeconds)
+            try json.field("warmth", &slowStartPercent)
+            try json.optionalField("weight_decision", &weightOverride)
+            try json.optionalField("drain_decision", &activeDrainOverride)
+            try json.field("traffic", &traffic)
+            try json.field("in_flight_here", &inFlight.local)
+            try json.optionalField("elsewhere", &differingStates)
         } else {
-            try json.nullable("down", &down)
-            try json.nullable("override", &override)
-            try json.value("in_flight", &inFlight)
-            try json.value("requests", &counts.requests)
-            try json.value("failures", &counts.failures)
-            try json.optional("sessions_end", &sessionsClosedAt)
+            try json.nullableField("down", &downStatus)
+            try json.nullableField("override", &weightAndDrainOverrides)
+            try json.field("in_flight", &inFlight)
+            try json.field("requests", &counts.requests)
+            try json.field("failures", &counts.failures)
+            try json.optionalField("sessions_end", &drainDeadlineUnixSeconds)
         }
     }
 }
 
 extension BackendReport {
     /// The weight and drain overrides, or nil if there are none.
-    fileprivate var override: Override? {
+    fileprivate var weightAndDrainOverrides: Override? {
         get { weightOverride == nil && drainOverride == nil ? nil : Override(weightOverride, drainOverride) }
         set { (weightOverride, drainOverride) = (newValue?.weight, newValue?.drain) }
     }
 
-    fileprivate struct Override: JSONRecord {
+    fileprivate struct Override: JSONFieldCodable {
         var weight: ActiveOverride<Int>?
         var drain: ActiveOverride<Bool>?
 
@@ -103,36 +103,36 @@ extension BackendReport {
             (self.weight, self.drain) = (weight, drain)
         }
 
-        mutating func fields(_ json: inout JSONFields) throws {
-            try json.nullable("weight", &weight)
-            try json.nullable("drain", &drain)
+        mutating func encodeOrDecodeFields(_ json: inout JSONFieldCoder) throws {
+            try json.nullableField("weight", &weight)
+            try json.nullableField("drain", &drain)
         }
     }
 }
 
-extension BackendReport.ActiveOverride: JSONRecord {
-    package mutating func fields(_ json: inout JSONFields) throws {
-        try json.value("origin", &origin)
-        if json.includesTraffic {
-            var seconds = expiresSeconds.map { UInt64(clamping: $0) }
-            try json.optional("expires_seconds", &seconds)
-            expiresSeconds = seconds.map { Double($0) }
+extension BackendReport.ActiveOverride: JSONFieldCodable {
+    package mutating func encodeOrDecodeFields(_ json: inout JSONFieldCoder) throws {
+        try json.field("origin", &originNode)
+        if json.includesTrafficStats {
+            var seconds = secondsUntilExpiry.map { UInt64(clamping: $0) }
+            try json.optionalField("expires_seconds", &seconds)
+            secondsUntilExpiry = seconds.map { Double($0) }
         } else {
-            try json.nullable("value", &value)
-            try json.nullable("expires_seconds", &expiresSeconds)
+            try json.nullableField("value", &value)
+            try json.nullableField("expires_seconds", &secondsUntilExpiry)
         }
     }
 }
 
-extension PoolReport.Source: JSONRecord {
-    package mutating func fields(_ json: inout JSONFields) throws {
-        try json.value("kind", &kind)
-        try json.value("name", &name)
-        try json.value("state", &state)
-        try json.value("entries", &entries)
-        try json.nullable("age_seconds", &ageSeconds)
-        try json.value("failures", &failures)
-        try json.nullable("error", &error)
+extension PoolReport.DiscoverySource: JSONFieldCodable {
+    package mutating func encodeOrDecodeFields(_ json: inout JSONFieldCoder) throws {
+        try json.field("kind", &kind)
+        try json.field("name", &name)
+        try json.field("state", &state)
+        try json.field("entries", &entryCount)
+        try json.nullableField("age_seconds", &secondsSinceLastSuccess)
+        try json.field("failures", &failedLookupCount)
+        try json.nullableField("error", &lastLookupError)
     }
 }
 
@@ -140,7 +140,7 @@ extension PoolReport.Source: JSONRecord {
 struct PoolsDocument: Codable {
     var pools: [PoolReport]
     /// The errors of configuration sources other than the main file, or nil if there are none.
-    var sourceErrors: [OriginDiagnostic]?
+    var sourceErrors: [ConfigurationSourceDiagnostic]?
 
     private enum CodingKeys: String, CodingKey { case pools, sourceErrors = "faults" }
 }

@@ -1,13 +1,13 @@
 /// Whether this node should receive traffic, with every check that decides it; the body of `/readyz`.
 package struct ReadinessReport: Sendable, Equatable, Codable {
-    /// The checks by name.
+    /// The readiness checks by name.
     ///
     /// The names are part of the public API.
     package var checks: [String: Check]
 
     package struct Check: Sendable, Equatable, Codable {
         package var ok: Bool
-        /// A human-readable explanation.
+        /// A human-readable explanation of why the readiness check passes or fails.
         package var detail: String
 
         private enum CodingKeys: String, CodingKey { case ok, detail }
@@ -29,7 +29,7 @@ package struct ReadinessReport: Sendable, Equatable, Codable {
         case ready, checks
     }
 
-    /// Decodes the checks, from which `ready` is derived.
+    /// Decodes the report, recomputing `ready` from the individual readiness checks.
     package init(from decoder: any Decoder) throws {
         checks = try decoder.container(keyedBy: CodingKeys.self).decode([String: Check].self, forKey: .checks)
     }

@@ -1,15 +1,15 @@
 /// A node's status, the body of `/v1/status`.
-package struct StatusReport: Sendable, Equatable, JSONRecord {
+package struct StatusReport: Sendable, Equatable, JSONFieldCodable {
     package var name = ""
-    /// The instance number on its host, if the node was started with one.
-    package var instance: Int?
+    /// The node's number among the Apus instances on its host, if it was started with one.
+    package var instanceNumber: Int?
     package var version = ""
     /// Whether the node should receive traffic.
     package var ready = false
     /// Whether the node is finishing in-flight work and accepting no more.
     package var draining = false
     /// The readiness checks by name.
-    package var checks: [String: ReadinessReport.Check] = [:]
+    package var readinessChecks: [String: ReadinessReport.Check] = [:]
     /// Seconds since the node started.
     package var uptimeSeconds = 0.0
     /// The number of in-flight exchanges.
@@ -18,7 +18,7 @@ package struct StatusReport: Sendable, Equatable, JSONRecord {
     package var memberCount = 0
     /// The node's cluster membership status, or nil on a standalone node.
     package var cluster: ClusterStatus?
-    /// The state of the node's host, or nil if the node runs a release without host drains.
+    /// The readiness and drain state of the node's host, or nil if the node's release is too old to report it.
     package var host: HostStatus?
     /// The listeners with the addresses they are bound to.
     package var listeners: [ListenerAddress] = []
@@ -41,7 +41,7 @@ package struct StatusReport: Sendable, Equatable, JSONRecord {
     /// Creates a report, taking `ready` and `checks` from `readiness`.
     package init(
         name: String,
-        instance: Int?,
+        instanceNumber: Int?,
         version: String,
         draining: Bool,
         readiness: ReadinessReport,
@@ -52,11 +52,11 @@ package struct StatusReport: Sendable, Equatable, JSONRecord {
         listeners: [ListenerAddress]
     ) {
         self.name = name
-        self.instance = instance
+        self.instanceNumber = instanceNumber
         self.version = version
         self.ready = readiness.ready
         self.draining = draining
-        self.checks = readiness.checks
+        self.readinessChecks = readiness.checks
         self.uptimeSeconds = uptimeSeconds
         self.inFlight = inFlight
         self.memberCount = memberCount
@@ -64,18 +64,18 @@ package struct StatusReport: Sendable, Equatable, JSONRecord {
         self.listeners = listeners
     }
 
-    package mutating func fields(_ json: inout JSONFields) throws {
-        try json.value("name", &name)
-        try json.nullable("instance", &instance)
-        try json.value("version", &version)
-        try json.value("ready", &ready)
-        try json.value("draining", &draining)
-        try json.value("checks", &checks)
-        try json.value("uptime_seconds", &uptimeSeconds)
-        try json.value("in_flight", &inFlight)
-        try json.value("members", &memberCount)
-        try json.nullable("cluster", &cluster)
-        try json.value("listeners", &listeners)
-        try json.optional("host", &host)
+    package mutating func encodeOrDecodeFields(_ json: inout JSONFieldCoder) throws {
+        try json.field("name", &name)
+        try json.nullableField("instance", &instanceNumber)
+        try json.field("version", &version)
+        try json.field("ready", &ready)
+        try json.field("draining", &draining)
+        try json.field("checks", &readinessChecks)
+        try json.field("uptime_seconds", &uptimeSeconds)
+        try json.field("in_flight", &inFlight)
+        try json.field("members", &memberCount)
+        try json.nullableField("cluster", &cluster)
+        try json.field("listeners", &listeners)
+        try json.optionalField("host", &host)
     }
 }

@@ -4,45 +4,46 @@ package import Rollouts
 package struct RolloutReport: Sendable, Equatable, Codable {
     package struct Step: Sendable, Equatable, Codable {
         package var hosts: [String]
-        /// The step's start time, or nil if it has not started.
+        /// When the rollout step started, in Unix seconds, or nil if it has not.
         package var startedAt: Double?
 
         private enum CodingKeys: String, CodingKey { case hosts, startedAt = "began" }
     }
 
     package var id: String
-    package var number: Int
-    package var hash: String
-    /// The revision that hosts served before this rollout.
+    package var revisionNumber: Int
+    package var bundleHash: String
+    /// The number of the configuration revision that hosts served before this rollout.
     package var baseRevision: Int?
-    /// `running`, `done`, `abandoned` or `rejected`.
+    /// The rollout's state: `running`, `done`, `abandoned` or `rejected`.
     package var state: String
     package var steps: [Step]
     package var startedAt: Double
     package var endedAt: Double?
     /// The operator who started the rollout.
     ///
-    /// Like `note` and `reasons`, it is omitted for callers without rollout access, because errors quote the
-    /// configuration.
+    /// Callers without rollout access do not see it, nor `note` and `reasons`, which may quote the configuration.
     package var author: String?
     package var note: String?
     package var reasons: [String]?
 
     private enum CodingKeys: String, CodingKey {
-        case id, number, hash, baseRevision = "base", state, steps, startedAt = "began", endedAt = "ended", author =
+        case id, revisionNumber = "number", bundleHash = "hash", baseRevision = "base", state, steps, startedAt =
+            "began", endedAt = "ended", author =
             "by", note, reasons
     }
 
     package init(_ rollout: Rollout) {
-        func seconds(_ time: UInt64) -> Double? { time == 0 ? nil : Double(time) / 1_000 }
-        (id, number, hash, baseRevision) = (
-            String(rollout.id, radix: 16), rollout.revision.number, rollout.revision.hash, rollout.baseRevision?.number
+        func unixSeconds(_ time: UInt64) -> Double? { time == 0 ? nil : Double(time) / 1_000 }
+        (id, revisionNumber, bundleHash, baseRevision) = (
+            String(rollout.id, radix: 16), rollout.revision.number, rollout.revision.bundleHash,
+            rollout.baseRevision?.number
         )
         (state, steps) = (
-            rollout.state.rawValue, rollout.steps.map { Step(hosts: $0.hosts, startedAt: seconds($0.startedAt)) }
+            rollout.state.rawValue, rollout.steps.map { Step(hosts: $0.hosts, startedAt: unixSeconds($0.startedAt)) }
         )
-        (startedAt, endedAt) = (seconds(rollout.times.began) ?? 0, seconds(rollout.times.ended))
-        (author, note, reasons) = (rollout.options.author, rollout.options.note, rollout.reasons)
+        (startedAt, endedAt) = (unixSeconds(rollout.times.began) ?? 0, unixSeconds(rollout.times.ended))
+        (author, note, reasons) = (rollout.options.author, rollout.options.note, rollout.failureReasons)
     }
 }
 
@@ -54,7 +55,7 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
             case participating = "takes"
             /// The host's configuration has no `rollout` section.
             case notConfigured = "own"
-            /// The member's release does not support rollouts, or the cluster has no key.
+            /// The member cannot take part in rollouts: its release is too old, or the cluster has no encryption key.
             case unsupported = "earlier"
             case unresponsive = "silent"
         }
@@ -62,15 +63,16 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
         package var name: String
         package var host: String
         package var participation: Participation
-        /// The revision that the member serves.
-        package var revision: Int?
+        /// The number of the configuration revision that the member serves.
+        package var servedRevision: Int?
         package var errors: [String]?
-        /// True if the member has not stored the latest history, and otherwise nil.
-        package var isUnsaved: Bool?
+        /// True if the member has not yet saved the latest rollout history to disk, and otherwise nil.
+        package var hasUnsavedHistory: Bool?
         package var storageError: String?
 
         private enum CodingKeys: String, CodingKey {
-            case name, host, participation = "part", revision = "serves", errors, isUnsaved = "unsaved", storageError =
+            case name, host, participation = "part", servedRevision = "serves", errors, hasUnsavedHistory = "unsaved",
+                storageError =
                 "storage_error"
         }
 
@@ -78,14 +80,14 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
             name: String,
             host: String,
             participation: Participation,
-            revision: Int? = nil,
+            servedRevision: Int? = nil,
             errors: [String]? = nil,
-            isUnsaved: Bool? = nil,
+            hasUnsavedHistory: Bool? = nil,
             storageError: String? = nil
         ) {
-            (self.isUnsaved, self.storageError) = (isUnsaved, storageError)
-            (self.name, self.host, self.participation, self.revision, self.errors) = (
-                name, host, participation, revision, errors
+            (self.hasUnsavedHistory, self.storageError) = (hasUnsavedHistory, storageError)
+            (self.name, self.host, self.participation, self.servedRevision, self.errors) = (
+                name, host, participation, servedRevision, errors
             )
         }
     }
@@ -96,21 +98,24 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
     package var stableRevision: Int?
     package var members: [Member]
     /// A description of what the running rollout is waiting for.
-    package var progress: String?
+    package var progressDescription: String?
     /// The ID of the rollout that a command started or aborted.
     ///
     /// Set only in command responses.
-    package var id: String?
-    /// True in the response to a rollback that had already happened; `id` is then the commit in force.
-    package var isUnchanged: Bool?
+    package var affectedRolloutID: String?
+    /// True if a rollback command changed nothing because the rollback had already happened.
+    ///
+    /// ``affectedRolloutID`` then identifies the rollout in effect.
+    package var wasAlreadyRolledBack: Bool?
 
     private enum CodingKeys: String, CodingKey {
-        case rollouts, stableRevision = "settled", members, progress, id, isUnchanged = "unchanged"
+        case rollouts, stableRevision = "settled", members, progressDescription = "progress", affectedRolloutID = "id",
+            wasAlreadyRolledBack = "unchanged"
     }
 
-    package init(_ history: RolloutHistory, members: [Member], progress: String?) {
-        (rollouts, stableRevision, self.members, self.progress) = (
-            history.rollouts.map(RolloutReport.init), history.stableRevision?.number, members, progress
+    package init(_ history: RolloutHistory, members: [Member], progressDescription: String?) {
+        (rollouts, stableRevision, self.members, self.progressDescription) = (
+            history.rollouts.map(RolloutReport.init), history.stableRevision?.number, members, progressDescription
         )
     }
 
@@ -126,10 +131,10 @@ package struct RolloutsDocument: Sendable, Equatable, Codable {
 }
 
 /// The configuration that an operator wants to roll out.
-package enum RolloutTarget: Sendable, Equatable {
-    /// An uploaded bundle, identified by its hash.
+package enum RolloutTargetConfiguration: Sendable, Equatable {
+    /// An uploaded configuration bundle, identified by its hash.
     case bundle(String, Rollout.Flags)
-    /// An earlier revision.
+    /// Rolls back to the configuration revision with this number.
     ///
     /// Nil selects the previous revision, or aborts a running rollout.
     case rollback(Int?)
@@ -143,13 +148,14 @@ package struct RolloutCommandError: Error {
 }
 
 /// Lists and starts rollouts for the admin API.
-package protocol RolloutAdmin: Sendable {
+package protocol RolloutCommandHandler: Sendable {
     func report() async -> RolloutsDocument
     /// Receives the next chunk of a configuration bundle upload.
-    func receiveChunk(_ part: [UInt8], at offset: Int, of hash: String) throws(RolloutCommandError)
+    func receiveBundleChunk(_ chunk: [UInt8], at offset: Int, bundleHash hash: String) throws(RolloutCommandError)
     /// Starts or aborts a rollout and returns its ID, or nil if a rollback had nothing to change.
-    func startOrAbortRollout(_ subject: RolloutTarget, _ options: Rollout.Options) async throws(RolloutCommandError)
+    func startOrAbortRollout(_ content: RolloutTargetConfiguration, _ options: Rollout.Options)
+        async throws(RolloutCommandError)
         -> UInt64?
-    /// Returns the packed bundle of a revision, or of the served revision if `number` is nil.
-    func bundle(_ number: Int?) async throws(RolloutCommandError) -> [UInt8]
+    /// Returns the serialized configuration bundle of a revision, or of the revision in use if `number` is nil.
+    func packedBundle(revision number: Int?) async throws(RolloutCommandError) -> [UInt8]
 }

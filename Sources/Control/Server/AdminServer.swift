@@ -8,7 +8,7 @@ import ServiceLifecycle
 /// It serves from ``run()`` until graceful shutdown or ``stop()``. A `ServiceGroup` shuts services down in reverse
 /// order, so when listed first, this server stays up until the node's other services have stopped.
 package final class AdminServer: Service {
-    /// One server per address.
+    /// One HTTP server for each admin listen address.
     private let servers: [ControlServer]
 
     /// Creates a server, which does not listen until ``run()``.
@@ -31,14 +31,14 @@ package final class AdminServer: Service {
         logger: Logger
     ) {
         let routes = ControlRoutes.adminRoutes(sources)
-        servers = ([endpoint] + access.otherAddresses).map { endpoint in
+        servers = ([endpoint] + access.additionalListenAddresses).map { endpoint in
             ControlServer(
                 name: "admin",
                 endpoint: endpoint,
                 routes: routes,
                 accessPolicy: AdminAccessPolicy(
                     at: endpoint,
-                    access: access,
+                    accessSettings: access,
                     tokens: tokens,
                     rolloutTokens: rolloutTokens
                 ),
@@ -58,7 +58,8 @@ package final class AdminServer: Service {
                 do {
                     _ = try await server.boundAddress
                 } catch let error as ControlServerError where error.reason == .stopped {
-                    // A server that cannot listen stops the others, and its error is reported.
+                    // This server may have been stopped because another one failed to bind. Keep looking, so that the
+                    // bind error is thrown instead.
                     stopped = error
                 }
             }

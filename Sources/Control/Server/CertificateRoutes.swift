@@ -1,7 +1,7 @@
 import NIOHTTP1
 
 /// The admin API path `/v1/certificates/{name}/renew`, percent-encoded by ``AdminPathSegment``.
-enum CertificateRenewalPath {
+enum CertificateRenewalAdminAPIPath {
     private static let (prefix, suffix) = ("/v1/certificates/", "/renew")
 
     /// Whether a path has the form `/v1/certificates/{name}/renew`, without validating the domain name.
@@ -9,9 +9,9 @@ enum CertificateRenewalPath {
         path.hasPrefix(prefix) && path.hasSuffix(suffix) && path.count > prefix.count + suffix.count
     }
 
-    static func encodedPath(_ name: String) -> String { prefix + AdminPathSegment.encoded(name) + suffix }
+    static func encodedPath(forDomain name: String) -> String { prefix + AdminPathSegment.encoded(name) + suffix }
 
-    static func domainName(in path: String) throws(CommandBody.ParseError) -> String {
+    static func domainName(in path: String) throws(AdminCommandBodyCodec.ParseError) -> String {
         guard let name = AdminPathSegment.decoded(path.dropFirst(prefix.count).dropLast(suffix.count)) else {
             throw AdminPathSegment.decodingError
         }
@@ -22,14 +22,14 @@ enum CertificateRenewalPath {
 /// The route that forces a certificate renewal.
 enum CertificateRoutes {
     /// `POST /v1/certificates/{name}/renew`.
-    static func routes(_ sources: AdminHandlers) -> [RouteTable.Entry] {
+    static func routes(_ handlers: AdminHandlers) -> [ControlServerRouter.Entry] {
         [
-            CommandRoutes.commandRoute(.POST, .renewal) { request in
-                try CommandBody.checkEmpty(request.body)
-                try CommandRoutes.throwIfFailed(
-                    await sources.renewCertificate(CertificateRenewalPath.domainName(in: request.path))
+            MutatingAdminRoutes.commandRoute(.POST, .renewal) { request in
+                try AdminCommandBodyCodec.requireEmptyBody(request.body)
+                try MutatingAdminRoutes.throwIfFailed(
+                    await handlers.renewCertificate(CertificateRenewalAdminAPIPath.domainName(in: request.path))
                 )
-                return try .json(CertificatesDocument(certificates: await sources.certificates()))
+                return try .json(CertificatesDocument(certificates: await handlers.certificates()))
             }
         ]
     }

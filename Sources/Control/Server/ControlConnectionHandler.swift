@@ -49,10 +49,10 @@ final class ControlConnectionHandler: ChannelInboundHandler {
     private let onResponseSent: () -> Void
     private var phase = Phase.reading
     /// The partially received request, or nil between requests.
-    private var request: ControlRequest?
+    private var partialRequest: ControlRequest?
     /// How to close the connection after the current response, or nil to keep it alive.
-    private var closeMode: CloseMode?
-    private var deadline: Scheduled<Void>?
+    private var closeModeAfterResponse: CloseMode?
+    private var timeoutTask: Scheduled<Void>?
     /// Whether the server is shutting down, so streaming responses must end.
     private var isShuttingDown = false
 
@@ -69,14 +69,14 @@ final class ControlConnectionHandler: ChannelInboundHandler {
     /// Configures the channel's pipeline.
     ///
     /// Call this on its event loop before it becomes active.
-    func serve(_ channel: any Channel) throws {
+    func configurePipeline(_ channel: any Channel) throws {
         var decoder = NIOHTTPDecoderLimitConfiguration()
-        decoder.maxHeaderFieldSize = ControlLimits.maxHeaderSize
-        decoder.maxHeaderListSize = ControlLimits.maxHeaderSize
-        decoder.maxHeaderFieldCount = ControlLimits.maxHeaderCount
+        decoder.maxHeaderFieldSize = ControlServerLimits.maxHeaderSize
+        decoder.maxHeaderListSize = ControlServerLimits.maxHeaderSize
+        decoder.maxHeaderFieldCount = ControlServerLimits.maxHeaderCount
         let pipeline = channel.pipeline.syncOperations
         try pipeline.configureHTTPServerPipeline(
-            // SwiftNIO would respond to every decoder error, even after the final response.
+            // Handle HTTP parse errors here, because SwiftNIO's handler would send a 400 even after the connection's last response.
             withErrorHandling: false,
             withEncoderConfiguration: .init(),
             withDecoderLimitConfiguration: decoder
@@ -87,13 +87,13 @@ final class ControlConnectionHandler: ChannelInboundHandler {
     // MARK: Requests
 
     func channelActive(context: ChannelHandlerContext) {
-        resetTimeout(limits.idleTimeout, context)
+        restartCloseTimer(limits.idleTimeout, context)
         context.fireChannelActive()
     }
 
     func channelInactive(context: ChannelHandlerContext) {
         phase = .closed
-        deadline?.cancel()
+        timeoutTask?.cancel()
         context.fireChannelInactive()
     }
 
@@ -103,30 +103,30 @@ final class ControlConnectionHandler: ChannelInboundHandler {
         case .head(let head):
             beginRequest(head, context)
         case .body(let bytes):
-            request?.body += bytes.readableBytesView
-            if let request, request.body.count > limits.maxBodySize { rejectOversizedBody(context) }
+            partialRequest?.body += bytes.readableBytesView
+            if let partialRequest, partialRequest.body.count > limits.maxBodySize { rejectOversizedBody(context) }
         case .end:
-            guard let request else { return }
-            self.request = nil
+            guard let partialRequest else { return }
+            self.partialRequest = nil
             phase = .responding
-            deadline?.cancel()
-            respond(request, context.eventLoop).assumeIsolated().whenSuccess { response in
-                self.write(response, withBody: request.method != .HEAD, context)
+            timeoutTask?.cancel()
+            respond(partialRequest, context.eventLoop).assumeIsolated().whenSuccess { response in
+                self.write(response, withBody: partialRequest.method != .HEAD, context)
             }
         }
     }
 
     private func beginRequest(_ head: HTTPRequestHead, _ context: ChannelHandlerContext) {
-        closeMode = head.isKeepAlive ? nil : .output
+        closeModeAfterResponse = head.isKeepAlive ? nil : .output
         // SwiftNIO would buffer all input after an upgrade request, so close after the response.
-        if head.method == .CONNECT || head.headers.contains(name: "Upgrade") { closeMode = .all }
+        if head.method == .CONNECT || head.headers.contains(name: "Upgrade") { closeModeAfterResponse = .all }
         if let length = head.headers.first(name: "Content-Length").flatMap({ Int($0) }), length > limits.maxBodySize {
             rejectOversizedBody(context)
             return
         }
-        resetTimeout(limits.transferTimeout, context)
-        request = ControlRequest(head)
-        request?.peerAddress = context.remoteAddress?.ipAddress
+        restartCloseTimer(limits.transferTimeout, context)
+        partialRequest = ControlRequest(head)
+        partialRequest?.peerAddress = context.remoteAddress?.ipAddress
         if head.version != .http1_0, head.headers.first(name: "Expect")?.lowercased() == "100-continue" {
             let interim = HTTPResponseHead(version: .http1_1, status: .continue)
             context.writeAndFlush(wrapOutboundOut(.head(interim)), promise: nil)
@@ -135,9 +135,9 @@ final class ControlConnectionHandler: ChannelInboundHandler {
 
     /// Responds with 413 without waiting for the rest of the request.
     private func rejectOversizedBody(_ context: ChannelHandlerContext) {
-        request = nil
+        partialRequest = nil
         phase = .responding
-        closeMode = .output
+        closeModeAfterResponse = .output
         var response = ControlResponse.error(
             .payloadTooLarge,
             "the request body exceeds \(limits.maxBodySize) bytes"
@@ -154,13 +154,17 @@ final class ControlConnectionHandler: ChannelInboundHandler {
         }
         if event as? ChannelEvent == .inputClosed || event is EvictionEvent {
             // No more requests will be read, but the client may still be waiting for a response.
-            if phase == .responding { closeMode = closeMode ?? .output } else { context.close(promise: nil) }
+            if phase == .responding {
+                closeModeAfterResponse = closeModeAfterResponse ?? .output
+            } else {
+                context.close(promise: nil)
+            }
         }
         context.fireUserInboundEventTriggered(event)
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        // After any other error the channel closes by itself.
+        // Only HTTP parse errors need a response. After any other error, the channel closes by itself.
         guard error is HTTPParserError, phase == .reading else { return }
         phase = .closed
         let head = HTTPResponseHead(
@@ -176,7 +180,7 @@ final class ControlConnectionHandler: ChannelInboundHandler {
     // MARK: Responses
 
     private func write(_ response: ControlResponse, withBody: Bool, _ context: ChannelHandlerContext) {
-        resetTimeout(limits.transferTimeout, context)
+        restartCloseTimer(limits.transferTimeout, context)
         var head = HTTPResponseHead(version: .http1_1, status: response.status, headers: response.headers)
         head.headers.add(name: "Date", value: WallClock.now.httpDate)
         context.write(wrapOutboundOut(.head(head)), promise: nil)
@@ -186,31 +190,34 @@ final class ControlConnectionHandler: ChannelInboundHandler {
                 return self.finishResponse(context)
             }
             self.phase = .streaming
-            self.stream(next, context)
+            self.writeStreamingBody(next, context)
         }
     }
 
     /// Writes the chunks of a streaming response, each after the previous write has completed.
-    private func stream(_ next: @escaping @Sendable () async -> ByteBuffer?, _ context: ChannelHandlerContext) {
-        deadline?.cancel()
-        context.eventLoop.makeFutureWithTask { await next() }.assumeIsolated().whenSuccess { bytes in
+    private func writeStreamingBody(
+        _ nextChunk: @escaping @Sendable () async -> ByteBuffer?,
+        _ context: ChannelHandlerContext
+    ) {
+        timeoutTask?.cancel()
+        context.eventLoop.makeFutureWithTask { await nextChunk() }.assumeIsolated().whenSuccess { bytes in
             guard self.phase == .streaming else { return }
             guard let bytes else { return self.finishResponse(context) }
-            self.resetTimeout(self.limits.transferTimeout, context)
+            self.restartCloseTimer(self.limits.transferTimeout, context)
             let part = self.wrapOutboundOut(.body(.byteBuffer(bytes)))
             context.writeAndFlush(part).assumeIsolated().whenSuccess {
-                if self.phase == .streaming { self.stream(next, context) }
+                if self.phase == .streaming { self.writeStreamingBody(nextChunk, context) }
             }
         }
     }
 
     /// Finishes a response, then waits for the next request or closes the connection.
     private func finishResponse(_ context: ChannelHandlerContext) {
-        // The next request may arrive while `.end` is being written.
-        let closeMode = closeMode
+        // Copy the close mode now, because the next request may arrive while `.end` is being written.
+        let closeMode = closeModeAfterResponse
         phase = closeMode == nil ? .reading : .closed
         onResponseSent()
-        resetTimeout(limits.idleTimeout, context)
+        restartCloseTimer(limits.idleTimeout, context)
         context.writeAndFlush(wrapOutboundOut(.end(nil)), promise: nil)
         if let closeMode { closeConnection(closeMode, context) }
     }
@@ -221,15 +228,15 @@ final class ControlConnectionHandler: ChannelInboundHandler {
     /// client gets time to read it and close.
     private func closeConnection(_ mode: CloseMode, _ context: ChannelHandlerContext) {
         phase = .closed
-        request = nil
-        resetTimeout(limits.transferTimeout, context)
+        partialRequest = nil
+        restartCloseTimer(limits.transferTimeout, context)
         context.close(mode: mode, promise: nil)
     }
 
     /// Restarts the timer that closes the connection.
-    private func resetTimeout(_ time: TimeAmount, _ context: ChannelHandlerContext) {
-        deadline?.cancel()
+    private func restartCloseTimer(_ timeout: TimeAmount, _ context: ChannelHandlerContext) {
+        timeoutTask?.cancel()
         let channel = context.channel
-        deadline = context.eventLoop.scheduleTask(in: time) { channel.close(promise: nil) }
+        timeoutTask = context.eventLoop.scheduleTask(in: timeout) { channel.close(promise: nil) }
     }
 }

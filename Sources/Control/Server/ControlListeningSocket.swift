@@ -2,13 +2,13 @@ import ApusConfiguration
 import Glibc
 import NIOCore
 
-/// A listening socket that a control server binds itself instead of inheriting it.
+/// A listening socket that the admin, health or metrics server binds itself instead of inheriting it.
 struct ControlListeningSocket {
     let descriptor: CInt
     /// Whether the address is not yet assigned to the host, as with a keepalived floating IP.
     private(set) var usesFreeBind = false
     /// The socket file's path, or nil for a TCP socket.
-    private let path: String?
+    private let unixSocketPath: String?
 
     /// Opens, binds and listens; throws `IOError` or ``UnixSocketFile/PrepareError``.
     init(_ endpoint: Endpoint) throws {
@@ -16,11 +16,11 @@ struct ControlListeningSocket {
         switch endpoint {
         case .ip(let host, let port), .host(let host, let port):
             address = try .makeAddressResolvingHost(host, port: port)
-            path = nil
+            unixSocketPath = nil
         case .unix(let path):
-            try UnixSocketFile.prepare(path: path)
+            try UnixSocketFile.prepareForBind(path: path)
             address = try SocketAddress(unixDomainSocketPath: path)
-            self.path = path
+            self.unixSocketPath = path
         }
         descriptor = socket(CInt(address.protocol.rawValue), CInt(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { throw IOError(errnoCode: errno, reason: "socket") }
@@ -43,7 +43,7 @@ struct ControlListeningSocket {
     /// Closes the socket and removes its file if it is a Unix socket.
     func close() {
         Glibc.close(descriptor)
-        if let path { unlink(path) }
+        if let unixSocketPath { unlink(unixSocketPath) }
     }
 
     private func bind(to address: SocketAddress) -> Bool {

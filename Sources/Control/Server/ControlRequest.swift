@@ -9,10 +9,10 @@ struct ControlRequest: Sendable {
     var query: String
     var headers: HTTPHeaders
     var body: [UInt8] = []
-    /// The reason the caller may not send commands, or nil if it may.
+    /// Why the admin API client may not send commands, such as draining a backend; nil if it may.
     var commandRejectionReason: String?
     /// Whether the caller may see client addresses and request paths.
-    var allowsClientData = true
+    var mayRevealClientData = true
     /// The peer's IP address, or nil on a Unix socket.
     var peerAddress: String?
 

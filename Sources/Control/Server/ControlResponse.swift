@@ -23,51 +23,51 @@ struct ControlResponse: Sendable {
     }
 
     static func json(_ value: some Encodable, status: HTTPResponseStatus = .ok) throws -> ControlResponse {
-        ControlResponse(status, type: jsonContentType, body: ByteBuffer(bytes: try JSONDocument.encode(value)))
+        ControlResponse(status, type: jsonContentType, body: ByteBuffer(bytes: try JSONDocumentCodec.encode(value)))
     }
 
     /// Creates a text response with the given media type.
-    static func text(_ text: String, type: String) -> ControlResponse {
-        ControlResponse(.ok, type: type, body: ByteBuffer(string: text))
+    static func text(_ text: String, contentType: String) -> ControlResponse {
+        ControlResponse(.ok, type: contentType, body: ByteBuffer(string: text))
     }
 
     /// Wraps a JSON response received from a node.
-    static func forwarded(_ status: HTTPResponseStatus, _ json: [UInt8]) -> ControlResponse {
+    static func forwardedJSON(_ status: HTTPResponseStatus, _ json: [UInt8]) -> ControlResponse {
         ControlResponse(status, type: jsonContentType, body: ByteBuffer(bytes: json))
     }
 
     static func asset(_ file: DashboardAsset) -> ControlResponse {
-        var response = ControlResponse(.ok, type: file.type, body: file.body)
+        var response = ControlResponse(.ok, type: file.contentType, body: file.body)
         response.headers.add(contentsOf: DashboardAsset.securityHeaders)
         return response
     }
 
     /// Creates a server-sent event stream with one JSON document now and another every second.
     ///
-    /// `next` returns each later document, or nil to end the stream.
+    /// `nextChunk` returns each later document, or nil to end the stream.
     static func eventStream(
-        _ first: ControlResponse,
+        startingWith firstResponse: ControlResponse,
         nextChunk: @escaping @Sendable () async -> ByteBuffer?
     ) -> ControlResponse {
         // Tells browsers to reconnect after one second.
         var body = ByteBuffer(string: "retry: 1000\n")
-        body.writeImmutableBuffer(event(first.body))
+        body.writeImmutableBuffer(serverSentEvent(firstResponse.body))
         var response = ControlResponse(.ok, type: "text/event-stream", body: body)
         // A stream has no known length.
         response.headers.remove(name: "Content-Length")
         response.nextChunk = {
-            try? await Task.sleep(for: eventInterval)
-            return await nextChunk().map(event)
+            try? await Task.sleep(for: serverSentEventInterval)
+            return await nextChunk().map(serverSentEvent)
         }
         return response
     }
 
-    private static let eventInterval = Duration.seconds(1)
+    private static let serverSentEventInterval = Duration.seconds(1)
 
-    /// Formats one event.
+    /// Formats a JSON document as a server-sent event.
     ///
     /// The document must be a single line ending in a line feed.
-    private static func event(_ document: ByteBuffer) -> ByteBuffer {
+    private static func serverSentEvent(_ document: ByteBuffer) -> ByteBuffer {
         var event = ByteBuffer(string: "data: ")
         event.writeImmutableBuffer(document)
         event.writeString("\n")
@@ -77,7 +77,7 @@ struct ControlResponse: Sendable {
     /// Creates a response with the body `{"error": {"message": ...}}`.
     static func error(_ status: HTTPResponseStatus, _ message: String) -> ControlResponse {
         // The document holds two strings only, and encoding those cannot fail.
-        let bytes = (try? JSONDocument.encode(ErrorDocument(error: .init(message: message)))) ?? []
+        let bytes = (try? JSONDocumentCodec.encode(ErrorDocument(error: .init(message: message)))) ?? []
         return ControlResponse(status, type: jsonContentType, body: ByteBuffer(bytes: bytes))
     }
 
@@ -91,11 +91,11 @@ struct ControlResponse: Sendable {
 
 /// The body of an error response.
 struct ErrorDocument: Codable, Equatable {
-    var error: Message
+    var error: ErrorDetails
 
     private enum CodingKeys: String, CodingKey { case error }
 
-    struct Message: Codable, Equatable {
+    struct ErrorDetails: Codable, Equatable {
         var message: String
         /// The individual errors, one line each, or nil if the message is sufficient.
         var reasons: [String]?

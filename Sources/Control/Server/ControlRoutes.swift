@@ -3,73 +3,82 @@ import NIOHTTP1
 enum ControlRoutes {
     /// The routes `/livez`, `/readyz` and its alias `/health`.
     ///
-    /// On a shared socket, readiness covers the whole host.
-    static func healthRoutes(_ sources: AdminHandlers, isShared: Bool, onProbe: @escaping @Sendable (String?) -> Void)
-        -> [RouteTable.Entry]
+    /// If the host's Apus instances share the listening socket, `/readyz` succeeds while any of them is ready.
+    static func healthRoutes(
+        _ handlers: AdminHandlers,
+        isSharedSocket: Bool,
+        onProbe: @escaping @Sendable (String?) -> Void
+    )
+        -> [ControlServerRouter.Entry]
     {
-        probeRoutes(sources) { request in
+        probeRoutes(handlers) { request in
             onProbe(request.peerAddress)
-            guard isShared else { return try nodeReadiness(sources) }
-            let report = sources.hostReadiness()
+            guard isSharedSocket else { return try nodeReadinessResponse(handlers) }
+            let report = handlers.hostReadiness()
             return try .json(report, status: report.ready ? .ok : .serviceUnavailable)
         }
     }
 
-    /// The probes, `/metrics`, `/v1/status`, `/v1/members`, `/v1/pools`, `/v1/additions`, `/v1/certificates`,
-    /// `/v1/decisions` and the commands.
-    static func adminRoutes(_ sources: AdminHandlers) -> [RouteTable.Entry] {
+    /// The admin API routes: health probes, `/metrics`, the `/v1` reports and the commands.
+    static func adminRoutes(_ handlers: AdminHandlers) -> [ControlServerRouter.Entry] {
         let reports = [
-            metricsRoute(sources),
-            get("/v1/status") { try .json(await sources.status()) },
-            get("/v1/members") { try .json(MembersDocument(members: await sources.members())) },
+            metricsRoute(handlers),
+            get("/v1/status") { try .json(await handlers.status()) },
+            get("/v1/members") { try .json(MembersDocument(members: await handlers.members())) },
             get("/v1/pools") {
-                let sourceErrors = sources.sourceErrors()
+                let sourceErrors = handlers.configurationSourceErrors()
                 return try .json(
-                    PoolsDocument(pools: await sources.pools(), sourceErrors: sourceErrors.isEmpty ? nil : sourceErrors)
+                    PoolsDocument(
+                        pools: await handlers.pools(),
+                        sourceErrors: sourceErrors.isEmpty ? nil : sourceErrors
+                    )
                 )
             },
             get("/v1/additions") {
-                try .json(BackendListOverridesDocument(additions: await sources.backendListOverrides()))
+                try .json(BackendListOverridesDocument(overrides: await handlers.backendListOverrides()))
             },
-            get("/v1/certificates") { try .json(CertificatesDocument(certificates: await sources.certificates())) },
+            get("/v1/certificates") { try .json(CertificatesDocument(certificates: await handlers.certificates())) },
         ]
-        let probes = probeRoutes(sources) { _ in try nodeReadiness(sources) }
-        return probes + reports + DashboardRoutes.routes(sources) + CommandRoutes.routes(sources)
-            + OverrideRoutes.routes(sources) + (sources.bans.map(BanRoutes.routes) ?? [])
-            + (sources.requests.map(RequestRoutes.routes) ?? []) + (sources.rollouts.map(RolloutRoutes.routes) ?? [])
+        let probes = probeRoutes(handlers) { _ in try nodeReadinessResponse(handlers) }
+        let explain = handlers.explainRequest.map(RequestDryRunAdminRoute.routes) ?? []
+        return probes + reports + explain + DashboardRoutes.routes(handlers) + MutatingAdminRoutes.routes(handlers)
+            + BackendOverrideAdminRoutes.routes(handlers)
+            + (handlers.banCommandHandler.map(BanAdminRoutes.routes) ?? [])
+            + (handlers.requestInspector.map(RequestInspectionRoutes.routes) ?? [])
+            + (handlers.rolloutCommandHandler.map(RolloutRoutes.routes) ?? [])
     }
 
-    static func metricsRoute(_ sources: AdminHandlers) -> RouteTable.Entry {
+    static func metricsRoute(_ handlers: AdminHandlers) -> ControlServerRouter.Entry {
         get("/metrics") {
-            let families = await sources.metrics() + ProcessMetrics.read()
-            return .text(PrometheusText.render(families), type: PrometheusText.contentType)
+            let families = await handlers.metrics() + ProcessMetrics.read()
+            return .text(PrometheusTextEncoder.render(families), contentType: PrometheusTextEncoder.contentType)
         }
     }
 
-    private static func nodeReadiness(_ sources: AdminHandlers) throws -> ControlResponse {
-        let report = sources.readiness()
+    private static func nodeReadinessResponse(_ handlers: AdminHandlers) throws -> ControlResponse {
+        let report = handlers.readiness()
         return try .json(report, status: report.ready ? .ok : .serviceUnavailable)
     }
 
     private static func probeRoutes(
-        _ sources: AdminHandlers,
-        ready: @escaping @Sendable (ControlRequest) throws -> ControlResponse
-    ) -> [RouteTable.Entry] {
+        _ handlers: AdminHandlers,
+        readinessHandler: @escaping @Sendable (ControlRequest) throws -> ControlResponse
+    ) -> [ControlServerRouter.Entry] {
         let live = get("/livez", .probe) {
-            let live = sources.isLive()
+            let live = handlers.isLive()
             return try .json(LivenessReport(live: live), status: live ? .ok : .serviceUnavailable)
         }
         return [live]
             + ["/readyz", "/health"].map {
-                .init(method: .GET, path: .exactly($0), accessLevel: .probe, handler: ready)
+                .init(method: .GET, path: .exactly($0), accessLevel: .probe, handler: readinessHandler)
             }
     }
 
     private static func get(
         _ path: String,
-        _ use: RouteTable.AccessLevel = .report,
+        _ accessLevel: ControlServerRouter.AccessLevel = .report,
         handler: @escaping @Sendable () async throws -> ControlResponse
-    ) -> RouteTable.Entry {
-        .init(method: .GET, path: .exactly(path), accessLevel: use) { _ in try await handler() }
+    ) -> ControlServerRouter.Entry {
+        .init(method: .GET, path: .exactly(path), accessLevel: accessLevel) { _ in try await handler() }
     }
 }

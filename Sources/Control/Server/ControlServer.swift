@@ -10,14 +10,16 @@ import Systemd
 /// The HTTP server underlying the admin, health and metrics endpoints, listening on one address.
 final class ControlServer: Sendable {
     /// Listening sockets that were passed to the process.
-    struct Inherited: Sendable {
-        /// The descriptors, which stay open for the host's other instances.
+    struct InheritedSockets: Sendable {
+        /// The inherited listening socket descriptors, which stay open for the host's other instances.
         var descriptors: [CInt] = []
-        /// Returns when this node may start accepting.
+        /// Waits until this node may accept connections on the shared listening sockets.
         ///
-        /// Until then, the host's other instances accept.
+        /// Until then, the host's other Apus instances accept them.
         var waitUntilReady: @Sendable () async throws -> Void = {}
-        /// Whether this node accepts; if not, it takes only the connections that other instances leave in the queue.
+        /// Whether this node should accept connections normally.
+        ///
+        /// If not, it takes only those that other instances leave in the accept queue.
         var shouldAccept: @Sendable () -> Bool = { true }
     }
 
@@ -29,31 +31,31 @@ final class ControlServer: Sendable {
     private let name: String
     private let endpoint: Endpoint
     /// Inherited listening sockets, which are used instead of binding `endpoint`.
-    private let inherited: Inherited
-    private let connections: OpenConnections
+    private let inheritedSockets: InheritedSockets
+    private let connectionTracker: ControlConnectionTracker
     private let logger: Logger
-    /// A logger with the unmodified level, for warnings aimed at operators.
-    private let operatorLogger: Logger
+    /// Logs warnings aimed at operators at the configured log level, whereas `logger` logs only errors.
+    private let warningLogger: Logger
     private let boundEndpoint = FutureValue<Endpoint>()
     private let state = Mutex(State())
 
     convenience init(
         name: String,
         endpoint: Endpoint,
-        inherited: Inherited = Inherited(),
-        routes: [RouteTable.Entry],
+        inheritedSockets: InheritedSockets = InheritedSockets(),
+        routes: [ControlServerRouter.Entry],
         accessPolicy: AdminAccessPolicy? = nil,
         skipsProxyHeader: Bool = false,
-        maxConnections: Int = ControlLimits.maxConnections,
-        idle: TimeAmount = ControlLimits.idleTimeout,
+        maxConnections: Int = ControlServerLimits.maxConnections,
+        idle: TimeAmount = ControlServerLimits.idleTimeout,
         group: any EventLoopGroup,
         logger: Logger
     ) {
-        let table = RouteTable(routes: routes, accessPolicy: accessPolicy, logger: logger)
+        let table = ControlServerRouter(routes: routes, accessPolicy: accessPolicy, logger: logger)
         self.init(
             name: name,
             endpoint: endpoint,
-            inherited: inherited,
+            inheritedSockets: inheritedSockets,
             skipsProxyHeader: skipsProxyHeader,
             maxConnections: maxConnections,
             idle: idle,
@@ -66,28 +68,28 @@ final class ControlServer: Sendable {
     init(
         name: String,
         endpoint: Endpoint,
-        inherited: Inherited = Inherited(),
+        inheritedSockets: InheritedSockets = InheritedSockets(),
         skipsProxyHeader: Bool = false,
-        maxConnections: Int = ControlLimits.maxConnections,
-        idle: TimeAmount = ControlLimits.idleTimeout,
+        maxConnections: Int = ControlServerLimits.maxConnections,
+        idle: TimeAmount = ControlServerLimits.idleTimeout,
         group: any EventLoopGroup,
         logger: Logger,
         respond: @escaping @Sendable (ControlRequest) async -> ControlResponse
     ) {
         self.name = name
         self.endpoint = endpoint
-        self.inherited = inherited
-        operatorLogger = logger
+        self.inheritedSockets = inheritedSockets
+        warningLogger = logger
         // The service group's own messages are for developers, so only its errors are logged.
         var logger = logger
         logger.logLevel = max(logger.logLevel, .error)
         self.logger = logger
-        self.connections = OpenConnections(
-            max: maxConnections,
+        self.connectionTracker = ControlConnectionTracker(
+            maxConnections: maxConnections,
             limits: .init(
                 idleTimeout: idle,
-                transferTimeout: min(idle, ControlLimits.bodyTimeout),
-                maxBodySize: ControlLimits.maxBodySize
+                transferTimeout: min(idle, ControlServerLimits.bodyTimeout),
+                maxBodySize: ControlServerLimits.maxBodySize
             ),
             skipsProxyHeader: skipsProxyHeader,
             group: group,
@@ -122,7 +124,7 @@ final class ControlServer: Sendable {
     /// Runs in a separate service group, so that ``stop()`` can shut it down.
     private func serve() async throws {
         let services = ServiceGroup(
-            configuration: .init(services: [.init(service: AcceptService(server: self))], logger: logger)
+            configuration: .init(services: [.init(service: AcceptLoopService(server: self))], logger: logger)
         )
         let isStopped = state.withLock { state in
             state.group = services
@@ -138,66 +140,72 @@ final class ControlServer: Sendable {
         } catch UnixSocketFile.PrepareError.inUse {
             throw makeError(.socketInUse)
         } catch {
-            // A stop between the two steps above shuts the group down before it runs.
+            // If `stop()` was called concurrently, the service group was shut down before it could run.
             guard !state.withLock({ $0.isStopped }) else { return }
             if Task.isCancelled { throw CancellationError() }
             throw self.makeError(.ended("\(error)"))
         }
     }
 
-    private struct AcceptService: Service {
+    private struct AcceptLoopService: Service {
         let server: ControlServer
 
         func run() async throws {
             do {
-                try await server.accept()
+                try await server.acceptUntilShutdown()
             } catch {
-                await server.connections.shutDown()
+                await server.connectionTracker.shutDown()
                 throw error
             }
-            if !server.inherited.descriptors.isEmpty {
-                await server.connections.waitForFirstResponses(timeout: ControlLimits.probeShutdownTimeout)
+            if !server.inheritedSockets.descriptors.isEmpty {
+                await server.connectionTracker.waitForResponseOnEachConnection(
+                    timeout: ControlServerLimits.healthProbeDrainTimeout
+                )
             }
-            await server.connections.shutDown()
+            await server.connectionTracker.shutDown()
         }
     }
 
     /// Accepts connections until the task's graceful shutdown.
-    private func accept() async throws {
-        let listener = inherited.descriptors.isEmpty ? try ControlListeningSocket(endpoint) : nil
+    private func acceptUntilShutdown() async throws {
+        let listener = inheritedSockets.descriptors.isEmpty ? try ControlListeningSocket(endpoint) : nil
         defer { listener?.close() }
         if listener?.usesFreeBind == true {
             let metadata: Logger.Metadata = ["endpoint": "\(name)", "address": "\(endpoint.text)"]
-            operatorLogger.warning("the host does not have this address yet; listening anyway", metadata: metadata)
+            warningLogger.warning("the host does not have this address yet; listening anyway", metadata: metadata)
         }
-        let sockets = listener.map { [$0.descriptor] } ?? inherited.descriptors
+        let sockets = listener.map { [$0.descriptor] } ?? inheritedSockets.descriptors
         let address = sockets.first.flatMap { SocketAddressBytes(boundTo: $0) }
         boundEndpoint.resolve(.success(address?.numericHost.map { .ip($0.host, port: $0.port) } ?? endpoint))
-        try? await cancelWhenGracefulShutdown { [inherited] in try await inherited.waitUntilReady() }
+        try? await cancelWhenGracefulShutdown { [inheritedSockets] in try await inheritedSockets.waitUntilReady() }
         guard !Task.isShuttingDownGracefully, !Task.isCancelled else { return }
-        var acceptors: [SharedAcceptor] = []
+        var acceptors: [SharedSocketAcceptor] = []
         defer {
             for acceptor in acceptors { acceptor.stop() }
         }
-        for socket in sockets { acceptors.append(try accept(from: socket)) }
+        for socket in sockets { acceptors.append(try makeAcceptor(for: socket)) }
         try? await gracefulShutdown()
     }
 
     /// Accepts on a duplicate of the descriptor, leaving the original open.
-    private func accept(from socket: CInt) throws -> SharedAcceptor {
+    private func makeAcceptor(for socket: CInt) throws -> SharedSocketAcceptor {
         let duplicate = fcntl(socket, F_DUPFD_CLOEXEC, 0)
         guard duplicate >= 0 else { throw IOError(errnoCode: errno, reason: "fcntl") }
-        var hooks = SharedAcceptor.Hooks { [connections] in connections.add($0) }
-        hooks.shouldAccept = inherited.shouldAccept
-        hooks.hasCapacity = { [connections] in connections.hasCapacity }
+        var hooks = SharedSocketAcceptor.Hooks { [connectionTracker] in connectionTracker.serveAcceptedSocket($0) }
+        hooks.shouldAccept = inheritedSockets.shouldAccept
+        hooks.hasCapacity = { [connectionTracker] in connectionTracker.hasCapacity }
         hooks.onSocketFailure = { [logger] code in
             logger.error("listening socket failed", metadata: ["errno": "\(code)"])
         }
         do {
-            return try SharedAcceptor.start(duplicate, isShared: !inherited.descriptors.isEmpty, hooks: hooks)
+            return try SharedSocketAcceptor.start(
+                duplicate,
+                isShared: !inheritedSockets.descriptors.isEmpty,
+                hooks: hooks
+            )
         } catch {
             close(duplicate)
-            throw IOError(errnoCode: error.errno, reason: error.call)
+            throw IOError(errnoCode: error.errno, reason: error.systemCallName)
         }
     }
 

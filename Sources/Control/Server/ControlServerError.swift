@@ -28,7 +28,7 @@ package struct ControlServerError: Error, Equatable, CustomStringConvertible {
         case .socketInUse: return "\(what): another process listens there"
         case .notASocket: return "\(what): the file exists and is not a socket"
         case .ended(let detail): return "\(serverName): the server on \(address.text) ended: \(detail)"
-        case .stopped: return "\(what): stopped before it started"
+        case .stopped: return "\(what): the server was stopped during startup"
         }
     }
 }

@@ -3,9 +3,9 @@ package import Logging
 package import NIOCore
 import ServiceLifecycle
 
-/// Serves `/livez`, `/readyz` and `/health` to the layer 4 load balancer.
+/// Serves `/livez`, `/readyz` and `/health` to the layer 4 load balancer in front of Apus.
 ///
-/// It runs as long as ``AdminServer``, because it must respond with 503 while the node drains.
+/// It keeps running during shutdown, because it must respond with 503 while the node drains.
 package final class HealthServer: Service {
     private let server: ControlServer
 
@@ -35,11 +35,15 @@ package final class HealthServer: Service {
         server = ControlServer(
             name: "health",
             endpoint: endpoint,
-            inherited: .init(descriptors: inherited, waitUntilReady: waitForSiblings, shouldAccept: shouldAccept),
-            routes: ControlRoutes.healthRoutes(sources, isShared: !inherited.isEmpty, onProbe: onProbe),
+            inheritedSockets: .init(
+                descriptors: inherited,
+                waitUntilReady: waitForSiblings,
+                shouldAccept: shouldAccept
+            ),
+            routes: ControlRoutes.healthRoutes(sources, isSharedSocket: !inherited.isEmpty, onProbe: onProbe),
             skipsProxyHeader: true,
-            maxConnections: ControlLimits.maxHealthConnections,
-            idle: ControlLimits.healthIdleTimeout,
+            maxConnections: ControlServerLimits.maxHealthConnections,
+            idle: ControlServerLimits.healthIdleTimeout,
             group: group,
             logger: logger
         )

@@ -13,8 +13,9 @@ enum UnixSocketFile {
     ///
     /// A killed node leaves its socket file behind, which makes bind(2) fail. A socket on which a process still listens
     /// must not be removed.
-    static func prepare(path: String) throws(PrepareError) {
-        // Avoids stat(2), because the module that owns its struct depends on which modules the compiler has loaded.
+    static func prepareForBind(path: String) throws(PrepareError) {
+        // Use FileManager instead of stat(2): the Swift module that declares `struct stat` varies with the modules that
+        // the compiler has loaded.
         guard let type = (try? FileManager.default.attributesOfItem(atPath: path))?[.type] else { return }
         guard type as? FileAttributeType == .typeSocket else { throw .notASocket }
         guard !hasListener(path: path) else { throw .inUse }

@@ -1,81 +1,92 @@
-/// Suggests causes of connectivity failures, with one line per member at fault and per remaining failed path.
+/// Suggests likely causes, such as a closed port, for failed connectivity checks between cluster members.
+///
+/// Failures that point to one member share a line. Other failures are explained for each pair of members.
 struct ConnectivityDiagnosis {
-    private let members: [String: ConnectivityReport.Member]
+    private let membersByName: [String: ConnectivityReport.Member]
     /// The members that reported their connectivity.
     private let respondingMembers: [String]
-    private let failedPaths: [ConnectivityReport.FailedPath]
+    private let failedPaths: [ConnectivityReport.FailedNetworkPath]
 
     init(_ report: ConnectivityReport) {
-        members = Dictionary(report.members.map { ($0.name, $0) }) { first, _ in first }
-        respondingMembers = report.members.filter { $0.response == .responded }.map(\.name)
+        membersByName = Dictionary(report.members.map { ($0.name, $0) }) { first, _ in first }
+        respondingMembers = report.members.filter { $0.responseStatus == .responded }.map(\.name)
         failedPaths = report.failedPaths
     }
 
-    var lines: [String] {
-        let lost = members.values.filter {
-            !$0.isAlive && isUnreachable($0.name, \.udp) && isUnreachable($0.name, \.tcp)
+    var hintLines: [String] {
+        let unreachableMembers = membersByName.values.filter {
+            !$0.isAlive && isUnreachable($0.name, \.isUDPReachable) && isUnreachable($0.name, \.isTCPReachable)
         }
         .map(\.name).sorted()
-        let known = Set(lost)
-        return lost.map(deadMemberHint) + lines("UDP", \.udp, without: known) + lines("TCP", \.tcp, without: known)
-            + unknownPathHints(without: known)
+        let known = Set(unreachableMembers)
+        return unreachableMembers.map(deadMemberHint)
+            + failureHints(transport: "UDP", \.isUDPReachable, excluding: known)
+            + failureHints(transport: "TCP", \.isTCPReachable, excluding: known)
+            + timedOutCheckHints(excluding: known)
     }
 
-    private func lines(
-        _ transport: String,
-        _ passes: KeyPath<ConnectivityReport.FailedPath, Bool?>,
-        without lost: Set<String>
+    private func failureHints(
+        transport: String,
+        _ isReachable: KeyPath<ConnectivityReport.FailedNetworkPath, Bool?>,
+        excluding unreachableMembers: Set<String>
     )
         -> [String]
     {
-        var rest = failedPaths.filter { $0[keyPath: passes] == false && !lost.contains($0.to) }
+        var rest = failedPaths.filter { $0[keyPath: isReachable] == false && !unreachableMembers.contains($0.to) }
         var lines: [String] = []
-        // With only two members, either end could be at fault.
-        let others = members.keys.filter { !lost.contains($0) }.sorted()
-        for name in others where respondingMembers.count(where: { $0 != name }) > 1 && isUnreachable(name, passes) {
-            // Replies to the member's UDP packets cannot reach it either, so its outbound failures have the same cause.
+        // Blame a member only if at least two others cannot reach it. With a single failed path, either end could be at fault.
+        let others = membersByName.keys.filter { !unreachableMembers.contains($0) }.sorted()
+        for name in others where respondingMembers.count(where: { $0 != name }) > 1 && isUnreachable(name, isReachable)
+        {
+            // If inbound UDP to the member is blocked, it gets no replies to its own probes either, so do not report
+            // those failures separately.
             rest.removeAll { $0.to == name || $0.from == name && transport == "UDP" }
             lines.append(
-                "no member reaches \(name) over \(transport): is its port open for \(transport) at \(address(name)), and is that"
+                "no member reaches \(name) over \(transport): is its port open for \(transport) at \(address(ofMember: name)), and is that"
                     + " its address (cluster.advertise)?"
             )
         }
         for name in respondingMembers {
             let others = rest.filter { $0.from == name }
-            guard others.count > 1, others.count == members.count - 1 - lost.count else { continue }
+            guard others.count > 1, others.count == membersByName.count - 1 - unreachableMembers.count else { continue }
             rest.removeAll { $0.from == name }
             lines.append(
                 "\(name) reaches no member over \(transport): does its host's firewall block outbound traffic?"
             )
         }
-        for path in rest.prefix(Self.maxExplainedPaths) {
+        for path in rest.prefix(Self.maxExplainedNetworkPaths) {
             lines.append(
                 "\(path.from) does not reach \(path.to) over \(transport): does a firewall block traffic to"
-                    + " \(address(path.to))?"
+                    + " \(address(ofMember: path.to))?"
             )
         }
         return lines
     }
 
-    /// The maximum number of failed paths that are explained individually.
-    private static let maxExplainedPaths = 10
+    /// The maximum number of failed member-to-member network paths that are explained individually.
+    private static let maxExplainedNetworkPaths = 10
 
     /// Whether no responding member can reach this member.
-    private func isUnreachable(_ name: String, _ passes: KeyPath<ConnectivityReport.FailedPath, Bool?>) -> Bool {
-        let from = Set(failedPaths.filter { $0.to == name && $0[keyPath: passes] == false }.map(\.from))
-        let others = respondingMembers.filter { $0 != name }
+    private func isUnreachable(
+        _ memberName: String,
+        _ isReachable: KeyPath<ConnectivityReport.FailedNetworkPath, Bool?>
+    ) -> Bool {
+        let from = Set(failedPaths.filter { $0.to == memberName && $0[keyPath: isReachable] == false }.map(\.from))
+        let others = respondingMembers.filter { $0 != memberName }
         return !others.isEmpty && others.allSatisfy(from.contains)
     }
 
-    private func unknownPathHints(without lost: Set<String>) -> [String] {
-        let isUnknown = failedPaths.contains { ($0.udp == nil || $0.tcp == nil) && !lost.contains($0.to) }
-        return isUnknown ? ["paths marked unknown timed out: check again after fixing the others"] : []
+    private func timedOutCheckHints(excluding unreachableMembers: Set<String>) -> [String] {
+        let isUnknown = failedPaths.contains {
+            ($0.isUDPReachable == nil || $0.isTCPReachable == nil) && !unreachableMembers.contains($0.to)
+        }
+        return isUnknown ? ["checks marked unknown timed out: run them again after fixing the other failures"] : []
     }
 
-    private func deadMemberHint(_ name: String) -> String {
-        "no member reaches \(name), which is dead: is it running at \(address(name))? To remove it permanently:"
-            + " apus members forget \(name)"
+    private func deadMemberHint(memberName: String) -> String {
+        "no member reaches \(memberName), which is dead: is it running at \(address(ofMember: memberName))? To remove it permanently:"
+            + " apus members forget \(memberName)"
     }
 
-    private func address(_ name: String) -> String { members[name]?.address ?? "" }
+    private func address(ofMember name: String) -> String { membersByName[name]?.address ?? "" }
 }

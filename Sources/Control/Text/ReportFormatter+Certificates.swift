@@ -7,9 +7,9 @@ extension ReportFormatter {
         ])
         for certificate in certificates {
             table.add([
-                certificate.name, certificate.secondsUntilExpiry.map(timeRemaining) ?? "-",
+                certificate.domainName, certificate.secondsUntilExpiry.map(timeRemaining) ?? "-",
                 certificate.secondsUntilRenewal.map(timeRemaining) ?? "-",
-                certificate.issuer ?? "-", certificate.challengeType ?? "-", state(of: certificate),
+                certificate.issuer ?? "-", certificate.challengeType ?? "-", orderStateLabel(of: certificate),
             ])
         }
         return table.lines
@@ -19,10 +19,11 @@ extension ReportFormatter {
         seconds < 0 ? "expired" : seconds == 0 ? "now" : formatDuration(seconds: Double(seconds))
     }
 
-    private static func state(of certificate: CertificateReport) -> String {
+    private static func orderStateLabel(of certificate: CertificateReport) -> String {
         if let member = certificate.orderingMember { return "\(member) is ordering it" }
-        if let error = certificate.error {
-            return "failed \(certificate.failures == 1 ? "once" : "\(certificate.failures) times"): \(error)"
+        if let error = certificate.lastError {
+            return
+                "failed \(certificate.failedAttemptCount == 1 ? "once" : "\(certificate.failedAttemptCount) times"): \(error)"
         }
         return certificate.issuer == nil ? "pending" : "in use"
     }

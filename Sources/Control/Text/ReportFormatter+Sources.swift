@@ -4,22 +4,23 @@ extension ReportFormatter {
     /// The `apus pools` table of backend sources: containers, files, SRV records and host names with problems.
     ///
     /// Empty if there are none.
-    static func sources(_ pools: [PoolReport]) -> [String] {
+    static func backendSourceLines(_ pools: [PoolReport]) -> [String] {
         var table = TextTable([
             ("POOL", .left), ("BACKENDS FROM", .left), ("STATE", .left), ("ENTRIES", .right), ("AGE", .right),
             ("ERROR", .left),
         ])
         var isEmpty = true
         for pool in pools {
-            if let origin = pool.origin {
+            if let origin = pool.configurationSource {
                 isEmpty = false
                 table.add([pool.name, origin, "", "\(pool.backends.count)", "-"])
             }
-            for source in pool.sources ?? [] where source.kind != "host" || source.state != "current" {
+            for source in pool.discoverySources ?? [] where source.kind != "host" || source.state != "current" {
                 isEmpty = false
                 table.add([
-                    pool.name, "\(source.kind) \(source.name)", source.state, "\(source.entries)",
-                    source.ageSeconds.map { formatDuration(seconds: $0) } ?? "-", source.error ?? "",
+                    pool.name, "\(source.kind) \(source.name)", source.state, "\(source.entryCount)",
+                    source.secondsSinceLastSuccess.map { formatDuration(seconds: $0) } ?? "-",
+                    source.lastLookupError ?? "",
                 ])
             }
         }
@@ -29,10 +30,10 @@ extension ReportFormatter {
     /// The `apus pools` table of errors in dynamic sources such as containers.
     ///
     /// Empty if there are none.
-    static func sourceErrors(_ sourceErrors: [OriginDiagnostic]) -> [String] {
+    static func sourceErrorLines(_ sourceErrors: [ConfigurationSourceDiagnostic]) -> [String] {
         guard !sourceErrors.isEmpty else { return [] }
         var table = TextTable([("FROM", .left), ("", .left), ("PROBLEM", .left)])
-        for failure in sourceErrors { table.add([failure.origin, failure.level, failure.text]) }
+        for failure in sourceErrors { table.add([failure.sourceName, failure.level, failure.text]) }
         return [""] + table.lines
     }
 }

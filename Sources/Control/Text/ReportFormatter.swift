@@ -5,11 +5,11 @@ package enum ReportFormatter {
     /// Formats the output of `apus status`.
     package static func status(_ report: StatusReport, members: [MemberReport] = []) -> [String] {
         var summary = TextTable([("Node", .left), (report.name, .left)])
-        if let instance = report.instance { summary.add(["Instance", "\(instance)"]) }
+        if let instance = report.instanceNumber { summary.add(["Instance", "\(instance)"]) }
         summary.add(["Version", report.version])
         summary.add(["Ready", report.ready ? "yes" : "no"])
         summary.add(["Draining", drainLabel(of: report)])
-        if report.host?.drained == true { summary.add(["Host", "drained until apus node undrain --host"]) }
+        if report.host?.drained == true { summary.add(["Host", "drained; to undo, run 'apus node undrain --host'"]) }
         summary.add(["Uptime", formatDuration(seconds: report.uptimeSeconds)])
         summary.add(["In flight", "\(report.inFlight)"])
         summary.add(["Members", "\(report.memberCount)"])
@@ -21,15 +21,16 @@ package enum ReportFormatter {
         }
         if let cluster = report.cluster { summary.add(["Cluster", clusterSummary(cluster)]) }
         for seed in report.cluster?.missingSeeds ?? [] { summary.add(["Missing", "\(seed.name) \(seed.message)"]) }
-        for member in report.cluster?.blockedMembers ?? [] {
+        for member in report.cluster?.partlyUnreachableMembers ?? [] {
             summary.add(["Blocked", "\(member.name) \(member.message)"])
         }
         for listener in report.listeners {
             summary.add(["Listener", "\(listener.name) on \(listener.address)"])
         }
         var checks = TextTable([("CHECK", .left), ("OK", .left), ("DETAIL", .left)])
-        // The summary covers the check "draining", whose row would read as the opposite of its meaning.
-        for (name, check) in report.checks.sorted(by: { $0.key < $1.key }) where name != "draining" {
+        // Omit the "draining" readiness check: the summary already shows it, and a passing row would suggest that the
+        // node is draining.
+        for (name, check) in report.readinessChecks.sorted(by: { $0.key < $1.key }) where name != "draining" {
             checks.add([name, check.ok ? "yes" : "no", check.detail])
         }
         return summary.lines + [""] + checks.lines
@@ -37,13 +38,17 @@ package enum ReportFormatter {
 
     private static func drainLabel(of report: StatusReport) -> String {
         guard report.draining else { return "no" }
-        guard let check = report.checks["draining"], !check.ok, check.detail != "draining" else { return "yes" }
+        guard let check = report.readinessChecks["draining"], !check.ok, check.detail != "draining" else {
+            return "yes"
+        }
         return "yes, \(check.detail)"
     }
 
     /// The lines of `apus pools`, followed by the errors of configuration sources other than the main file.
-    package static func pools(_ pools: [PoolReport], sourceErrors found: [OriginDiagnostic] = []) -> [String] {
-        let isAnyDown = pools.contains { $0.backends.contains { $0.down != nil } }
+    package static func pools(_ pools: [PoolReport], sourceErrors: [ConfigurationSourceDiagnostic] = [])
+        -> [String]
+    {
+        let isAnyDown = pools.contains { $0.backends.contains { $0.downStatus != nil } }
         var table = TextTable(
             [
                 ("POOL", .left), ("BACKEND", .left), ("ADDRESS", .left), ("STATE", .left), ("WEIGHT", .right),
@@ -53,20 +58,20 @@ package enum ReportFormatter {
         for pool in pools {
             for backend in pool.backends {
                 table.add([
-                    pool.name, backend.name, address(of: backend, pool), backend.state.rawValue,
+                    pool.name, backend.name, addressLabel(of: backend, pool), backend.state.rawValue,
                     weightLabel(of: backend),
                     "\(backend.inFlight.local)", "\(backend.inFlight.cluster)", "\(backend.counts.requests)",
                     "\(backend.counts.failures)", downReason(of: backend) ?? "",
                 ])
             }
         }
-        return table.lines + limitModes(pools) + sources(pools) + sourceErrors(found)
+        return table.lines + maxConnectionsModeLines(pools) + backendSourceLines(pools) + sourceErrorLines(sourceErrors)
     }
 
-    /// Lists whether the `max_connections` limits of each pool are exact across the cluster.
-    private static func limitModes(_ pools: [PoolReport]) -> [String] {
+    /// Formats a table of whether each pool's cluster-wide `max_connections` is enforced exactly or approximately, and why.
+    private static func maxConnectionsModeLines(_ pools: [PoolReport]) -> [String] {
         let rows: [[String]] = pools.compactMap { pool in
-            pool.limitMode.map { [pool.name, $0, pool.limitModeReason ?? "-"] }
+            pool.connectionLimitMode.map { [pool.name, $0, pool.approximateLimitReason ?? "-"] }
         }
         var table = TextTable([("POOL", .left), ("MAX_CONNECTIONS", .left), ("REASON", .left)])
         for row in rows { table.add(row) }
@@ -75,11 +80,11 @@ package enum ReportFormatter {
 
     /// Why a backend is down, and for how long; nil when it is not.
     package static func downReason(of backend: BackendReport) -> String? {
-        backend.down.map { "\($0.reason), for \(formatDuration(seconds: $0.seconds))" }
+        backend.downStatus.map { "\($0.reason), for \(formatDuration(seconds: $0.elapsedSeconds))" }
     }
 
-    /// A backend's address, and whether it speaks TLS.
-    private static func address(of backend: BackendReport, _ pool: PoolReport) -> String {
+    /// Formats a backend's address, with a note if connections to it use TLS.
+    private static func addressLabel(of backend: BackendReport, _ pool: PoolReport) -> String {
         switch pool.tlsVerification {
         case nil: backend.address
         case "verified": "\(backend.address) (TLS)"
@@ -97,7 +102,7 @@ package enum ReportFormatter {
             table.add([
                 nameLabel(of: member), stateLabel(of: member), readinessLabel(of: member), member.address, member.host,
                 member.zone ?? "-", member.version, "\(member.inFlight)", lastReportAge(of: member),
-                member.protocolNumber.map { "\($0)" } ?? "-",
+                member.gossipProtocolVersion.map { "\($0)" } ?? "-",
             ])
         }
         return table.lines
@@ -110,7 +115,7 @@ package enum ReportFormatter {
 
     /// A member's state, with a note if it is reachable only over TCP.
     package static func stateLabel(of member: MemberReport) -> String {
-        member.tcpOnly ? "\(member.state.rawValue) (TCP only)" : member.state.rawValue
+        member.isReachableOnlyOverTCP ? "\(member.state.rawValue) (TCP only)" : member.state.rawValue
     }
 
     /// Returns a one-word label for a member's readiness.
@@ -127,17 +132,17 @@ package enum ReportFormatter {
 
     /// The time since a member's last report, in tenths of a second if below 10 s.
     package static func lastReportAge(of member: MemberReport) -> String {
-        guard let age = member.ageSeconds, age.isFinite else { return "-" }
+        guard let age = member.secondsSinceLastReport, age.isFinite else { return "-" }
         guard age < 10 else { return formatDuration(seconds: age) }
         let tenths = Int(max(0, age) * 10)
         return "\(tenths / 10).\(tenths % 10)s"
     }
 
     package static func clusterSummary(_ cluster: ClusterStatus) -> String {
-        let seal = cluster.insecure ? "insecure" : "key \(cluster.keyID ?? "-")"
+        let seal = cluster.isEncryptionDisabled ? "insecure" : "key \(cluster.keyID ?? "-")"
         let state =
-            cluster.isAlone == true
-            ? "alone: no other member responds" : cluster.joined ? "joined" : "not joined"
+            cluster.hasNoLivePeers == true
+            ? "alone: no other member responds" : cluster.hasJoined ? "joined" : "not joined"
         return "\(cluster.name), \(seal), \(state)"
     }
 

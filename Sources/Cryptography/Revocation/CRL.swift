@@ -2,33 +2,33 @@ import CGnuTLS
 
 /// A certificate revocation list (RFC 5280 section 5.1).
 struct CRL {
-    /// The issuer's name in DER; `issuerName` has the form `CN=Clients,O=Example`.
-    let issuer: [UInt8]
+    /// The issuer's distinguished name in DER.
+    let issuerDER: [UInt8]
     let issuerName: String
     /// The CRL's issue time; like `nextUpdate`, in Unix seconds.
     let thisUpdate: Int
     let nextUpdate: Int
     let entries: CRLEntries
-    /// The entries in DER.
-    let entryBytes: ArraySlice<UInt8>
-    private let signedContent: SignedContent
-    private let algorithm: CInt
-    private let number: Number?
+    /// The CRL's revoked certificate entries in DER.
+    let entriesDER: ArraySlice<UInt8>
+    private let signedContent: X509SignedData
+    private let signatureAlgorithm: CInt
+    private let crlNumber: Number?
     /// The base CRL's number if this is a delta CRL.
     private let baseCRLNumber: Number?
     private let scope: CRLScope
     /// The issuing distribution point in DER, which identifies CRLs with the same scope.
     let issuingDistributionPointDER: ArraySlice<UInt8>
-    /// Why the CRL is incomplete; nil for a full CRL.
-    let incompleteReason: CRLStore.IncompleteReason?
+    /// Why the CRL may not list all of its CA's revocations, as with a delta CRL; nil for a full CRL.
+    let partialCoverageReason: CRLStore.IncompleteReason?
 
     init(_ list: ArraySlice<UInt8>) throws(CRLStore.LoadError) {
-        guard let signed = SignedContent(list),
+        guard let signed = X509SignedData(list),
             var fields = DERReader(signed.content).peek(tag: 0x30).map({ DERReader($0) })
         else { throw .invalidCRL }
         var (head, entries, extensions): ([UInt8], ArraySlice<UInt8>, ArraySlice<UInt8>) = ([], [], [])
         var isAfterTimes = false
-        while let field = fields.takeAny() {
+        while let field = fields.readAnyValue() {
             switch field.whole.first {
             case 0x17, 0x18: isAfterTimes = true
             case 0xA0: extensions = field.content
@@ -39,18 +39,19 @@ struct CRL {
             }
             head += field.whole
         }
-        // GnuTLS takes a minute for 40,000 entries, so it gets the CRL without them.
-        guard fields.remainingBytes.isEmpty, let library = GnuTLSCRL(signed.replacing(content: head)) else {
+        // GnuTLS takes a minute to parse 40,000 revoked certificates, so pass it the CRL without its entries.
+        guard fields.remainingBytes.isEmpty, let library = GnuTLSCRL(signed.encodedDER(replacingContentWith: head))
+        else {
             throw .invalidCRL
         }
-        self.issuer = library.issuer
+        self.issuerDER = library.issuerDER
         self.issuerName = library.issuerName
         self.thisUpdate = library.thisUpdate
         self.nextUpdate = library.nextUpdate
-        self.algorithm = library.algorithm
+        self.signatureAlgorithm = library.signatureAlgorithm
         self.signedContent = signed
-        self.entryBytes = entries
-        self.entries = try CRLEntries(entries, issuer: library.issuer)
+        self.entriesDER = entries
+        self.entries = try CRLEntries(entries, issuer: library.issuerDER)
 
         var (number, baseCRLNumber, unknown): (Number?, Number?, String?) = (
             nil, nil, self.entries.unknownCriticalExtension
@@ -71,39 +72,41 @@ struct CRL {
             }
         }
         guard reader.remainingBytes.isEmpty else { throw .invalidCRL }
-        (self.number, self.baseCRLNumber, self.scope, self.issuingDistributionPointDER) = (
+        (self.crlNumber, self.baseCRLNumber, self.scope, self.issuingDistributionPointDER) = (
             number, baseCRLNumber, scope, issuingDistributionPointDER
         )
-        self.incompleteReason = unknown.map { .unknown($0) } ?? (baseCRLNumber == nil ? scope.limitation : .delta)
+        self.partialCoverageReason =
+            unknown.map { .unknown($0) } ?? (baseCRLNumber == nil ? scope.partialCoverageReason : .delta)
     }
 
     /// The subsets of the CA's certificates for which this CRL lists every revocation.
-    var coveredPartitions: [CRLScope.Partition] {
-        switch self.incompleteReason {
+    var coveredCertificateSubsets: [CRLScope.Partition] {
+        switch self.partialCoverageReason {
         case .unknown, .delta: []
-        default: self.scope.coveredPartitions
+        default: self.scope.coveredCertificateSubsets
         }
     }
 
     /// Verifies the signature; the validity period is checked on use.
     func isSigned(by ca: GnuTLSCertificate) -> Bool {
-        ca.canSignCRLs && ca.hasSigned(self.signedContent, by: self.algorithm)
+        ca.canSignCRLs && ca.verifiesSignature(of: self.signedContent, algorithm: self.signatureAlgorithm)
     }
 
-    /// Whether this is a delta CRL that brings another CRL up to date (section 5.2.4).
-    func isDelta(_ list: CRL) -> Bool {
-        guard self.incompleteReason == .delta, self.issuingDistributionPointDER == list.issuingDistributionPointDER,
-            let baseCRLNumber = self.baseCRLNumber, let number = self.number, let other = list.number
+    /// Whether this is a delta CRL that can be applied to the CRL `baseCRL` (RFC 5280 section 5.2.4).
+    func isDelta(of baseCRL: CRL) -> Bool {
+        guard self.partialCoverageReason == .delta,
+            self.issuingDistributionPointDER == baseCRL.issuingDistributionPointDER,
+            let baseCRLNumber = self.baseCRLNumber, let number = self.crlNumber, let other = baseCRL.crlNumber
         else { return false }
         return baseCRLNumber <= other && other <= number
     }
 
     /// Orders by CRL number; for equal numbers, a delta CRL comes first.
-    func isOlder(than list: CRL) -> Bool {
+    func isOlder(than otherCRL: CRL) -> Bool {
         // A CRL without a number counts as the newest.
-        guard let number = self.number else { return false }
-        guard let other = list.number else { return true }
-        return number < other || number == other && self.baseCRLNumber != nil && list.baseCRLNumber == nil
+        guard let number = self.crlNumber else { return false }
+        guard let other = otherCRL.crlNumber else { return true }
+        return number < other || number == other && self.baseCRLNumber != nil && otherCRL.baseCRLNumber == nil
     }
 
     /// The CRL number, which increases with each CRL (section 5.2.3).
@@ -124,24 +127,26 @@ struct CRL {
 }
 
 private struct GnuTLSCRL {
-    let issuer: [UInt8]
+    let issuerDER: [UInt8]
     let issuerName: String
     let thisUpdate: Int
     let nextUpdate: Int
-    let algorithm: CInt
+    let signatureAlgorithm: CInt
 
     init?(_ der: [UInt8]) {
-        var made: gnutls_x509_crl_t?
-        guard gnutls_x509_crl_init(&made) == GNUTLS_E_SUCCESS, let list = made else { return nil }
+        var handle: gnutls_x509_crl_t?
+        guard gnutls_x509_crl_init(&handle) == GNUTLS_E_SUCCESS, let list = handle else { return nil }
         defer { gnutls_x509_crl_deinit(list) }
-        guard GnuTLSBytes.withDatum(der, { gnutls_x509_crl_import(list, $0, GNUTLS_X509_FMT_DER) }) == GNUTLS_E_SUCCESS
+        guard
+            GnuTLSDatumBridge.withDatum(der, { gnutls_x509_crl_import(list, $0, GNUTLS_X509_FMT_DER) })
+                == GNUTLS_E_SUCCESS
         else { return nil }
-        self.issuer = GnuTLSBytes.takeDatum { gnutls_x509_crl_get_raw_issuer_dn(list, $0) } ?? []
-        let name = GnuTLSBytes.takeDatum { gnutls_x509_crl_get_issuer_dn3(list, $0, 0) }
+        self.issuerDER = GnuTLSDatumBridge.copyAndFreeDatum { gnutls_x509_crl_get_raw_issuer_dn(list, $0) } ?? []
+        let name = GnuTLSDatumBridge.copyAndFreeDatum { gnutls_x509_crl_get_issuer_dn3(list, $0, 0) }
         self.issuerName = String(decoding: name ?? [], as: UTF8.self)
         self.thisUpdate = gnutls_x509_crl_get_this_update(list)
         let time = gnutls_x509_crl_get_next_update(list)
         self.nextUpdate = time < 0 ? .max : time
-        self.algorithm = gnutls_x509_crl_get_signature_algorithm(list)
+        self.signatureAlgorithm = gnutls_x509_crl_get_signature_algorithm(list)
     }
 }

@@ -14,23 +14,23 @@ struct CertificateExtension {
         case freshestCRL = 46
     }
 
-    private let identifier: ArraySlice<UInt8>
+    private let oid: ArraySlice<UInt8>
     let isCritical: Bool
     let value: ArraySlice<UInt8>
 
     /// Consumes the next extension of a sequence; nil at the end or for malformed input.
     init?(_ reader: inout DERReader) {
-        guard var fields = reader.take(tag: 0x30).map({ DERReader($0) }), let identifier = fields.take(tag: 0x06)
+        guard var fields = reader.readValue(tag: 0x30).map({ DERReader($0) }), let oid = fields.readValue(tag: 0x06)
         else { return nil }
-        self.isCritical = fields.take(tag: 0x01).map { $0 != [0] } ?? false
-        guard let value = fields.take(tag: 0x04) else { return nil }
-        self.identifier = identifier
+        self.isCritical = fields.readValue(tag: 0x01).map { $0 != [0] } ?? false
+        guard let value = fields.readValue(tag: 0x04) else { return nil }
+        self.oid = oid
         self.value = value
     }
 
     /// The extension type; nil if its OID is unknown.
-    var kind: Kind? { self.identifier.dropLast() == [0x55, 0x1D] ? self.identifier.last.flatMap(Kind.init) : nil }
+    var kind: Kind? { self.oid.dropLast() == [0x55, 0x1D] ? self.oid.last.flatMap(Kind.init) : nil }
 
     /// The dotted OID, such as `2.999.1`.
-    var dottedOID: String { DERReader.dottedOID(self.identifier) }
+    var dottedOID: String { DERReader.dottedOID(self.oid) }
 }

@@ -5,7 +5,7 @@ final class DemoBackend {
     /// The listen port, or 0 until the backend reports it.
     private(set) var port = 0
     private(set) var latestReport = DemoBackendReport()
-    private var reader: LineReader
+    private var stdoutReader: LineReader
 
     init(kind: DemoBackendKind, log: String) throws {
         self.kind = kind
@@ -14,26 +14,26 @@ final class DemoBackend {
             arguments: ["demo-backend", "--kind", kind.rawValue],
             log: log
         )
-        reader = LineReader(process.stdoutDescriptor)
+        stdoutReader = LineReader(process.stdoutDescriptor)
     }
 
     /// The last reported number of in-flight requests.
-    var inFlight: Int { latestReport.samples.last?.inFlight ?? 0 }
+    var inFlightRequestCount: Int { latestReport.inFlightSamples.last?.inFlight ?? 0 }
 
     /// Reads the backend's output until EOF.
     func readToEnd() {
-        while !reader.isAtEnd { _ = readSamples() }
+        while !stdoutReader.isAtEnd { _ = readInFlightSamples() }
     }
 
-    /// Reads the available output and returns the new samples.
-    func readSamples() -> [DemoBackendReport.Sample] {
+    /// Reads the backend process's available output and returns its new samples of the in-flight request count.
+    func readInFlightSamples() -> [DemoBackendReport.Sample] {
         var samples: [DemoBackendReport.Sample] = []
-        for line in reader.readLines(timeout: 0) {
+        for line in stdoutReader.readLines(timeoutMilliseconds: 0) {
             if port == 0 {
                 port = Int(line) ?? 0
-            } else if let report = DemoBackendReport(line: line) {
+            } else if let report = DemoBackendReport(encodedLine: line) {
                 latestReport = report
-                samples += report.samples
+                samples += report.inFlightSamples
             }
         }
         return samples

@@ -8,14 +8,14 @@ final class DemoBackendHandler: ChannelInboundHandler {
 
     private static let limits = HeadLimits(headerSize: 32 * 1024, headerCount: 100)
 
-    private let name: String
+    private let backendName: String
     private let simulator: DemoBackendSimulator
     private let parser = HeadParser()
     private var receiveBuffer = ByteBuffer()
     private var isResponding = false
 
     init(name: String, simulator: DemoBackendSimulator) {
-        self.name = name
+        self.backendName = name
         self.simulator = simulator
     }
 
@@ -58,7 +58,8 @@ final class DemoBackendHandler: ChannelInboundHandler {
         let now = NIODeadline.now()
         let reaction =
             isHealthCheck
-            ? simulator.healthReaction(now: now) : simulator.beginRequest(now: now, difficulty: .random(in: 0...1))
+            ? simulator.healthCheckResponse(now: now)
+            : simulator.beginRequest(now: now, relativeCost: .random(in: 0...1))
         isResponding = true
         switch reaction {
         case .hangUp:
@@ -78,7 +79,7 @@ final class DemoBackendHandler: ChannelInboundHandler {
     private func respond(_ context: ChannelHandlerContext, status: Int, keepAlive: Bool) {
         isResponding = false
         guard context.channel.isActive else { return }
-        let body = "\(name)\n"
+        let body = "\(backendName)\n"
         let reason = status == 200 ? "OK" : "Service Unavailable"
         let connection = keepAlive ? "" : "Connection: close\r\n"
         let head = "HTTP/1.1 \(status) \(reason)\r\nContent-Length: \(body.utf8.count)\r\n\(connection)\r\n"

@@ -4,19 +4,19 @@ package enum DemoBackendKind: String, CaseIterable, Sendable {
     case weak
     case flaky
 
-    /// A short description for display.
+    /// A short description of the demo backend's behavior, for display.
     var behaviorDescription: String {
         switch self {
-        case .steady: "40 ms, 8 concurrent"
-        case .slow: "80 ms, 8 concurrent"
-        case .weak: "slows with load; max 3"
-        case .flaky: "40 ms; fails 2 s of 5"
+        case .steady: "40 ms latency, 8 workers"
+        case .slow: "80 ms latency, 8 workers"
+        case .weak: "slow if busy, max 3 conns"
+        case .flaky: "40 ms, down 2 s every 5 s"
         }
     }
 
     /// The backend's load balancing weight.
     var weight: Int { self == .weak ? 1 : 2 }
 
-    /// The concurrency limit, or nil for none.
+    /// The backend's `max_connections` setting, or nil for no limit.
     var maxConnections: Int? { self == .weak ? 3 : nil }
 }

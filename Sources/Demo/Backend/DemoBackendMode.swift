@@ -1,19 +1,21 @@
 /// The behavior of all demo backends, sent as a line on their stdin.
 enum DemoBackendMode: String {
-    /// Each backend behaves as its ``DemoBackendKind`` describes.
+    /// Each demo backend shows its own simulated behavior, such as failing periodically or slowing down under load.
     case normal
     /// As ``normal``, but the flaky backend does not fail.
     case reliable
-    /// All backends are alike, with few workers and a fixed service time.
+    /// For the `max_connections` scenario: all demo backends have the same few workers and a fixed service time.
     case limited
 
-    /// The number of workers of a limited backend, which is also its `max_connections`.
-    static let limit = 1
-    /// The service time of a limited backend.
-    static let limitedServiceMilliseconds = 100
+    /// The number of workers that each backend has in the `max_connections` scenario, which is also its
+    /// `max_connections`.
+    static let connectionLimit = 1
+    /// The time in milliseconds that a backend takes per request in the `max_connections` scenario.
+    static let limitScenarioServiceMilliseconds = 100
 
     /// A backend's short description for display.
     func behaviorDescription(of kind: DemoBackendKind) -> String {
-        self == .limited ? "\(Self.limitedServiceMilliseconds) ms; max \(Self.limit)" : kind.behaviorDescription
+        self == .limited
+            ? "\(Self.limitScenarioServiceMilliseconds) ms, \(Self.connectionLimit) worker" : kind.behaviorDescription
     }
 }

@@ -2,50 +2,51 @@ import NIOCore
 
 /// A demo backend's counters and in-flight samples, printed as one line on its stdout.
 struct DemoBackendReport: Equatable {
-    /// The sampling interval.
+    /// The interval between in-flight samples.
     ///
-    /// All processes share the system clock, so their ticks align.
-    static let interval = TimeAmount.milliseconds(10)
+    /// All demo processes share the system clock, so their samples align.
+    static let samplingInterval = TimeAmount.milliseconds(10)
 
     /// The number of requests since startup.
-    var requests = 0
+    var requestCount = 0
     /// The number of requests dropped without a response.
-    var failures = 0
-    /// The number of requests that arrived in limited mode while all workers were busy.
-    var requestsOverLimit = 0
-    var samples: [Sample] = []
+    var droppedRequestCount = 0
+    /// The number of requests that arrived while all workers were busy, during the `max_connections` scenario.
+    var requestsOverConnectionLimit = 0
+    var inFlightSamples: [Sample] = []
 
-    /// The number of requests in flight at one tick.
+    /// The number of requests in flight at one sampling time.
     struct Sample: Equatable {
         var tick: Int
         var inFlight: Int
     }
 
-    static func tick(at time: NIODeadline) -> Int {
-        Int(time.uptimeNanoseconds / UInt64(interval.nanoseconds))
+    static func sampleIndex(at time: NIODeadline) -> Int {
+        Int(time.uptimeNanoseconds / UInt64(samplingInterval.nanoseconds))
     }
 
     init() {}
 
-    /// Parses a line, or returns nil if it is malformed.
-    init?(line: String) {
-        let words = line.split(separator: " ")
+    /// Parses a report line from a demo backend's stdout, or returns nil if it is malformed.
+    init?(encodedLine: String) {
+        let words = encodedLine.split(separator: " ")
         guard words.count >= 3, let requests = Int(words[0]), let failures = Int(words[1]),
             let requestsOverLimit = Int(words[2])
         else { return nil }
-        self.requests = requests
-        self.failures = failures
-        self.requestsOverLimit = requestsOverLimit
+        self.requestCount = requests
+        self.droppedRequestCount = failures
+        self.requestsOverConnectionLimit = requestsOverLimit
         for word in words.dropFirst(3) {
             let parts = word.split(separator: ":")
             guard parts.count == 2, let tick = Int(parts[0]), let inFlight = Int(parts[1]) else { return nil }
-            samples.append(Sample(tick: tick, inFlight: inFlight))
+            inFlightSamples.append(Sample(tick: tick, inFlight: inFlight))
         }
     }
 
-    var line: String {
-        (["\(requests)", "\(failures)", "\(requestsOverLimit)"] + samples.map { "\($0.tick):\($0.inFlight)" }).joined(
-            separator: " "
-        )
+    var encodedLine: String {
+        (["\(requestCount)", "\(droppedRequestCount)", "\(requestsOverConnectionLimit)"]
+            + inFlightSamples.map { "\($0.tick):\($0.inFlight)" }).joined(
+                separator: " "
+            )
     }
 }

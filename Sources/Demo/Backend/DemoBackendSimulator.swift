@@ -4,69 +4,69 @@ import NIOCore
 ///
 /// Confined to its event loop.
 final class DemoBackendSimulator {
-    /// The backend's reaction to a request.
-    enum Reaction: Equatable {
+    /// How the simulated backend handles a request: it responds after a delay, or closes the connection.
+    enum SimulatedResponse: Equatable {
         case respond(status: Int, after: TimeAmount)
         /// Close the connection without a response.
         case hangUp
     }
 
     private let kind: DemoBackendKind
-    private let start: NIODeadline
-    private var queue = WorkQueue(workers: 8)
-    private var limitedQueue = WorkQueue(workers: DemoBackendMode.limit)
-    private(set) var inFlight = 0
-    private(set) var requests = 0
+    private let startTime: NIODeadline
+    private var queue = SimulatedWorkQueue(workers: 8)
+    private var connectionLimitedQueue = SimulatedWorkQueue(workers: DemoBackendMode.connectionLimit)
+    private(set) var inFlightRequestCount = 0
+    private(set) var requestCount = 0
     /// The number of requests dropped without a response.
-    private(set) var failures = 0
-    /// The number of requests that arrived in limited mode while all workers were busy.
-    private(set) var requestsOverLimit = 0
+    private(set) var droppedRequestCount = 0
+    /// The number of requests that arrived while all workers were busy, during the `max_connections` scenario.
+    private(set) var requestsOverConnectionLimit = 0
     var mode = DemoBackendMode.normal
 
-    init(_ kind: DemoBackendKind, start: NIODeadline) {
+    init(_ kind: DemoBackendKind, startTime: NIODeadline) {
         self.kind = kind
-        self.start = start
+        self.startTime = startTime
     }
 
-    /// Returns the reaction to a health check.
-    func healthReaction(now: NIODeadline) -> Reaction {
+    /// Returns the simulated response to a health check.
+    func healthCheckResponse(now: NIODeadline) -> SimulatedResponse {
         .respond(status: isFailing(now) ? 503 : 200, after: .zero)
     }
 
-    /// Starts a request.
+    /// Starts a simulated request.
     ///
-    /// `difficulty`, from 0 to 1, scales its service time, except in limited mode.
-    func beginRequest(now: NIODeadline, difficulty: Double) -> Reaction {
-        let others = inFlight
-        inFlight += 1
-        requests += 1
+    /// `relativeCost`, from 0 to 1, scales its service time, except in the `max_connections` scenario.
+    func beginRequest(now: NIODeadline, relativeCost: Double) -> SimulatedResponse {
+        let others = inFlightRequestCount
+        inFlightRequestCount += 1
+        requestCount += 1
         if isFailing(now) {
-            failures += 1
+            droppedRequestCount += 1
             return .hangUp
         }
         if mode == .limited {
-            if inFlight > DemoBackendMode.limit { requestsOverLimit += 1 }
-            let work = TimeAmount.milliseconds(Int64(DemoBackendMode.limitedServiceMilliseconds))
-            return .respond(status: 200, after: limitedQueue.enqueue(for: work, now: now))
+            if inFlightRequestCount > DemoBackendMode.connectionLimit { requestsOverConnectionLimit += 1 }
+            let work = TimeAmount.milliseconds(Int64(DemoBackendMode.limitScenarioServiceMilliseconds))
+            return .respond(status: 200, after: connectionLimitedQueue.enqueue(serviceTime: work, now: now))
         }
         // The service time varies between 0.5 and 1.5 times its mean.
-        let factor = 0.5 + difficulty
+        let factor = 0.5 + relativeCost
         func work(_ milliseconds: Double) -> TimeAmount { .microseconds(Int64(milliseconds * factor * 1_000)) }
         switch kind {
-        case .steady, .flaky: return .respond(status: 200, after: queue.enqueue(for: work(40), now: now))
-        case .slow: return .respond(status: 200, after: queue.enqueue(for: work(80), now: now))
+        case .steady, .flaky: return .respond(status: 200, after: queue.enqueue(serviceTime: work(40), now: now))
+        case .slow: return .respond(status: 200, after: queue.enqueue(serviceTime: work(80), now: now))
         // Quadratic: doubling the concurrency quadruples the service time.
         case .weak: return .respond(status: 200, after: work(min(10 + 20 * Double(others * others), 2_000)))
         }
     }
 
     func endRequest() {
-        inFlight -= 1
+        inFlightRequestCount -= 1
     }
 
     private func isFailing(_ now: NIODeadline) -> Bool {
         guard kind == .flaky, mode == .normal else { return false }
-        // Stay healthy for the first second, so the demo starts cleanly.
-        return (1...2).contains((now - start).nanoseconds / 1_000_000_000 % 5)
+        // The flaky backend fails for two seconds out of every five, but not in the first second, so that the demo starts cleanly.
+        return (1...2).contains((now - startTime).nanoseconds / 1_000_000_000 % 5)
     }
 }

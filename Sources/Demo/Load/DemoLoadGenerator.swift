@@ -1,10 +1,10 @@
 /// The parent process's handle to the load generator.
 final class DemoLoadGenerator {
     let process: ChildProcess
-    private(set) var report = LoadResults()
-    private var reader: LineReader
-    private var response: LoadResults?
-    private var commandCount = 0
+    private(set) var latestResults = LoadGeneratorResults()
+    private var stdoutReader: LineReader
+    private var commandResponse: LoadGeneratorResults?
+    private var sentCommandCount = 0
 
     init(shares: [Int], directory: String, log: String) throws {
         let arguments = shares.flatMap { ["--shares", "\($0)"] }
@@ -13,33 +13,36 @@ final class DemoLoadGenerator {
             arguments: ["demo-load", "--directory", directory] + arguments,
             log: log
         )
-        reader = LineReader(process.stdoutDescriptor)
+        stdoutReader = LineReader(process.stdoutDescriptor)
     }
 
-    /// Sends a command.
+    /// Sends a command to the load generator process.
     ///
-    /// ``takeResponse()`` returns the report that acknowledges it.
+    /// ``takeResponse()`` returns the load results that acknowledge it.
     func send(_ command: LoadGeneratorCommand) {
-        commandCount += 1
-        response = nil
-        _ = process.writeLine(command.line)
+        sentCommandCount += 1
+        commandResponse = nil
+        _ = process.writeLine(command.encodedLine)
     }
 
-    /// Returns the report that acknowledges the last command, once it has arrived.
-    func takeResponse() -> LoadResults? {
-        defer { response = nil }
-        return response
+    /// Returns the load results that acknowledge the last command, once they have arrived.
+    func takeResponse() -> LoadGeneratorResults? {
+        defer { commandResponse = nil }
+        return commandResponse
     }
 
     /// Reads the process's output until EOF.
     func readToEnd() {
-        while !reader.isAtEnd { read() }
+        while !stdoutReader.isAtEnd { readAvailableOutput() }
     }
 
-    func read() {
-        for report in reader.readLines(timeout: 0).compactMap(LoadResults.init(line:)) {
-            if report.commandCount == commandCount, self.report.commandCount < commandCount { response = report }
-            self.report = report
+    func readAvailableOutput() {
+        for report in stdoutReader.readLines(timeoutMilliseconds: 0).compactMap(LoadGeneratorResults.init(encodedLine:))
+        {
+            if report.commandCount == sentCommandCount, self.latestResults.commandCount < sentCommandCount {
+                commandResponse = report
+            }
+            self.latestResults = report
         }
     }
 }

@@ -19,7 +19,7 @@ final class ChildProcess {
     let stdoutDescriptor: Int32
     let pid: pid_t
     private var stdinDescriptor: Int32
-    private var knownTermination: Termination?
+    private var cachedExitStatus: Termination?
 
     /// Starts `apus ARGUMENTS` in a new process group, with stderr redirected to the file `log`.
     init(name: String, arguments: [String], log: String) throws {
@@ -32,7 +32,7 @@ final class ChildProcess {
             stdin.forEach { close($0) }
             throw SpawnError(name: name, code: code)
         }
-        let (code, pid) = Self.spawn(arguments, stdin: stdin[0], stdout: stdout[1], log: log)
+        let (code, pid) = Self.spawn(arguments, stdin: stdin[0], stdout: stdout[1], logPath: log)
         close(stdin[0])
         close(stdout[1])
         guard code == 0 else {
@@ -40,7 +40,7 @@ final class ChildProcess {
             close(stdout[0])
             throw SpawnError(name: name, code: code)
         }
-        // A child that hangs must not hang the demo.
+        // Make writes to the child's stdin non-blocking, so that a hung child cannot hang the demo.
         _ = fcntl(stdin[1], F_SETFL, O_NONBLOCK)
         _ = fcntl(stdout[0], F_SETFL, O_NONBLOCK)
         self.pid = pid
@@ -72,12 +72,12 @@ final class ChildProcess {
 
     /// How the child exited, or nil while it is running.
     var termination: Termination? {
-        if let knownTermination { return knownTermination }
+        if let cachedExitStatus { return cachedExitStatus }
         var status: Int32 = 0
         guard waitpid(pid, &status, WNOHANG) == pid else { return nil }
         let signal = status & 0x7F
-        knownTermination = signal == 0 ? .exited((status >> 8) & 0xFF) : .killed(signal: signal)
-        return knownTermination
+        cachedExitStatus = signal == 0 ? .exited((status >> 8) & 0xFF) : .killed(signal: signal)
+        return cachedExitStatus
     }
 
     /// Waits for the child to exit, and kills it at the deadline.
@@ -100,14 +100,14 @@ final class ChildProcess {
         _ arguments: [String],
         stdin: Int32,
         stdout: Int32,
-        log: String
+        logPath: String
     ) -> (code: Int32, pid: pid_t) {
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
         defer { posix_spawn_file_actions_destroy(&actions) }
         posix_spawn_file_actions_adddup2(&actions, stdin, STDIN_FILENO)
         posix_spawn_file_actions_adddup2(&actions, stdout, STDOUT_FILENO)
-        posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, log, O_WRONLY | O_CREAT | O_APPEND, 0o600)
+        posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, logPath, O_WRONLY | O_CREAT | O_APPEND, 0o600)
         var attributes = posix_spawnattr_t()
         posix_spawnattr_init(&attributes)
         defer { posix_spawnattr_destroy(&attributes) }

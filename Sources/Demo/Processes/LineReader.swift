@@ -1,13 +1,12 @@
 import Glibc
 
 struct LineReader {
-    /// The maximum line length.
+    /// The maximum line length in bytes.
     ///
     /// A longer line is treated as EOF.
     private static let maxLineSize = 65_536
 
     let descriptor: Int32
-    /// Whether EOF was reached.
     private(set) var isAtEnd = false
     private var partialLine: [UInt8] = []
 
@@ -15,11 +14,11 @@ struct LineReader {
         self.descriptor = descriptor
     }
 
-    /// Waits up to `timeout` milliseconds for input, or forever if negative, and returns the complete lines.
-    mutating func readLines(timeout: Int32) -> [String] {
+    /// Waits up to `timeoutMilliseconds` milliseconds for input, or forever if negative, and returns the complete lines.
+    mutating func readLines(timeoutMilliseconds: Int32) -> [String] {
         guard !isAtEnd else { return [] }
         var entry = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
-        guard poll(&entry, 1, timeout) > 0 else { return [] }
+        guard poll(&entry, 1, timeoutMilliseconds) > 0 else { return [] }
         var chunk = [UInt8](repeating: 0, count: 4_096)
         let count = read(descriptor, &chunk, chunk.count)
         if count < 0, errno == EINTR || errno == EAGAIN { return [] }

@@ -3,56 +3,63 @@ import Statistics
 
 extension Demo {
     /// Changes a backend's weight through the least busy node, and shows the resulting split on all nodes.
-    func runWeightScenario(until due: ContinuousClock.Instant) throws {
+    func runWeightScenario(until deadline: ContinuousClock.Instant) throws {
         let kind = DemoBackendKind.steady
         let weight = kind.weight * 4
         guard let node = nodes.last else { return }
         let began = ContinuousClock.now
-        let length = max(.zero, due - began)
-        let first = requestsByNode()
+        let length = max(.zero, deadline - began)
+        let first = requestCountsByNodeAndBackend()
         try keepRunning(until: began + length * 0.35)
-        let before = RequestSplit(from: first, to: requestsByNode())
-        let target = "\(DemoConfiguration.pool)/\(kind.rawValue)"
+        let before = RequestCountsByNodeAndBackend(from: first, to: requestCountsByNodeAndBackend())
+        let target = "\(DemoNodeConfiguration.poolName)/\(kind.rawValue)"
         try sendBackendCommand(.weight(weight), kind, at: node)
         let took = try waitForAllNodes { $0.weight == weight && $0.name == kind.rawValue }
         eventLog.log(
             "weight of \(target) \(kind.weight) -> \(weight) requested via \(node.name): "
-                + DemoNumberFormat.outcome(took, "applied on all nodes")
+                + DemoNumberFormat.describeOutcome(elapsed: took, "applied on all nodes")
         )
-        let second = requestsByNode()
-        try keepRunning(until: due - length * 0.1)
-        let after = RequestSplit(from: second, to: requestsByNode())
+        let second = requestCountsByNodeAndBackend()
+        try keepRunning(until: deadline - length * 0.1)
+        let after = RequestCountsByNodeAndBackend(from: second, to: requestCountsByNodeAndBackend())
         eventLog.log(
-            "  \(kind.rawValue) now gets \(after.formatShare(of: kind, by: nodes.map(\.name))); "
-                + "before \(before.formatShare(of: kind, by: nodes.map(\.name)))"
+            "  \(kind.rawValue) now gets \(after.formatRequestShare(of: kind, nodeNames: nodes.map(\.name))); "
+                + "before \(before.formatRequestShare(of: kind, nodeNames: nodes.map(\.name)))"
         )
         try sendBackendCommand(.weight(nil), kind, at: node)
         let undone = try waitForAllNodes { $0.weight == kind.weight && $0.name == kind.rawValue }
-        eventLog.log("  back to \(kind.weight): \(DemoNumberFormat.outcome(undone, "applied on all nodes"))")
-        try keepRunning(until: due)
+        eventLog.log(
+            "  weight reset to \(kind.weight): \(DemoNumberFormat.describeOutcome(elapsed: undone, "applied on all nodes"))"
+        )
+        try keepRunning(until: deadline)
     }
 
     /// The number of requests that each node has sent to each backend so far.
-    private func requestsByNode() -> [[String: Int]] {
+    private func requestCountsByNodeAndBackend() -> [[String: Int]] {
         nodes.map { node in
-            Dictionary((node.backends() ?? []).map { ($0.name, $0.counts.requests) }, uniquingKeysWith: { $1 })
+            Dictionary((node.fetchBackends() ?? []).map { ($0.name, $0.counts.requests) }, uniquingKeysWith: { $1 })
         }
     }
 
     /// Sends a backend command to a node.
-    func sendBackendCommand(_ change: BackendCommand.Change, _ kind: DemoBackendKind, at node: DemoNode) throws {
-        let command = BackendCommand(pool: DemoConfiguration.pool, backend: kind.rawValue, change: change)
+    func sendBackendCommand(_ change: BackendOverrideCommand.Change, _ kind: DemoBackendKind, at node: DemoNode) throws
+    {
+        let command = BackendOverrideCommand(
+            pool: DemoNodeConfiguration.poolName,
+            backend: kind.rawValue,
+            change: change
+        )
         do {
-            _ = try node.admin.send(command)
+            _ = try node.adminClient.send(command)
         } catch {
             throw DemoError.commandRejected(node.name, "\(error)")
         }
     }
 
     /// Waits until every node reports a matching backend, and returns the elapsed time.
-    func waitForAllNodes(_ isAsWanted: (BackendReport) -> Bool) throws -> Duration? {
-        try wait(atMost: .seconds(2)) {
-            self.nodes.allSatisfy { ($0.backends() ?? []).contains(where: isAsWanted) }
+    func waitForAllNodes(toReportBackend predicate: (BackendReport) -> Bool) throws -> Duration? {
+        try wait(atMost: .seconds(15)) {
+            self.nodes.allSatisfy { ($0.fetchBackends() ?? []).contains(where: predicate) }
         }
     }
 }

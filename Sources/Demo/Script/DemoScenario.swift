@@ -33,7 +33,7 @@ enum DemoScenario: String, CaseIterable {
         }
     }
 
-    /// The preferred duration, long enough to follow comfortably.
+    /// The scenario's preferred duration, long enough for a viewer to follow it.
     var preferredDuration: Duration {
         switch self {
         case .weight: .seconds(6)

@@ -2,23 +2,24 @@ import Control
 
 /// The summary printed when the demo ends.
 struct DemoSummary {
-    var load: LoadResults
-    /// Each backend's final report.
+    var loadResults: LoadGeneratorResults
+    /// Each demo backend's final request and failure counts.
     var backends: [(kind: DemoBackendKind, line: DemoBackendReport)]
     /// The results of clustered versus standalone nodes, or nil if that scenario did not run.
-    var comparison: DemoComparison?
-    /// The results with limited backends, or nil if that scenario did not run.
-    var limitComparison: LimitComparison?
+    var balancingComparison: BalancingComparison?
+    /// The results of the `max_connections` scenario, or nil if it did not run.
+    var connectionLimitComparison: ConnectionLimitComparison?
     var omittedScenarios: [DemoScenario]
     var elapsed: Duration
 
     var lines: [String] {
         let tenths = Int(max(elapsed.inSeconds, 0) * 10)
         var lines =
-            ["", "apus demo ran for \(tenths / 10).\(tenths % 10) s", ""] + totalLines + [""] + backendShareLines + [""]
-        if let limitComparison { lines += limitComparison.lines + [""] }
-        if let comparison {
-            lines += comparison.lines
+            ["", "apus demo ran for \(tenths / 10).\(tenths % 10) s", ""] + totalsTableLines + [""] + backendShareLines
+            + [""]
+        if let connectionLimitComparison { lines += connectionLimitComparison.lines + [""] }
+        if let balancingComparison {
+            lines += balancingComparison.lines
         } else {
             lines.append("no comparison with standalone nodes: run the demo for longer")
         }
@@ -30,33 +31,41 @@ struct DemoSummary {
         return lines
     }
 
-    private var totalLines: [String] {
+    private var totalsTableLines: [String] {
         let seconds = max(elapsed.inSeconds, 0.001)
         var totals = TextTable([
             ("requests", .left),
-            (DemoNumberFormat.count(load.responseCount + load.noResponseCount + load.requestsLostToNodeKill), .left),
+            (
+                DemoNumberFormat.groupedDigits(
+                    loadResults.responseCount + loadResults.noResponseCount + loadResults.requestsLostToNodeKill
+                ), .left
+            ),
         ])
         totals.add([
-            "rate", "\(DemoNumberFormat.count(Int(Double(load.responseCount) / seconds))) responses per second",
+            "rate",
+            "\(DemoNumberFormat.groupedDigits(Int(Double(loadResults.responseCount) / seconds))) responses per second",
         ])
-        let classes = load.responsesByStatusClass.enumerated().filter { $0.element > 0 }
-            .map { "\($0.offset + 1)xx \(DemoNumberFormat.count($0.element))" }
+        let classes = loadResults.responsesByStatusClass.enumerated().filter { $0.element > 0 }
+            .map { "\($0.offset + 1)xx \(DemoNumberFormat.groupedDigits($0.element))" }
         totals.add(["responses", classes.isEmpty ? "none" : classes.joined(separator: ", ")])
         totals.add([
-            "latency", "p50 \(DemoNumberFormat.milliseconds(load.p50)), p99 \(DemoNumberFormat.milliseconds(load.p99))",
+            "latency",
+            "p50 \(DemoNumberFormat.formatAsMilliseconds(microseconds: loadResults.p50Microseconds)), p99 \(DemoNumberFormat.formatAsMilliseconds(microseconds: loadResults.p99Microseconds))",
         ])
         totals.add([
             "failures seen by clients",
-            "\(DemoNumberFormat.count(load.failures)) "
-                + "(\(DemoNumberFormat.count(load.responsesByStatusClass[4])) got 5xx, \(DemoNumberFormat.count(load.noResponseCount)) got no response)",
+            "\(DemoNumberFormat.groupedDigits(loadResults.failureCount)) "
+                + "(\(DemoNumberFormat.groupedDigits(loadResults.responsesByStatusClass[4])) got 5xx, \(DemoNumberFormat.groupedDigits(loadResults.noResponseCount)) got no response)",
         ])
         totals.add([
-            "cut off by kill -9",
-            "\(DemoNumberFormat.count(load.requestsLostToNodeKill)) (expected; not counted as failures)",
+            "lost to kill -9",
+            "\(DemoNumberFormat.groupedDigits(loadResults.requestsLostToNodeKill)) (expected; not counted as failures)",
         ])
-        totals.add(["failed over", "\(DemoNumberFormat.count(load.failoverCount))"])
-        if load.skippedRequestCount > 0 {
-            totals.add(["not sent", "\(DemoNumberFormat.count(load.skippedRequestCount)) (too many in flight)"])
+        totals.add(["failed over", "\(DemoNumberFormat.groupedDigits(loadResults.failoverCount))"])
+        if loadResults.skippedRequestCount > 0 {
+            totals.add([
+                "not sent", "\(DemoNumberFormat.groupedDigits(loadResults.skippedRequestCount)) (too many in flight)",
+            ])
         }
         return totals.lines
     }
@@ -65,12 +74,13 @@ struct DemoSummary {
         var table = TextTable([
             ("BACKEND", .left), ("BEHAVIOUR", .left), ("REQUESTS", .right), ("SHARE", .right), ("FAILED", .right),
         ])
-        let total = backends.reduce(0) { $0 + $1.line.requests }
+        let total = backends.reduce(0) { $0 + $1.line.requestCount }
         for backend in backends {
             table.add([
-                backend.kind.rawValue, backend.kind.behaviorDescription, DemoNumberFormat.count(backend.line.requests),
-                DemoNumberFormat.percent(backend.line.requests, of: total),
-                DemoNumberFormat.count(backend.line.failures),
+                backend.kind.rawValue, backend.kind.behaviorDescription,
+                DemoNumberFormat.groupedDigits(backend.line.requestCount),
+                DemoNumberFormat.percent(backend.line.requestCount, of: total),
+                DemoNumberFormat.groupedDigits(backend.line.droppedRequestCount),
             ])
         }
         return table.lines

@@ -1,6 +1,6 @@
 enum DemoNumberFormat {
     /// Groups thousands: `12,345`.
-    static func count(_ value: Int) -> String {
+    static func groupedDigits(_ value: Int) -> String {
         let digits = String(value.magnitude)
         var grouped = ""
         for (index, digit) in digits.enumerated() {
@@ -11,7 +11,7 @@ enum DemoNumberFormat {
     }
 
     /// Microseconds as milliseconds with one decimal: `1.2 ms`.
-    static func milliseconds(_ microseconds: Int) -> String {
+    static func formatAsMilliseconds(microseconds: Int) -> String {
         let tenths = (microseconds + 50) / 100
         return "\(tenths / 10).\(tenths % 10) ms"
     }
@@ -25,7 +25,7 @@ enum DemoNumberFormat {
 
     /// A duration in whole milliseconds: `1,068 ms`.
     static func wholeMilliseconds(_ duration: Duration) -> String {
-        "\(count(Int((duration.inSeconds * 1_000).rounded()))) ms"
+        "\(groupedDigits(Int((duration.inSeconds * 1_000).rounded()))) ms"
     }
 
     /// A duration in seconds with one decimal: `1.5 s`.
@@ -37,7 +37,7 @@ enum DemoNumberFormat {
     /// Describes an outcome and how long it took.
     ///
     /// A nil duration means that it timed out.
-    static func outcome(_ took: Duration?, _ what: String) -> String {
-        took.map { "\(what) after \(wholeMilliseconds($0))" } ?? "not \(what) in time"
+    static func describeOutcome(elapsed: Duration?, _ outcome: String) -> String {
+        elapsed.map { "\(outcome) after \(wholeMilliseconds($0))" } ?? "not \(outcome) in time"
     }
 }

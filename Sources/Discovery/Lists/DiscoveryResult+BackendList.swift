@@ -8,9 +8,9 @@ extension DiscoveryResult<BackendListEntry> {
     ///   - name: The name to use in errors.
     ///   - maxSize: The maximum size in bytes.
     ///   - lifetime: How long the result is valid.
-    init(list bytes: [UInt8], named name: String, maxSize: Int = Configuration.fileSizeLimit, lifetime: Duration) {
+    init(list bytes: [UInt8], named name: String, maxSize: Int = Configuration.maxFileBytes, lifetime: Duration) {
         do throws(ConfigurationErrors) {
-            let list = try BackendListEntry.list(bytes: bytes, file: name, maxSize: maxSize)
+            let list = try BackendListEntry.parseList(bytes: bytes, file: name, maxSize: maxSize)
             self =
                 list.isEmpty
                 ? .none(reason: "the list is empty", lifetime: lifetime) : .found(list, lifetime: lifetime)

@@ -8,7 +8,7 @@ import Synchronization
 final class BlockingWorkThread: Sendable {
     /// How long an idle thread waits for more work before it ends.
     private static let idleTimeout = DispatchTimeInterval.seconds(2)
-    /// The idle threads, the most recent at the end.
+    /// The idle threads, with the most recently used one last.
     private static let idleThreads = Mutex<[BlockingWorkThread]>([])
 
     private let wakeup = DispatchSemaphore(value: 0)
@@ -19,7 +19,7 @@ final class BlockingWorkThread: Sendable {
     /// Runs the work on an idle or new thread.
     ///
     /// - Returns: False if no thread is available, in which case the work does not run.
-    static func start(_ work: @escaping @Sendable () -> Void) -> Bool {
+    static func tryStart(_ work: @escaping @Sendable () -> Void) -> Bool {
         let known = idleThreads.withLock { $0.popLast() }
         let thread = known ?? BlockingWorkThread()
         thread.pendingWork.withLock { $0 = work }

@@ -20,16 +20,16 @@ final class DNSClient: Sendable {
     /// dnsmasq rejects more than 150.
     private static let maxConcurrentQueries = 100
 
-    private struct Inbox {
+    private struct PendingQueryQueue {
         var queries: [DNSQuery] = []
         var isStopped = false
     }
 
-    /// An eventfd that wakes the thread; closed by the thread.
+    /// An eventfd that wakes the DNS thread; that thread is responsible for closing it.
     private let wakeupDescriptor: CInt
-    private let inbox = Mutex(Inbox())
+    private let pendingQueries = Mutex(PendingQueryQueue())
 
-    /// Starts the thread, which lives until ``stop()``.
+    /// Starts the DNS client's thread, which runs until ``stop()``.
     init() {
         let wakeupDescriptor = clinux_eventfd(0, O_CLOEXEC | O_NONBLOCK)
         precondition(
@@ -37,32 +37,32 @@ final class DNSClient: Sendable {
             "cannot create the DNS client's eventfd: \(String(cString: strerror(errno)))"
         )
         self.wakeupDescriptor = wakeupDescriptor
-        precondition(BlockingWorkThread.start { self.run() }, "cannot start the DNS client's thread")
+        precondition(BlockingWorkThread.tryStart { self.run() }, "cannot start the DNS client's thread")
     }
 
     func query(
         _ name: String,
         _ type: DNSRecordType,
-        of settings: NameServerSettings,
+        using settings: NameServerSettings,
         forcesTCP: Bool = false
     ) async -> DNSReply {
         await withCheckedContinuation { continuation in
             let question = DNSQuery(name: name, type: type, settings: settings, forcesTCP: forcesTCP) {
                 continuation.resume(returning: $0)
             }
-            updateAndWake { $0.queries.append(question) }
+            updateQueueAndWakeThread { $0.queries.append(question) }
         }
     }
 
-    /// Stops the thread.
+    /// Stops the DNS client's thread.
     ///
-    /// No queries may follow.
+    /// No query may be sent afterwards.
     func stop() {
-        updateAndWake { $0.isStopped = true }
+        updateQueueAndWakeThread { $0.isStopped = true }
     }
 
-    private func updateAndWake(_ change: (inout Inbox) -> Void) {
-        inbox.withLock { inbox in
+    private func updateQueueAndWakeThread(_ change: (inout PendingQueryQueue) -> Void) {
+        pendingQueries.withLock { inbox in
             change(&inbox)
             // Write under the lock, because the thread closes the descriptor once it sees `isStopped`.
             var one: UInt64 = 1
@@ -76,7 +76,7 @@ final class DNSClient: Sendable {
         var channels: [NameServerChannel] = []
         var waiting: [DNSQuery] = []
         while true {
-            let (new, isStopped) = inbox.withLock { inbox in
+            let (new, isStopped) = pendingQueries.withLock { inbox in
                 defer { inbox.queries = [] }
                 return (inbox.queries, inbox.isStopped)
             }
@@ -84,11 +84,11 @@ final class DNSClient: Sendable {
             waiting += new
             var sent = 0
             while sent < waiting.count, channels.reduce(0, { $0 + $1.pendingQueryCount }) < Self.maxConcurrentQueries {
-                Self.send(waiting[sent], by: &channels)
+                Self.send(waiting[sent], on: &channels)
                 sent += 1
             }
             waiting.removeFirst(sent)
-            wait(for: channels)
+            pollAndProcessEvents(on: channels)
         }
         close(wakeupDescriptor)
     }
@@ -96,7 +96,7 @@ final class DNSClient: Sendable {
     /// Sends a query on the c-ares channel that matches its settings.
     ///
     /// Channels with outdated settings are closed once idle.
-    private static func send(_ question: DNSQuery, by channels: inout [NameServerChannel]) {
+    private static func send(_ question: DNSQuery, on channels: inout [NameServerChannel]) {
         let forcesTCP = question.forcesTCP
         if let channel = channels.first(where: {
             $0.forcesTCP == forcesTCP && $0.settings == question.settings
@@ -111,8 +111,8 @@ final class DNSClient: Sendable {
         channel.query(question)
     }
 
-    /// Waits for events or new queries, and lets the channels process them.
-    private func wait(for channels: [NameServerChannel]) {
+    /// Waits for socket events or new DNS queries, and lets the c-ares channels process them.
+    private func pollAndProcessEvents(on channels: [NameServerChannel]) {
         var waits = [pollfd(fd: wakeupDescriptor, events: Int16(POLLIN), revents: 0)]
         let ranges = channels.map { channel in
             let start = waits.count

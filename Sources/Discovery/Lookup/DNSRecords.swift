@@ -3,15 +3,15 @@ import Base
 import CAres
 import Glibc
 
-/// The relevant records of a DNS response.
+/// The records of a DNS response that service discovery uses.
 struct DNSRecords: Sendable, Equatable {
-    var addresses: [ScopedAddress] = []
+    var addresses: [ScopedIPAddress] = []
     /// The SRV records of the name, in the answer's order.
-    var srvRecords: [ServiceRecord] = []
+    var srvRecords: [SRVRecord] = []
     /// The first CNAME target.
     var cnameTarget: String?
-    /// The number of records in the answer, including irrelevant ones.
-    var recordCount = 0
+    /// The total number of records in the DNS answer, including those that Apus ignores.
+    var answerRecordCount = 0
     /// Whether the answer did not fit into a datagram, so that records are missing.
     var isTruncated = false
     /// The lowest TTL of the records, or the negative TTL if the response has none.
@@ -31,25 +31,25 @@ struct DNSRecords: Sendable, Equatable {
             lifetimes.append(record.ttl)
             if let address = Self.address(record) { addresses.append(address) }
             if record.type == DNSRecordType.alias.rawValue, cnameTarget == nil {
-                cnameTarget = Self.targetName(record, at: 0, in: message)
+                cnameTarget = Self.targetName(record, atOffset: 0, in: message)
             }
             guard record.type == DNSRecordType.service.rawValue else { return }
-            if let target = Self.targetName(record, at: 6, in: message) {
+            if let target = Self.targetName(record, atOffset: 6, in: message) {
                 if let service = Self.srvRecord(record, target: target) { srvRecords.append(service) }
             } else {
                 isWhole = false
             }
         }
         guard isRead, isWhole else { return nil }
-        recordCount = Int(parser._counts.1)
+        answerRecordCount = Int(parser._counts.1)
         isTruncated = Self.isTruncated(message)
-        if recordCount == 0 {
+        if answerRecordCount == 0 {
             // The negative TTL comes from the zone's SOA record (RFC 2308 section 5).
             _ = Self.parseSection(&parser, ns_s_ns, recordCount: parser._counts.2) { record in
                 if let lifetime = Self.negativeTTL(record) { lifetimes.append(lifetime) }
             }
         } else if !srvRecords.isEmpty {
-            var known: [String: [ScopedAddress]] = [:]
+            var known: [String: [ScopedIPAddress]] = [:]
             // The additional section is optional: targets whose addresses are missing there are looked up separately.
             _ = Self.parseSection(&parser, ns_s_ar, recordCount: parser._counts.3) { record in
                 guard let address = Self.address(record) else { return }
@@ -71,12 +71,12 @@ struct DNSRecords: Sendable, Equatable {
         _ parser: inout ns_msg,
         _ section: ns_sect,
         recordCount: UInt16,
-        _ take: (ns_rr) -> Void
+        _ onRecord: (ns_rr) -> Void
     ) -> Bool {
         var record = ns_rr()
         for index in 0..<CInt(recordCount) {
             guard ns_parserr(&parser, section, index, &record) == 0 else { return false }
-            if record.rr_class == UInt16(ns_c_in.rawValue) { take(record) }
+            if record.rr_class == UInt16(ns_c_in.rawValue) { onRecord(record) }
         }
         return true
     }
@@ -84,8 +84,8 @@ struct DNSRecords: Sendable, Equatable {
     /// Converts a TTL to a duration.
     ///
     /// A TTL with the highest bit set counts as zero (RFC 2181 section 8).
-    private static func ttlDuration(_ lifetime: UInt32) -> Duration {
-        .seconds(lifetime > UInt32(Int32.max) ? 0 : Int64(lifetime))
+    private static func ttlDuration(_ ttlSeconds: UInt32) -> Duration {
+        .seconds(ttlSeconds > UInt32(Int32.max) ? 0 : Int64(ttlSeconds))
     }
 
     private static func recordData(_ record: ns_rr) -> UnsafeBufferPointer<UInt8> {
@@ -96,16 +96,18 @@ struct DNSRecords: Sendable, Equatable {
         withUnsafeBytes(of: record.name) { String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self) }
     }
 
-    private static func address(_ record: ns_rr) -> ScopedAddress? {
+    private static func address(_ record: ns_rr) -> ScopedIPAddress? {
         switch (record.type, record.rdlength) {
         case (DNSRecordType.ipv4.rawValue, 4), (DNSRecordType.ipv6.rawValue, 16):
-            ScopedAddress(bytes: Array(recordData(record)))
+            ScopedIPAddress(bytes: Array(recordData(record)))
         default: nil
         }
     }
 
     /// The unvalidated target name of an SRV or CNAME record, or nil if its encoding is malformed.
-    private static func targetName(_ record: ns_rr, at start: Int, in message: UnsafeBufferPointer<UInt8>) -> String? {
+    private static func targetName(_ record: ns_rr, atOffset start: Int, in message: UnsafeBufferPointer<UInt8>)
+        -> String?
+    {
         let data = recordData(record)
         guard data.count > start, let first = message.baseAddress, let name = data.baseAddress else { return nil }
         var text = [CChar](repeating: 0, count: Int(NS_MAXDNAME))
@@ -114,13 +116,13 @@ struct DNSRecords: Sendable, Equatable {
     }
 
     /// Parses an SRV record: priority, weight and port precede the target (RFC 2782).
-    private static func srvRecord(_ record: ns_rr, target: String) -> ServiceRecord? {
+    private static func srvRecord(_ record: ns_rr, target: String) -> SRVRecord? {
         let data = recordData(record)
         let numbers = [0, 2, 4].map { Int(data[$0]) << 8 | Int(data[$0 + 1]) }
         // The target "." means that the service does not exist. Other targets must be valid domain names, since the text may come
         // from anybody and is written to logs and terminals.
         guard numbers[2] != 0, NameSyntax.isDomain(target) else { return nil }
-        return ServiceRecord(target: target, port: numbers[2], priority: numbers[0], weight: numbers[1])
+        return SRVRecord(target: target, port: numbers[2], priority: numbers[0], weight: numbers[1])
     }
 
     private static func negativeTTL(_ record: ns_rr) -> UInt32? {

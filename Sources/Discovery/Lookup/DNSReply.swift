@@ -6,9 +6,9 @@ enum DNSReply: Sendable, Equatable {
     case records(DNSRecords)
     /// NXDOMAIN or NODATA, with the negative TTL.
     case none(lifetime: Duration)
-    /// No server answered in time.
+    /// No DNS server responded before the timeout.
     case timeout
-    /// All servers refused, failed, or could not be reached.
+    /// Every DNS server refused the query, failed or was unreachable.
     case failure
     /// The response was truncated and cannot be parsed.
     case truncated

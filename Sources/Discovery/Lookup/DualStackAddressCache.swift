@@ -1,42 +1,42 @@
 import Base
 import Synchronization
 
-/// Combines the answers for IPv4 and IPv6 addresses of a name.
+/// Merges the A and AAAA responses for a hostname.
 ///
-/// A name server may fail for only one of the two families. The addresses of that family then stay as they were; otherwise a pool
-/// would switch to the other family and back.
+/// If the lookup fails for only one address family, its previous addresses are kept. Otherwise a pool would flap
+/// between IPv4 and IPv6.
 final class DualStackAddressCache: Sendable {
-    /// How long addresses are kept without a new answer.
-    private static let retention = Duration.seconds(600)
-    /// The maximum number of names with addresses of both families that are remembered.
+    /// How long cached addresses are kept without a new DNS response.
+    private static let addressRetention = Duration.seconds(600)
+    /// The maximum number of dual-stack hostnames whose addresses are cached.
     private static let maxEntries = 4_096
 
     private struct Entry {
-        var addresses: [ScopedAddress]
+        var addresses: [ScopedIPAddress]
         var time: ContinuousClock.Instant
     }
 
-    private let entries = Mutex<[String: Entry]>([:])
+    private let entriesByHostname = Mutex<[String: Entry]>([:])
 
-    /// Combines the answers for IPv4 and IPv6, in either order.
-    func mergeReplies(_ one: DNSReply, _ other: DNSReply, for name: String) -> DNSReply {
+    /// Merges the A and AAAA replies for a hostname, which may be passed in either order.
+    func mergeAAndAAAAReplies(_ firstReply: DNSReply, _ secondReply: DNSReply, for hostname: String) -> DNSReply {
         // If one family is empty and the other failed, report the failure: that family may have addresses.
-        guard let first = Self.recordsWithAddresses(one) ?? Self.recordsWithAddresses(other) else {
-            return one.isUsableResponse ? other : one
+        guard let first = Self.recordsWithAddresses(firstReply) ?? Self.recordsWithAddresses(secondReply) else {
+            return firstReply.isUsableResponse ? secondReply : firstReply
         }
-        guard one.isUsableResponse, other.isUsableResponse else {
+        guard firstReply.isUsableResponse, secondReply.isUsableResponse else {
             var joined = first
-            joined.addresses += cachedAddresses(for: name).filter { $0.isIPv6 != first.addresses[0].isIPv6 }
+            joined.addresses += cachedAddresses(for: hostname).filter { $0.isIPv6 != first.addresses[0].isIPv6 }
             return .records(joined)
         }
-        guard Self.recordsWithAddresses(one) != nil, let second = Self.recordsWithAddresses(other) else {
-            entries.withLock { $0[name] = nil }
+        guard Self.recordsWithAddresses(firstReply) != nil, let second = Self.recordsWithAddresses(secondReply) else {
+            entriesByHostname.withLock { $0[hostname] = nil }
             return .records(first)
         }
         var joined = first
         joined.addresses += second.addresses
         joined.ttl = min(first.ttl, second.ttl)
-        store(joined.addresses, for: name)
+        store(joined.addresses, for: hostname)
         return .records(joined)
     }
 
@@ -44,15 +44,15 @@ final class DualStackAddressCache: Sendable {
         reply.records.flatMap { $0.addresses.isEmpty ? nil : $0 }
     }
 
-    private func cachedAddresses(for name: String) -> [ScopedAddress] {
-        let entry = entries.withLock { $0[name] }
-        return entry.flatMap { $0.time.duration(to: .now) < Self.retention ? $0.addresses : nil } ?? []
+    private func cachedAddresses(for name: String) -> [ScopedIPAddress] {
+        let entry = entriesByHostname.withLock { $0[name] }
+        return entry.flatMap { $0.time.duration(to: .now) < Self.addressRetention ? $0.addresses : nil } ?? []
     }
 
-    private func store(_ addresses: [ScopedAddress], for name: String) {
-        entries.withLock { entries in
+    private func store(_ addresses: [ScopedIPAddress], for name: String) {
+        entriesByHostname.withLock { entries in
             if entries.count >= Self.maxEntries {
-                entries = entries.filter { $0.value.time.duration(to: .now) < Self.retention }
+                entries = entries.filter { $0.value.time.duration(to: .now) < Self.addressRetention }
             }
             if entries.count < Self.maxEntries || entries[name] != nil {
                 entries[name] = Entry(addresses: addresses, time: .now)

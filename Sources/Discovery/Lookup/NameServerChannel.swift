@@ -9,38 +9,38 @@ final class NameServerChannel {
     /// Whether the channel uses only TCP, with a single attempt, for responses too large for UDP.
     let forcesTCP: Bool
     private let channel: OpaquePointer
-    private let pending = PendingQueryCounter()
+    private let pendingQueryCounter = PendingQueryCounter()
     /// The EDNS payload size, which avoids IP fragmentation (DNS flag day 2020).
-    private static let maxUDPPayload: CInt = 1_232
+    private static let maxUDPPayloadBytes: CInt = 1_232
 
     /// The number of pending queries.
-    var pendingQueryCount: Int { pending.value }
+    var pendingQueryCount: Int { pendingQueryCounter.value }
 
-    /// Creates a channel; nil when memory or file descriptors have run out.
+    /// Creates a c-ares channel, or returns nil if memory or file descriptors are exhausted.
     init?(_ settings: NameServerSettings, forcesTCP: Bool) {
         self.settings = settings
         self.forcesTCP = forcesTCP
         guard Self.aresInitStatus == ARES_SUCCESS else { return nil }
         var options = cares_options()
-        // Accept truncated responses, because TCP may be blocked. EDNS makes them rare.
+        // Accept truncated UDP responses, because DNS over TCP may be blocked. EDNS makes truncation rare.
         options.known.flags =
             forcesTCP || settings.usesTCP ? ARES_FLAG_USEVC : ARES_FLAG_IGNTC | ARES_FLAG_EDNS
-        options.known.ednspsz = Self.maxUDPPayload
-        options.known.timeout = CInt(clamping: Int64(settings.timeout / .milliseconds(1)))
-        options.known.tries = forcesTCP ? 1 : CInt(settings.attempts)
+        options.known.ednspsz = Self.maxUDPPayloadBytes
+        options.known.timeout = CInt(clamping: Int64(settings.timeoutPerServer / .milliseconds(1)))
+        options.known.tries = forcesTCP ? 1 : CInt(settings.attemptsPerServer)
         let rotation = settings.rotatesServers ? ARES_OPT_ROTATE : ARES_OPT_NOROTATE
         let mask =
             ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_EDNSPSZ | rotation | cares_query_cache
-        var made: OpaquePointer?
+        var handle: OpaquePointer?
         let status = withUnsafeMutableBytes(of: &options) { bytes in
-            ares_init_options(&made, bytes.baseAddress?.assumingMemoryBound(to: ares_options.self), mask)
+            ares_init_options(&handle, bytes.baseAddress?.assumingMemoryBound(to: ares_options.self), mask)
         }
-        guard status == ARES_SUCCESS, let made else { return nil }
-        channel = made
-        // The c-ares of Debian 12 refuses a whole list if it contains an address with an interface, so a list without these is
-        // tried next.
+        guard status == ARES_SUCCESS, let handle else { return nil }
+        channel = handle
+        // On Debian 12, c-ares rejects the whole DNS server list if an address has a zone, as in `fe80::1%eth0`. Retry
+        // without such addresses.
         let lists = [settings.servers, settings.servers.filter { !$0.contains("%") }]
-        guard lists.contains(where: { ares_set_servers_ports_csv(made, $0.joined(separator: ",")) == ARES_SUCCESS })
+        guard lists.contains(where: { ares_set_servers_ports_csv(handle, $0.joined(separator: ",")) == ARES_SUCCESS })
         else { return nil }
     }
 
@@ -54,8 +54,8 @@ final class NameServerChannel {
     ///
     /// Its callback may run before this returns.
     func query(_ question: DNSQuery) {
-        pending.value += 1
-        let context = Unmanaged.passRetained(QueryContext(question, pending))
+        pendingQueryCounter.value += 1
+        let context = Unmanaged.passRetained(QueryContext(question, pendingQueryCounter))
         ares_query(
             channel,
             question.name,
@@ -72,7 +72,7 @@ final class NameServerChannel {
         )
     }
 
-    /// The sockets to wait for, with their events.
+    /// The c-ares sockets and events to pass to poll(2).
     var pollDescriptors: [pollfd] {
         var sockets = [ares_socket_t](repeating: ARES_SOCKET_BAD, count: Int(ARES_GETSOCK_MAXNUM))
         let bits = ares_getsock(channel, &sockets, CInt(sockets.count))
@@ -89,7 +89,7 @@ final class NameServerChannel {
     var nextTimeoutMilliseconds: CInt? {
         var time = timeval()
         guard ares_timeout(channel, nil, &time) != nil else { return nil }
-        // Rounded up: otherwise the loop would spin during the last millisecond.
+        // Round the timeout up, or the poll loop would spin during its last millisecond.
         return CInt(clamping: time.tv_sec * 1_000 + time.tv_usec / 1_000 + 1)
     }
 
@@ -97,7 +97,7 @@ final class NameServerChannel {
     func processEvents(_ pollDescriptors: some Sequence<pollfd>) {
         for wait in pollDescriptors where wait.revents != 0 {
             let isWritable = wait.revents & Int16(POLLOUT) != 0
-            // Errors of a socket are noticed by reading from it.
+            // Treat error events as readable, because c-ares detects a socket error by reading.
             let isReadable = wait.revents & ~Int16(POLLOUT) != 0
             ares_process_fd(channel, isReadable ? wait.fd : ARES_SOCKET_BAD, isWritable ? wait.fd : ARES_SOCKET_BAD)
         }
@@ -115,7 +115,9 @@ final class NameServerChannel {
         }
     }
 
-    /// A counter in a separate object, since callbacks may use it after the channel is gone.
+    /// Counts in-flight DNS queries.
+    ///
+    /// It is a separate object because c-ares callbacks may outlive the channel.
     private final class PendingQueryCounter {
         var value = 0
     }

@@ -5,9 +5,9 @@ import Synchronization
 ///
 /// Otherwise, if DNS over TCP is blocked, a pool's backends would change with every lookup.
 final class TruncatedDNSResponseCache: Sendable {
-    /// How long a record is kept after it was last seen.
-    private static let retention = Duration.seconds(60)
-    /// The maximum number of names whose records are remembered.
+    /// How long a DNS record stays cached after it last appeared in a response.
+    private static let recordRetention = Duration.seconds(60)
+    /// The maximum number of DNS names whose records from truncated responses are cached.
     private static let maxEntries = 1_024
 
     private struct Question: Hashable {
@@ -16,36 +16,37 @@ final class TruncatedDNSResponseCache: Sendable {
     }
 
     private struct MergedRecords {
-        var addresses: [ScopedAddress: ContinuousClock.Instant] = [:]
-        var services: [Service: (record: ServiceRecord, time: ContinuousClock.Instant)] = [:]
+        var addresses: [ScopedIPAddress: ContinuousClock.Instant] = [:]
+        var services: [SRVRecordKey: (record: SRVRecord, time: ContinuousClock.Instant)] = [:]
     }
 
-    private struct Service: Hashable {
+    private struct SRVRecordKey: Hashable {
         var target: String
         var port: Int
     }
 
-    private let entries = Mutex<[Question: MergedRecords]>([:])
+    private let recordsByQuestion = Mutex<[Question: MergedRecords]>([:])
 
-    /// Adds earlier records to a truncated reply.
+    /// Adds cached records from earlier responses to a truncated DNS reply.
     ///
     /// The result is a failure if there are no records at all.
-    func merge(_ reply: DNSReply, of name: String, _ type: DNSRecordType, now: ContinuousClock.Instant = .now)
+    func addingCachedRecords(to reply: DNSReply, name: String, type: DNSRecordType, now: ContinuousClock.Instant = .now)
         -> DNSReply
     {
         let question = Question(name: name, type: type)
         guard reply == .truncated || reply.records?.isTruncated == true else {
-            // A complete response supersedes the merged records. A failed query leaves them cached.
-            if reply.isUsableResponse { entries.withLock { $0[question] = nil } }
+            // A complete DNS response supersedes the records merged from truncated ones. A failed query leaves them
+            // cached.
+            if reply.isUsableResponse { recordsByQuestion.withLock { $0[question] = nil } }
             return reply
         }
         var records = reply.records ?? DNSRecords()
-        let since = now - Self.retention
-        entries.withLock { entries in
+        let since = now - Self.recordRetention
+        recordsByQuestion.withLock { entries in
             var merged = entries[question] ?? MergedRecords()
             for address in records.addresses { merged.addresses[address] = now }
             for record in records.srvRecords {
-                merged.services[Service(target: record.target, port: record.port)] = (record, now)
+                merged.services[SRVRecordKey(target: record.target, port: record.port)] = (record, now)
             }
             merged.addresses = merged.addresses.filter { $0.value > since }
             merged.services = merged.services.filter { $0.value.time > since }

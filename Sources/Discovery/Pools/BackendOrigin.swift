@@ -5,13 +5,13 @@ extension Discovery {
     /// The given backends (names or addresses) that the pool's discovery sources no longer list.
     ///
     /// Empty unless the latest lookup of every source succeeded.
-    package func unlistedBackends(_ backends: Set<String>, of pool: String) -> Set<String> {
-        state.withLock { $0.unlistedBackends(backends, of: pool) }
+    package func backendsMissingFromDiscovery(_ backends: Set<String>, of pool: String) -> Set<String> {
+        state.withLock { $0.backendsMissingFromDiscovery(backends, ofPool: pool) }
     }
 
-    /// Where a backend of a pool comes from, given by name or address.
-    package func origin(of backend: String, in pool: String) -> BackendOrigin {
-        state.withLock { $0.origin(of: backend, in: pool) }
+    /// Whether a backend, identified by name or address, is statically configured or comes from service discovery.
+    package func origin(ofBackend backend: String, inPool pool: String) -> BackendOrigin {
+        state.withLock { $0.origin(of: backend, inPool: pool) }
     }
 }
 
@@ -25,45 +25,50 @@ package enum BackendOrigin: Sendable, Equatable {
 }
 
 extension Discovery.StateMachine {
-    func unlistedBackends(_ backends: Set<String>, of name: String) -> Set<String> {
-        guard let pool = configuredPool(name), lists.lookupsSucceeded(for: name) else { return [] }
-        let present = (backendsWithoutOverrides(of: name) ?? []) + pool.backends
-        return backends.subtracting(present.flatMap(\.identifiers))
+    func backendsMissingFromDiscovery(_ backends: Set<String>, ofPool name: String) -> Set<String> {
+        guard let pool = configuredPool(name), discoveryCache.lookupsSucceeded(for: name) else { return [] }
+        let present = (backendsWithoutOverrides(ofPool: name) ?? []) + pool.backends
+        return backends.subtracting(present.flatMap(\.namesAndAddresses))
     }
 
-    func origin(of backend: String, in name: String) -> BackendOrigin {
-        guard let pool = configuredPool(name), lists.areNeeded(by: name) else { return .configuration }
-        let isConfigured = pool.backends.contains { $0.identifiers.contains(backend) }
-        let isListed = backendsWithoutOverrides(of: name)?.contains { $0.identifiers.contains(backend) } ?? false
+    func origin(of backend: String, inPool name: String) -> BackendOrigin {
+        guard let pool = configuredPool(name), discoveryCache.hasDiscoverySources(forPool: name) else {
+            return .configuration
+        }
+        let isConfigured = pool.backends.contains { $0.namesAndAddresses.contains(backend) }
+        let isListed =
+            backendsWithoutOverrides(ofPool: name)?.contains { $0.namesAndAddresses.contains(backend) } ?? false
         return isListed && !isConfigured ? .list : .alongsideLists
     }
 }
 
-extension DiscoveredLists {
-    func areNeeded(by pool: String) -> Bool {
-        !(hostAddresses.keys(of: pool).isEmpty && srvRecords.keys(of: pool).isEmpty && fileLists.keys(of: pool).isEmpty
-            && urlLists.keys(of: pool).isEmpty)
+extension DiscoveryCache {
+    func hasDiscoverySources(forPool pool: String) -> Bool {
+        !(hostAddresses.sources(ofPool: pool).isEmpty && srvRecords.sources(ofPool: pool).isEmpty
+            && backendListsFromFiles.sources(ofPool: pool).isEmpty
+            && backendListsFromURLs.sources(ofPool: pool).isEmpty)
     }
 
-    /// Whether the pool uses lists and the last lookup of each succeeded.
+    /// Whether the pool uses service discovery and the last lookup of each of its sources succeeded.
     func lookupsSucceeded(for pool: String) -> Bool {
-        areNeeded(by: pool) && hostAddresses.lookupsSucceeded(for: pool) && srvRecords.lookupsSucceeded(for: pool)
-            && fileLists.lookupsSucceeded(for: pool) && urlLists.lookupsSucceeded(for: pool)
+        hasDiscoverySources(forPool: pool) && hostAddresses.lookupsSucceeded(for: pool)
+            && srvRecords.lookupsSucceeded(for: pool)
+            && backendListsFromFiles.lookupsSucceeded(for: pool) && backendListsFromURLs.lookupsSucceeded(for: pool)
     }
 }
 
-extension WatchedLists {
+extension DiscoverySourceCache {
     fileprivate func lookupsSucceeded(for pool: String) -> Bool {
-        keys(of: pool).allSatisfy { key in
+        sources(ofPool: pool).allSatisfy { key in
             guard let held = self[key]?.cached, held.hasCompletedLookup else { return false }
-            return held.problem?.isEmptyResult ?? true
+            return held.lastLookupFailure?.isEmptyResult ?? true
         }
     }
 }
 
 extension Pool.Backend {
-    /// All names and addresses by which an override can refer to the backend.
-    fileprivate var identifiers: [String] {
-        [name, address.canonical.text] + [entry].compactMap(\.self) + resolved.map(\.canonical.text)
+    /// All names and addresses by which an operator's override can refer to this backend.
+    fileprivate var namesAndAddresses: [String] {
+        [name, address.canonical.text] + [parentEntryName].compactMap(\.self) + resolvedAddresses.map(\.canonical.text)
     }
 }

@@ -2,21 +2,22 @@ import ApusConfiguration
 
 extension Pool {
     /// The names of the pool's externally supplied backend lists, such as Kubernetes endpoints.
-    var suppliedListNames: [String] {
-        sources.compactMap { if case .supplied(let list) = $0.kind { list } else { nil } }
+    var kubernetesBackendListNames: [String] {
+        backendSources.compactMap { if case .supplied(let list) = $0.kind { list } else { nil } }
     }
 
     /// Whether the pool's health check or TLS settings need a host and port, which rules out Unix sockets.
     var requiresIPBackends: Bool {
         self.healthCheck?.port != nil
-            || self.tls?.verifies == true && self.tls?.serverName == nil && self.tls?.usesRequestHostForSNI == false
+            || self.tls?.verifiesCertificate == true && self.tls?.serverName == nil
+                && self.tls?.usesRequestHostForSNI == false
     }
 }
 
 extension Configuration {
     /// Indices of the pools that serve UDP.
-    var datagramPools: Set<Int> {
-        let routes = listeners.filter { $0.sessions != nil }.flatMap(\.routes)
+    var udpPoolIndices: Set<Int> {
+        let routes = listeners.filter { $0.udpSessionLimits != nil }.flatMap(\.routes)
         return Set(routes.compactMap { if case .pool(let pool) = $0.target { pool } else { nil } })
     }
 }

@@ -13,7 +13,7 @@ package struct BodyReader {
         case webSocket(WebSocketFrameTracker)
     }
 
-    /// How the body is written to the other side.
+    /// The framing with which an HTTP body is forwarded.
     package enum Encoding {
         /// Forward the body with its original framing.
         case asReceived
@@ -35,9 +35,9 @@ package struct BodyReader {
     var framing: Framing
     /// Bytes of payload so far, framing not counted.
     package private(set) var payloadBytes: UInt64 = 0
-    /// Whether another parser might end the body elsewhere.
+    /// Whether the body's framing is ambiguous, so that another HTTP parser might find a different end.
     ///
-    /// If so, the connection must not be reused.
+    /// If so, the connection must not be reused, to prevent request smuggling.
     package private(set) var hasAmbiguousFraming = false
     /// The framing error behind a `.failed` result.
     package private(set) var chunkError: ChunkedError?
@@ -62,7 +62,7 @@ package struct BodyReader {
     }
 
     /// A reader for the bytes that a WebSocket server sends.
-    package static var webSocketFrames: Self {
+    package static var webSocketReader: Self {
         var reader = Self(ResponseFraming.untilClose)
         reader.framing = .webSocket(WebSocketFrameTracker())
         return reader
@@ -90,19 +90,19 @@ package struct BodyReader {
     /// Sets the rules for trailers; to be called before the body is read.
     package mutating func setTrailerRules(_ rules: TrailerRules) {
         if case .chunked(var decoder) = self.framing {
-            decoder.trailers = rules
+            decoder.trailerRules = rules
             self.framing = .chunked(decoder)
         }
     }
 
     /// Consumes as many bytes as possible and passes the slices to forward to `emit`, in order.
     ///
-    /// Slices share the memory of `bytes`; only rewritten lines are copied. `hopNames` are the trailers that must not
+    /// Slices share the memory of `bytes`; only rewritten lines are copied. `hopByHopNames` are the trailers that must not
     /// be forwarded. The `plain` encoding cannot carry trailers, so it passes each trailer line to `emitTrailer`.
     package mutating func read(
         _ bytes: inout ByteBuffer,
         as encoding: Encoding,
-        hopNames: HeaderNameSet = HeaderNameSet(),
+        hopByHopNames: HeaderNameSet = HeaderNameSet(),
         emit: (ByteBuffer) -> Void,
         emitTrailer: (ByteBuffer) -> Void = { _ in }
     ) -> Result {
@@ -136,8 +136,8 @@ package struct BodyReader {
             let result = self.readChunks(
                 &bytes,
                 &decoder,
-                plain: encoding == .plain,
-                hopNames: hopNames,
+                stripsFraming: encoding == .plain,
+                hopByHopNames: hopByHopNames,
                 emit: emit,
                 emitTrailer: emitTrailer
             )
@@ -147,12 +147,17 @@ package struct BodyReader {
         }
     }
 
-    /// Copies the rest of a body of known length, if it has arrived and is small: a faster way for small bodies.
+    /// A fast path that copies the rest of a small body of known length if all of it has arrived.
     ///
-    /// - Returns: Whether it was copied; then the body is complete.
-    package mutating func copyRemainingBody(_ bytes: inout ByteBuffer, into output: inout ByteBuffer, max: Int) -> Bool
-    {
-        guard case .length(let left) = self.framing, left <= UInt64(min(max, bytes.readableBytes)) else { return false }
+    /// - Returns: True if the body was copied and is now complete.
+    package mutating func copyRemainingBodyIfComplete(
+        _ bytes: inout ByteBuffer,
+        into output: inout ByteBuffer,
+        maxBytes: Int
+    ) -> Bool {
+        guard case .length(let left) = self.framing, left <= UInt64(min(maxBytes, bytes.readableBytes)) else {
+            return false
+        }
         let count = Int(left)
         _ = bytes.withUnsafeReadableBytes { output.writeBytes(UnsafeRawBufferPointer(rebasing: $0[..<count])) }
         bytes.moveReaderIndex(forwardBy: count)
@@ -169,8 +174,8 @@ package struct BodyReader {
     private mutating func readChunks(
         _ bytes: inout ByteBuffer,
         _ decoder: inout ChunkedDecoder,
-        plain: Bool,
-        hopNames: HeaderNameSet,
+        stripsFraming: Bool,
+        hopByHopNames: HeaderNameSet,
         emit: (ByteBuffer) -> Void,
         emitTrailer: (ByteBuffer) -> Void
     ) -> Result {
@@ -178,7 +183,7 @@ package struct BodyReader {
         var runStart = 0
         var position = 0
         let end = bytes.readableBytes
-        func emitRun(upTo runEnd: Int) {
+        func emitContiguousBytes(upTo runEnd: Int) {
             guard runEnd > runStart, let slice = bytes.getSlice(at: start + runStart, length: runEnd - runStart) else {
                 return
             }
@@ -187,15 +192,15 @@ package struct BodyReader {
         while true {
             let wasInTrailers = decoder.isInTrailers
             let event = bytes.withUnsafeReadableBytes { raw in
-                decoder.next(UnsafeRawBufferPointer(rebasing: raw[position..<end]), hopByHopNames: hopNames)
+                decoder.decodeNext(UnsafeRawBufferPointer(rebasing: raw[position..<end]), hopByHopNames: hopByHopNames)
             }
             switch event {
             case .data(let count):
                 self.payloadBytes &+= UInt64(count)
                 position += count
             case .framing(let count):
-                if plain {
-                    emitRun(upTo: position)
+                if stripsFraming {
+                    emitContiguousBytes(upTo: position)
                     runStart = position + count
                     if wasInTrailers, let line = bytes.getSlice(at: start + position, length: count) {
                         emitTrailer(line)
@@ -203,31 +208,31 @@ package struct BodyReader {
                 }
                 position += count
             case .nonCanonicalSizeLine(let count, let size):
-                emitRun(upTo: position)
-                if !plain { emit(Self.chunkSizeLine(size)) }
+                emitContiguousBytes(upTo: position)
+                if !stripsFraming { emit(Self.chunkSizeLine(size)) }
                 position += count
                 runStart = position
             case .repaired(let count, let line):
-                emitRun(upTo: position)
-                if !plain { emit(ByteBuffer(bytes: line)) }
-                if plain, decoder.isInTrailers { emitTrailer(ByteBuffer(bytes: line)) }
+                emitContiguousBytes(upTo: position)
+                if !stripsFraming { emit(ByteBuffer(bytes: line)) }
+                if stripsFraming, decoder.isInTrailers { emitTrailer(ByteBuffer(bytes: line)) }
                 position += count
                 runStart = position
             case .drop(let count):
-                emitRun(upTo: position)
+                emitContiguousBytes(upTo: position)
                 position += count
                 runStart = position
             case .end(let count):
-                emitRun(upTo: plain ? position : position + count)
+                emitContiguousBytes(upTo: stripsFraming ? position : position + count)
                 bytes.moveReaderIndex(to: start + position + count)
                 return .complete
             case .needMore:
-                emitRun(upTo: position)
+                emitContiguousBytes(upTo: position)
                 bytes.moveReaderIndex(to: start + position)
                 return .needsMore
             case .failed(let error):
                 self.chunkError = error
-                emitRun(upTo: position)
+                emitContiguousBytes(upTo: position)
                 bytes.moveReaderIndex(to: start + position)
                 return .failed
             }

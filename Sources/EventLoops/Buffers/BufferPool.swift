@@ -7,17 +7,17 @@ package struct BufferPool {
     /// More concurrent requests than this cause allocations.
     package static var maxSpareBuffers: Int { 256 }
     /// A buffer that grew beyond this many bytes is not kept.
-    static var maxCapacity: Int { 16_384 }
-    /// The capacity of a new buffer, enough for a typical browser's rewritten request head.
+    static var maxRecycledBufferBytes: Int { 16_384 }
+    /// The capacity of a new buffer in bytes, enough for a typical browser's rewritten request head.
     static var initialCapacity: Int { 1_024 }
 
-    var spare: [ByteBuffer] = []
+    var spareBuffers: [ByteBuffer] = []
     let allocator = ByteBufferAllocator()
 
     package init() {}
 
     package mutating func take() -> ByteBuffer {
-        guard var buffer = self.spare.popLast() else {
+        guard var buffer = self.spareBuffers.popLast() else {
             return self.allocator.buffer(capacity: Self.initialCapacity)
         }
         buffer.clear()
@@ -25,7 +25,9 @@ package struct BufferPool {
     }
 
     package mutating func recycle(_ buffer: consuming ByteBuffer) {
-        guard self.spare.count < Self.maxSpareBuffers, buffer.capacity <= Self.maxCapacity else { return }
-        self.spare.append(buffer)
+        guard self.spareBuffers.count < Self.maxSpareBuffers, buffer.capacity <= Self.maxRecycledBufferBytes else {
+            return
+        }
+        self.spareBuffers.append(buffer)
     }
 }

@@ -5,19 +5,22 @@ package import NIOCore
 package struct OutputQueue {
     /// The maximum number of buffers per system call.
     private static let maxIovecs = 32
-    /// Writes up to this size for a slow receiver are coalesced, since each would otherwise pin a whole receive buffer.
-    private static let coalesceThreshold = 1_024
-    private static let coalesceCapacity = 8_192
-
-    /// The next buffer to send, usually the only one.
+    /// The maximum size in bytes of writes that are coalesced for a slow receiver.
     ///
-    /// It is nil rather than empty, since all empty buffers share one object whose reference count would be contended.
-    private var first: ByteBuffer?
+    /// Each would otherwise retain a whole receive buffer.
+    private static let maxCoalescedWriteBytes = 1_024
+    private static let coalescingBufferCapacity = 8_192
+
+    /// The next buffer to send, usually the only one; nil if the queue is empty.
+    ///
+    /// An empty `ByteBuffer` would be slower than nil: all of them share one storage object, whose reference count
+    /// threads contend for.
+    private var firstBuffer: ByteBuffer?
     private var laterBuffers: [ByteBuffer] = []
     /// The index of the next buffer in ``laterBuffers``.
-    private var nextIndex = 0
-    /// Whether the last buffer belongs to the queue, so that small writes can be appended to it.
-    private var isLastCoalesced = false
+    private var nextBufferIndex = 0
+    /// Whether the queue allocated its last buffer itself, so that small writes can be appended to it.
+    private var canAppendToLastBuffer = false
     package private(set) var byteCount = 0
 
     package init() {}
@@ -32,17 +35,17 @@ package struct OutputQueue {
         guard count > 0 else { return }
         defer { self.byteCount += count }
         guard !self.isEmpty else {
-            self.first = bytes
+            self.firstBuffer = bytes
             return
         }
-        guard isReceiverSlow, count <= Self.coalesceThreshold else {
+        guard isReceiverSlow, count <= Self.maxCoalescedWriteBytes else {
             self.laterBuffers.append(bytes)
-            self.isLastCoalesced = false
+            self.canAppendToLastBuffer = false
             return
         }
-        if !self.isLastCoalesced || self.laterBuffers[self.laterBuffers.count - 1].writableBytes < count {
-            self.laterBuffers.append(ByteBufferAllocator().buffer(capacity: Self.coalesceCapacity))
-            self.isLastCoalesced = true
+        if !self.canAppendToLastBuffer || self.laterBuffers[self.laterBuffers.count - 1].writableBytes < count {
+            self.laterBuffers.append(ByteBufferAllocator().buffer(capacity: Self.coalescingBufferCapacity))
+            self.canAppendToLastBuffer = true
         }
         self.laterBuffers[self.laterBuffers.count - 1].writeImmutableBuffer(bytes)
     }
@@ -51,34 +54,39 @@ package struct OutputQueue {
     enum SendResult {
         /// The kernel accepted all bytes.
         case all
-        /// The kernel's buffer has no room for the rest.
+        /// Some bytes remain queued because the socket's send buffer is full.
         case partial
         /// The call failed with this errno.
         case failure(CInt)
     }
 
-    /// Sends the first buffers with one system call.
+    /// Sends buffers from the front of the queue with one system call.
     mutating func send(to socket: CInt, flags: CInt) -> SendResult {
         let flags = flags | CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL)
-        guard let first = self.first else { return .all }
-        var offered = first.readableBytes
+        guard let first = self.firstBuffer else { return .all }
+        var attemptedBytes = first.readableBytes
         let sent =
-            self.nextIndex == self.laterBuffers.count
+            self.nextBufferIndex == self.laterBuffers.count
             ? first.withUnsafeReadableBytes { Glibc.send(socket, $0.baseAddress, $0.count, flags) }
-            : self.sendVectored(first, to: socket, flags: flags, offered: &offered)
+            : self.sendVectored(startingWith: first, to: socket, flags: flags, attemptedBytes: &attemptedBytes)
         guard sent >= 0 else { return .failure(errno) }
-        self.drop(sent)
-        return sent == offered ? .all : .partial
+        self.removeSentBytes(sent)
+        return sent == attemptedBytes ? .all : .partial
     }
 
-    private func sendVectored(_ first: ByteBuffer, to socket: CInt, flags: CInt, offered: inout Int) -> Int {
-        let count = min(Self.maxIovecs, 1 + self.laterBuffers.count - self.nextIndex)
+    private func sendVectored(
+        startingWith headBuffer: ByteBuffer,
+        to socket: CInt,
+        flags: CInt,
+        attemptedBytes: inout Int
+    ) -> Int {
+        let count = min(Self.maxIovecs, 1 + self.laterBuffers.count - self.nextBufferIndex)
         return withUnsafeTemporaryAllocation(of: iovec.self, capacity: count) { iovecs in
-            offered = 0
+            attemptedBytes = 0
             for index in 0..<count {
-                let buffer = index == 0 ? first : self.laterBuffers[self.nextIndex + index - 1]
+                let buffer = index == 0 ? headBuffer : self.laterBuffers[self.nextBufferIndex + index - 1]
                 // The iovec's pointer stays valid, because the queue retains the buffer.
-                offered += buffer.readableBytes
+                attemptedBytes += buffer.readableBytes
                 buffer.withUnsafeReadableBytes {
                     iovecs.initializeElement(
                         at: index,
@@ -93,47 +101,47 @@ package struct OutputQueue {
         }
     }
 
-    /// Fills `target` from the front of the queue, which must hold enough bytes.
-    package mutating func take(into target: UnsafeMutableRawBufferPointer) {
+    /// Fills `destination` from the front of the queue, which must hold enough bytes.
+    package mutating func dequeueBytes(into destination: UnsafeMutableRawBufferPointer) {
         var filled = 0
-        while filled < target.count, let first = self.first {
-            let count = min(target.count - filled, first.readableBytes)
+        while filled < destination.count, let first = self.firstBuffer {
+            let count = min(destination.count - filled, first.readableBytes)
             first.withUnsafeReadableBytes {
-                UnsafeMutableRawBufferPointer(rebasing: target[filled..<(filled + count)])
+                UnsafeMutableRawBufferPointer(rebasing: destination[filled..<(filled + count)])
                     .copyMemory(from: UnsafeRawBufferPointer(rebasing: $0[..<count]))
             }
             filled += count
-            self.drop(count)
+            self.removeSentBytes(count)
         }
     }
 
     /// Removes bytes that were sent.
-    private mutating func drop(_ count: Int) {
+    private mutating func removeSentBytes(_ count: Int) {
         self.byteCount -= count
         var left = count
-        while let size = self.first?.readableBytes, left >= size {
+        while let size = self.firstBuffer?.readableBytes, left >= size {
             left -= size
-            guard self.nextIndex < self.laterBuffers.count else {
+            guard self.nextBufferIndex < self.laterBuffers.count else {
                 self.removeAll()
                 return
             }
-            self.first = self.laterBuffers[self.nextIndex]
-            self.laterBuffers[self.nextIndex] = ByteBuffer()
-            self.nextIndex += 1
-            if self.nextIndex == self.laterBuffers.count {
+            self.firstBuffer = self.laterBuffers[self.nextBufferIndex]
+            self.laterBuffers[self.nextBufferIndex] = ByteBuffer()
+            self.nextBufferIndex += 1
+            if self.nextBufferIndex == self.laterBuffers.count {
                 self.laterBuffers.removeAll(keepingCapacity: self.laterBuffers.capacity <= 16)
-                self.nextIndex = 0
-                self.isLastCoalesced = false
+                self.nextBufferIndex = 0
+                self.canAppendToLastBuffer = false
             }
         }
-        self.first?.moveReaderIndex(forwardBy: left)
+        self.firstBuffer?.moveReaderIndex(forwardBy: left)
     }
 
     mutating func removeAll() {
-        self.first = nil
+        self.firstBuffer = nil
         self.laterBuffers = []
-        self.nextIndex = 0
-        self.isLastCoalesced = false
+        self.nextBufferIndex = 0
+        self.canAppendToLastBuffer = false
         self.byteCount = 0
     }
 }

@@ -31,7 +31,7 @@ struct WebSocketFrameTracker {
                 switch byte {
                 case ..<126: self.expectPayload(UInt64(byte))
                 case 126, 127: self.state = .extendedLength(value: 0, bytesLeft: byte == 126 ? 2 : 8)
-                // A server must not set the mask bit.
+                // Stop tracking frames: the mask bit is set, which is invalid in a frame from a server.
                 default: self.state = .ended
                 }
             case .extendedLength(let value, 1): self.expectPayload(value << 8 | UInt64(byte))

@@ -8,19 +8,19 @@ public import NIOCore
 /// middle of a state change. Resulting events are delivered later in the same event loop iteration or in the next.
 ///
 /// This abstract base class knows nothing of requests; see ``SocketConnection``. Confined to its event loop.
-open class Connection: SocketSource {
+open class Connection: SocketEventSource {
     /// The receiver of events, or nil after the connection has ended.
     ///
     /// Connection and delegate retain each other until then.
     package final var delegate: (any ConnectionDelegate)?
-    /// Whether to keep writing.
+    /// Whether the caller may keep writing.
     ///
     /// Turns false above ``highWatermark`` queued bytes, and true again at half of that.
     package final var isWritable = true
     /// The number of queued bytes above which the connection becomes unwritable.
     package final var highWatermark: Int32 = 65_536
     /// Whether the peer accepts no more data, so that writes are discarded.
-    package final var isOutputBroken = false
+    package final var hasOutputFailed = false
 
     // MARK: Writing
 
@@ -52,10 +52,10 @@ open class Connection: SocketSource {
     private static let maxFileCopyBytes = 65_536
 
     /// Sends a prefix of a file's byte range, after all earlier writes.
-    package func send(_ file: OpenFile, _ part: Range<Int>) -> SendFileResult {
-        let count = min(part.count, Self.maxFileCopyBytes)
+    package func send(_ file: OpenFile, _ byteRange: Range<Int>) -> SendFileResult {
+        let count = min(byteRange.count, Self.maxFileCopyBytes)
         var bytes = ByteBufferAllocator().buffer(capacity: count)
-        guard file.read(part.prefix(count), into: &bytes) else { return .failed }
+        guard file.read(byteRange.prefix(count), into: &bytes) else { return .failed }
         self.send(bytes)
         return .sent(count)
     }
@@ -81,7 +81,7 @@ open class Connection: SocketSource {
 
     // MARK: Reading
 
-    /// Requests one delivery of received bytes, and of EOF if that follows.
+    /// Requests the next batch of received bytes, which is delivered to the delegate along with any EOF that follows.
     ///
     /// Not calling this applies backpressure. A closed connection may go unnoticed while no read is pending.
     open func read() { preconditionFailure("abstract") }
@@ -131,10 +131,8 @@ package protocol ConnectionDelegate: AnyObject {
     /// The outgoing connection is established.
     func connected()
 
-    /// The TLS handshake has succeeded.
-    ///
-    /// `agreed` is the ALPN protocol, if any.
-    func tlsEstablished(_ agreed: String?)
+    /// The TLS handshake has succeeded, with the negotiated ALPN protocol, if any.
+    func tlsEstablished(_ alpnProtocol: String?)
 
     /// A layer between the socket and this connection has reported another event, such as a PROXY header.
     func userEventTriggered(_ event: Any)
@@ -144,12 +142,14 @@ package protocol ConnectionDelegate: AnyObject {
     /// The event loop reuses their memory unless the buffer or a slice of it is retained.
     func received(_ bytes: ByteBuffer)
 
-    /// The delivery that ``Connection/read()`` requested is complete; this is a good time to flush what was written meanwhile.
-    func readEnded()
+    /// All bytes for the last ``Connection/read()`` have been delivered, as with SwiftNIO's `channelReadComplete`.
+    ///
+    /// This is a good time to flush writes.
+    func readCompleted()
 
     /// The peer has half-closed the connection.
     ///
-    /// Called before ``readEnded()``.
+    /// Called before ``readCompleted()``.
     func inputEnded()
 
     /// The kernel has accepted some of the queued bytes.
@@ -176,9 +176,9 @@ package protocol ConnectionDelegate: AnyObject {
 
 extension ConnectionDelegate {
     package func connected() {}
-    package func tlsEstablished(_ agreed: String?) {}
+    package func tlsEstablished(_ alpnProtocol: String?) {}
     package func userEventTriggered(_ event: Any) {}
-    package func readEnded() {}
+    package func readCompleted() {}
     package func writeProgressed() {}
     package func becameWritable() {}
     package func outputEnded() {}

@@ -67,7 +67,7 @@ extension SocketChannel: NIOTransportAccessibleChannelCore {
         return address
     }
 
-    // The channel is registered, bound and connected on creation.
+    // Always fails, since the channel is already registered, bound and connected when it is created.
     func register0(promise: EventLoopPromise<Void>?) {
         promise?.fail(ChannelError.inappropriateOperationForState)
     }

@@ -27,9 +27,9 @@ final class SocketChannel: @unchecked Sendable {
     var isAutoRead = true
     var allowsHalfClosure = false
 
-    private var hasDeliveredBytes = false
-    /// Whether the remaining input is being read, because the connection is broken.
-    private var isDraining = false
+    private var needsChannelReadComplete = false
+    /// Whether a write has failed, and the remaining input is being read so that the connection can end.
+    private var isDrainingInput = false
 
     private(set) var isWritable = true
     private var isOutputClosing = false
@@ -49,12 +49,12 @@ final class SocketChannel: @unchecked Sendable {
     ///
     /// - Parameters:
     ///   - connection: A connection without a delegate.
-    ///   - configure: Adds the handlers; the connection is closed if it throws.
-    static func serve(_ connection: SocketConnection, _ configure: (any Channel) throws -> Void) {
+    ///   - configurePipeline: Adds the handlers; the connection is closed if it throws.
+    static func wrapAccepted(_ connection: SocketConnection, _ configurePipeline: (any Channel) throws -> Void) {
         let channel = SocketChannel(connection)
         channel.allowsHalfClosure = true
         do {
-            try configure(channel)
+            try configurePipeline(channel)
             connection.open()
             channel.activate()
         } catch {
@@ -74,7 +74,7 @@ final class SocketChannel: @unchecked Sendable {
     ///   error from `configure`.
     static func connect(
         to address: SocketAddress,
-        on loop: SocketLoop,
+        on loop: EpollEventLoop,
         timeout: UInt64? = nil,
         allowsHalfClosure: Bool = false,
         _ configure: (SocketChannel) throws -> Void
@@ -110,12 +110,16 @@ final class SocketChannel: @unchecked Sendable {
         self.isActive = true
         self.pipeline.syncOperations.fireChannelActive()
         self.flush0()
-        self.readIfWanted()
+        self.readIfAutoReadOrDraining()
     }
 
-    private func readIfWanted() {
+    private func readIfAutoReadOrDraining() {
         guard self.isActive else { return }
-        if self.isDraining { self.connection.read() } else if self.isAutoRead { self.pipeline.syncOperations.read() }
+        if self.isDrainingInput {
+            self.connection.read()
+        } else if self.isAutoRead {
+            self.pipeline.syncOperations.read()
+        }
     }
 
     // MARK: Writing
@@ -139,9 +143,9 @@ final class SocketChannel: @unchecked Sendable {
     /// Completes the promises for bytes that the kernel has accepted.
     func completeWritePromises() {
         guard self.writePromises != nil, self.connectPromise == nil else { return }
-        // Reading `queuedBytes` sends any batched write first, and that send may fail.
+        // Check for a write failure only after reading `queuedBytes`, because that getter sends any batched write, which may fail.
         let taken = self.writtenByteCount - UInt64(self.connection.queuedBytes)
-        guard !self.connection.isOutputBroken else { return }
+        guard !self.connection.hasOutputFailed else { return }
         while let first = self.writePromises?.first, first.end <= taken {
             self.writePromises?.removeFirst()
             first.promise.succeed(())
@@ -201,21 +205,21 @@ extension SocketChannel: ConnectionDelegate {
     }
 
     func received(_ bytes: ByteBuffer) {
-        self.hasDeliveredBytes = true
+        self.needsChannelReadComplete = true
         self.tlsBufferReclaimer?.willDecrypt()
         self.pipeline.syncOperations.fireChannelRead(NIOAny(bytes))
     }
 
-    func readEnded() {
-        if self.hasDeliveredBytes {
-            self.hasDeliveredBytes = false
+    func readCompleted() {
+        if self.needsChannelReadComplete {
+            self.needsChannelReadComplete = false
             self.pipeline.syncOperations.fireChannelReadComplete()
         }
-        self.readIfWanted()
+        self.readIfAutoReadOrDraining()
     }
 
     func inputEnded() {
-        self.hasDeliveredBytes = false
+        self.needsChannelReadComplete = false
         self.pipeline.syncOperations.fireChannelReadComplete()
         if self.allowsHalfClosure {
             self.pipeline.fireUserInboundEventTriggered(ChannelEvent.inputClosed)
@@ -235,8 +239,9 @@ extension SocketChannel: ConnectionDelegate {
     }
 
     func outputFailed() {
-        // Drain the input, since handlers have no timeout while they are not reading.
-        self.isDraining = true
+        // After a write failure, the connection ends only once its input is read. Read it here, since a handler that
+        // has paused reading has no timeout.
+        self.isDrainingInput = true
         self.connection.read()
     }
 
@@ -244,7 +249,7 @@ extension SocketChannel: ConnectionDelegate {
         if self.connectPromise != nil { self.connectFailed(error ?? ChannelError.eof) }
         if self.isOpen, let error { self.pipeline.syncOperations.fireErrorCaught(error) }
         if self.isOpen {
-            if error == nil, !self.connection.isOutputBroken {
+            if error == nil, !self.connection.hasOutputFailed {
                 self.completeWritePromises()
                 self.outputClosePromise.take()?.succeed(())
             }

@@ -11,22 +11,25 @@ extension SocketConnection {
         var isReadable = false
         /// Whether the kernel has reported that EOF follows the received bytes.
         var isEOFPending = false
-        /// Whether a short read may leave data in the socket, as happens at TCP urgent data, before an error, or at a
-        /// descriptor passed over a Unix socket.
-        var mayReadShort = false
+        /// Whether the socket may still hold data after a read that did not fill the buffer.
+        ///
+        /// The kernel stops a read early at TCP urgent data, before an error, or at a descriptor passed over a Unix
+        /// socket.
+        var shortReadMayLeaveData = false
         /// Whether the delegate has requested a read.
         var isReadPending = false
         /// Whether bytes are being delivered to the delegate.
-        var isDelivering = false
+        var isDeliveringToDelegate = false
         /// Whether the peer has finished sending.
         var isClosed = false
-        /// Whether the kernel may delay the ACK of the first bytes, as it does if a request follows the handshake.
+        /// Whether the kernel may delay the ACK of the first bytes received, as it does when a request is sent right
+        /// after the TCP handshake.
         var delaysAcknowledgement = false
 
         /// Updates the state from epoll events.
         mutating func apply(_ events: SocketEvents) {
-            if !events.isDisjoint(with: [.readable, .readClosed, .hangup, .failed]) { self.isReadable = true }
-            if !events.isDisjoint(with: [.urgent, .failed]) { self.mayReadShort = true }
+            if !events.isDisjoint(with: [.readable, .readClosed, .hangup, .socketError]) { self.isReadable = true }
+            if !events.isDisjoint(with: [.urgent, .socketError]) { self.shortReadMayLeaveData = true }
             if events.contains(.readClosed) { self.isEOFPending = true }
         }
     }
@@ -40,9 +43,9 @@ extension SocketConnection {
                 return
             }
             reads += 1
-            self.input.isDelivering = true
+            self.input.isDeliveringToDelegate = true
             self.readOnce()
-            self.input.isDelivering = false
+            self.input.isDeliveringToDelegate = false
         }
     }
 
@@ -51,13 +54,14 @@ extension SocketConnection {
         case .bytes(let bytes):
             self.input.isReadPending = false
             // A read that does not fill the buffer has returned all bytes that had arrived (epoll(7)).
-            let isSocketDrained = bytes.readableBytes < InputBuffers.size && !self.input.mayReadShort
+            let isSocketDrained =
+                bytes.readableBytes < SocketReceiveBuffers.maxReadBytes && !self.input.shortReadMayLeaveData
             if isSocketDrained { self.input.isReadable = false }
             if self.input.delaysAcknowledgement, !self.input.isEOFPending {
                 // Stop delaying ACKs, or a backend that writes head and body separately with Nagle's algorithm would
                 // stall for 40 ms.
                 self.input.delaysAcknowledgement = false
-                StreamSocket.delayAcknowledgements(of: self.socket, false)
+                StreamSocket.setDelayedACKs(on: self.socket, false)
             }
             self.delegate?.received(bytes)
             if isSocketDrained, self.input.isEOFPending { self.inputEnded() }
@@ -72,7 +76,7 @@ extension SocketConnection {
         case .failure(let code):
             self.fail(code, "recv")
         }
-        if self.socket >= 0 { self.delegate?.readEnded() }
+        if self.socket >= 0 { self.delegate?.readCompleted() }
     }
 
     private func inputEnded() {

@@ -5,7 +5,7 @@ import NIOCore
 /// Socket writes, which are sent at once or queued until the socket is writable.
 ///
 /// While the loop handles events, a small write waits in its ``WriteBatcher``. It counts as sent, so anything that changes or
-/// measures the output calls ``sendBatched()`` first.
+/// measures the output calls ``sendBatchedWriteIfAny()`` first.
 extension SocketConnection {
     struct OutputState {
         var queue = OutputQueue()
@@ -36,8 +36,8 @@ extension SocketConnection {
 
     /// Sends bytes without queueing them, if the kernel accepts all.
     func sendNow(_ bytes: ByteBuffer) {
-        assert(self.loop.isOnThread)
-        self.sendBatched()
+        assert(self.loop.isOnLoopThread)
+        self.sendBatchedWriteIfAny()
         guard self.acceptsWrites, self.output.queue.isEmpty, !self.output.isSendBufferFull, !self.isConnecting else {
             self.enqueue(bytes)
             self.flush()
@@ -45,9 +45,13 @@ extension SocketConnection {
         }
         guard bytes.readableBytes > 0 else { return }
         bytes.withUnsafeReadableBytes { raw in
-            if let range = self.loop.writeBatcher.addWrite(raw.count, of: self, fill: { $0.copyMemory(from: raw) }) {
+            if let range = self.loop.writeBatcher.addWrite(
+                byteCount: raw.count,
+                for: self,
+                fill: { $0.copyMemory(from: raw) }
+            ) {
                 self.output.batchedWriteRange = range
-            } else if let sent = self.sendOnce(raw) {
+            } else if let sent = self.sendReturningPartialCount(raw) {
                 var rest = bytes
                 rest.moveReaderIndex(forwardBy: sent)
                 self.queueUnsentBytes(rest)
@@ -57,22 +61,22 @@ extension SocketConnection {
 
     /// Sends this connection's batched write, if any.
     @inline(__always)
-    func sendBatched() {
-        if !self.output.batchedWriteRange.isEmpty { self.sendFromBatch() }
+    func sendBatchedWriteIfAny() {
+        if !self.output.batchedWriteRange.isEmpty { self.sendBatchedWrite() }
     }
 
-    private func sendFromBatch() {
+    private func sendBatchedWrite() {
         let raw = self.loop.writeBatcher.bytes(at: self.output.batchedWriteRange)
         self.output.batchedWriteRange = 0..<0
-        if let sent = self.sendOnce(raw) { self.queueUnsentBytes(ByteBuffer(bytes: raw[sent...])) }
+        if let sent = self.sendReturningPartialCount(raw) { self.queueUnsentBytes(ByteBuffer(bytes: raw[sent...])) }
     }
 
     /// Calls `send` once.
     ///
     /// Returns the accepted byte count if the rest must be queued, otherwise nil.
-    private func sendOnce(_ raw: UnsafeRawBufferPointer) -> Int? {
-        let sent = Glibc.send(self.socket, raw.baseAddress, raw.count, CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL))
-        guard sent < raw.count else { return nil }
+    private func sendReturningPartialCount(_ bytes: UnsafeRawBufferPointer) -> Int? {
+        let sent = Glibc.send(self.socket, bytes.baseAddress, bytes.count, CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL))
+        guard sent < bytes.count else { return nil }
         guard sent >= 0 || errno == EAGAIN || errno == EINTR else {
             self.handleWriteError(errno, "send")
             return nil
@@ -80,18 +84,18 @@ extension SocketConnection {
         return max(0, sent)
     }
 
-    private func queueUnsentBytes(_ rest: ByteBuffer) {
-        self.output.queue.append(rest, isReceiverSlow: false)
+    private func queueUnsentBytes(_ unsentBytes: ByteBuffer) {
+        self.output.queue.append(unsentBytes, isReceiverSlow: false)
         self.awaitWritability()
     }
 
-    /// Moves the queued bytes to the write batch and returns whether it accepted them.
-    func moveQueueToBatch() -> Bool {
+    /// Moves the queued output to the event loop's batch of small writes; returns false if the batch cannot take it.
+    func moveQueuedBytesToWriteBatch() -> Bool {
         guard self.output.pendingClose == .none,
             let range = self.loop.writeBatcher.addWrite(
-                self.output.queue.byteCount,
-                of: self,
-                fill: { self.output.queue.take(into: $0) }
+                byteCount: self.output.queue.byteCount,
+                for: self,
+                fill: { self.output.queue.dequeueBytes(into: $0) }
             )
         else { return false }
         self.output.batchedWriteRange = range
@@ -99,18 +103,18 @@ extension SocketConnection {
     }
 
     /// Sends a part of a file as far as the kernel accepts it, without copying it.
-    func sendNow(_ file: OpenFile, _ part: Range<Int>) -> SendFileResult {
-        assert(self.loop.isOnThread)
+    func sendNow(_ file: OpenFile, _ byteRange: Range<Int>) -> SendFileResult {
+        assert(self.loop.isOnLoopThread)
         self.flush()
-        self.sendBatched()
+        self.sendBatchedWriteIfAny()
         guard self.acceptsWrites, !self.isConnecting else { return .full }
-        guard self.output.queue.isEmpty, !self.output.isSendBufferFull else { return self.applyBackpressure() }
-        var offset = off_t(part.lowerBound)
-        let sent = sendfile(self.socket, file.descriptor, &offset, part.count)
+        guard self.output.queue.isEmpty, !self.output.isSendBufferFull else { return self.pauseSendFileUntilWritable() }
+        var offset = off_t(byteRange.lowerBound)
+        let sent = sendfile(self.socket, file.descriptor, &offset, byteRange.count)
         guard sent < 0 else { return sent > 0 ? .sent(sent) : .failed }
         switch errno {
         case EINTR: return .sent(0)
-        case EAGAIN: return self.applyBackpressure()
+        case EAGAIN: return self.pauseSendFileUntilWritable()
         case EIO, EINVAL, ENOMEM: return .failed
         case let code:
             self.handleWriteError(code, "sendfile")
@@ -119,7 +123,7 @@ extension SocketConnection {
     }
 
     /// Marks the connection unwritable until the kernel reports free buffer space.
-    private func applyBackpressure() -> SendFileResult {
+    private func pauseSendFileUntilWritable() -> SendFileResult {
         self.awaitWritability()
         self.isWritable = false
         return .full
@@ -150,7 +154,7 @@ extension SocketConnection {
         self.checkHighWatermark()
         guard !self.output.watchesWritability else { return }
         self.output.watchesWritability = true
-        if !self.loop.watchEdgeTriggered(of: self.socket, for: self, writable: true, isRegistered: true) {
+        if !self.loop.watchEdgeTriggered(self.socket, for: self, writable: true, isRegistered: true) {
             self.fail(errno, "epoll_ctl")
         }
     }
@@ -187,7 +191,7 @@ extension SocketConnection {
                 return
             }
             shutdown(self.socket, CInt(SHUT_WR))
-            self.notifyLater(.outputEnd)
+            self.notifyDelegateLater(.outputEnd)
         }
     }
 
@@ -196,20 +200,20 @@ extension SocketConnection {
     /// Bytes that it sent earlier are still delivered.
     ///
     /// `code` is EPIPE if the peer had finished sending. After any other error, the input counts as truncated.
-    func handleWriteError(_ code: CInt, _ call: String) {
+    func handleWriteError(_ code: CInt, _ systemCall: String) {
         guard !self.input.isClosed, self.output.pendingClose != .all else {
-            self.fail(code, call)
+            self.fail(code, systemCall)
             return
         }
-        if code != EPIPE { self.failure = self.failure ?? IOError(errnoCode: code, reason: call) }
+        if code != EPIPE { self.failure = self.failure ?? IOError(errnoCode: code, reason: systemCall) }
         self.output.isClosed = true
-        self.isOutputBroken = true
+        self.hasOutputFailed = true
         self.output.queue.removeAll()
         self.output.batchedWriteRange = 0..<0
         self.input.isReadable = true
-        self.input.mayReadShort = true
-        // The delegate must not wait for writability, which will never come.
-        self.notifyLater(self.isWritable ? .outputFailure : [.outputFailure, .writable])
+        self.input.shortReadMayLeaveData = true
+        // Also report the connection as writable, or a delegate paused by back-pressure would wait forever.
+        self.notifyDelegateLater(self.isWritable ? .outputFailure : [.outputFailure, .writable])
         self.isWritable = true
     }
 }

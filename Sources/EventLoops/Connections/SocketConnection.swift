@@ -10,13 +10,13 @@ package import NIOCore
 ///
 /// Confined to its event loop.
 package final class SocketConnection: Connection, @unchecked Sendable {
-    let loop: SocketLoop
-    /// The descriptor; -1 before there is one and after it was closed.
+    let loop: EpollEventLoop
+    /// The socket's file descriptor, or -1 before it is opened and after it is closed.
     package private(set) var socket: CInt
     /// Called after the socket was closed.
-    private var whenClosed: (() -> Void)?
+    private var onClose: (() -> Void)?
     /// The client's address; nil for a Unix socket and for a connection to a backend.
-    private let client: ProxyProtocolHeader.AddressAndPort?
+    private let clientAddress: ProxyProtocolHeader.AddressAndPort?
     /// The destination port.
     ///
     /// 0 for accepted connections and Unix sockets.
@@ -24,12 +24,12 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     var failure: (any Error)?
     private(set) var isConnecting = false
     /// Whether the kernel has reported an error, which a read returns only after the bytes that have arrived.
-    private var hasError = false
+    private var hasPendingSocketError = false
     var pendingEvents = PendingEvents()
     var input = InputState()
     var output = OutputState()
 
-    /// Events that occurred during a call by the delegate and are delivered later.
+    /// Delegate notifications that are postponed to avoid calling the delegate reentrantly.
     struct PendingEvents: OptionSet {
         let rawValue: UInt8
         static let outputEnd = PendingEvents(rawValue: 1)
@@ -39,28 +39,28 @@ package final class SocketConnection: Connection, @unchecked Sendable {
 
     /// Creates an accepted connection of a client, which owns the socket from then on.
     ///
-    /// `client`: The client's address; nil for a Unix socket. `whenClosed`: Called after the socket was closed.
+    /// `client`: The client's address; nil for a Unix socket. `onClose`: Called after the socket was closed.
     package init(
         _ socket: CInt,
         of client: ProxyProtocolHeader.AddressAndPort?,
-        on loop: SocketLoop,
+        on loop: EpollEventLoop,
         whenClosed: (() -> Void)? = nil
     ) {
         self.socket = socket
-        self.client = client
+        self.clientAddress = client
         self.remotePort = 0
         self.loop = loop
-        self.whenClosed = whenClosed
+        self.onClose = whenClosed
         super.init()
-        self.input.mayReadShort = client == nil
+        self.input.shortReadMayLeaveData = client == nil
     }
 
     /// Starts connecting to an address.
     ///
     /// The delegate is notified of the result.
-    package init(to address: SocketAddress, on loop: SocketLoop) {
+    package init(to address: SocketAddress, on loop: EpollEventLoop) {
         self.socket = -1
-        self.client = nil
+        self.clientAddress = nil
         self.remotePort = UInt16(clamping: address.port ?? 0)
         self.loop = loop
         super.init()
@@ -71,7 +71,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
             self.loop.retainUntilIterationEnds(self)
             return
         }
-        if case .unixDomainSocket = address { self.input.mayReadShort = true }
+        if case .unixDomainSocket = address { self.input.shortReadMayLeaveData = true }
         self.isConnecting = true
         self.input.delaysAcknowledgement = true
         self.output.watchesWritability = true
@@ -84,10 +84,12 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     /// Hands a new client connection to a SwiftNIO pipeline.
     ///
     /// `configure` adds the handlers. The connection is closed if it throws.
-    package func serve(byHandlers configure: (any Channel) throws -> Void) { SocketChannel.serve(self, configure) }
+    package func serve(withPipeline configure: (any Channel) throws -> Void) {
+        SocketChannel.wrapAccepted(self, configure)
+    }
 
     private func registerWithLoop() {
-        if !self.loop.watchEdgeTriggered(of: self.socket, for: self, writable: self.output.watchesWritability) {
+        if !self.loop.watchEdgeTriggered(self.socket, for: self, writable: self.output.watchesWritability) {
             self.fail(errno, "epoll_ctl")
         }
     }
@@ -96,12 +98,12 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     ///
     /// A failed connection is closed.
     private func finishConnect(_ events: SocketEvents) -> Bool {
-        guard !events.contains(.failed) else {
+        guard !events.contains(.socketError) else {
             self.fail(StreamSocket.takeError(self.socket) ?? ECONNRESET, "connect")
             return false
         }
         guard events.contains(.writable) else { return false }
-        guard !StreamSocket.isSelfConnected(self.socket, at: self.remotePort) else {
+        guard !StreamSocket.isSelfConnected(self.socket, remotePort: self.remotePort) else {
             self.fail(ECONNREFUSED, "connect")
             return false
         }
@@ -115,17 +117,17 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     package override func becameReady(_ events: SocketEvents, now: UInt64) {
         guard self.socket >= 0 else { return }
         self.input.apply(events)
-        if events.contains(.failed) { self.hasError = true }
+        if events.contains(.socketError) { self.hasPendingSocketError = true }
         if self.isConnecting, !self.finishConnect(events) { return }
         if events.contains(.writable) { self.socketBecameWritable() }
         self.readAvailable()
-        if self.hasError, !self.input.isReadPending || self.input.isClosed { self.readSocketError() }
+        if self.hasPendingSocketError, !self.input.isReadPending || self.input.isClosed { self.readSocketError() }
         if !self.pendingEvents.isEmpty { self.deliverPendingEvents() }
     }
 
     /// Fetches the socket's error when no read is pending that would return it.
     private func readSocketError() {
-        self.hasError = false
+        self.hasPendingSocketError = false
         guard self.socket >= 0, let code = StreamSocket.takeError(self.socket) else { return }
         self.handleWriteError(code, "recv")
     }
@@ -143,15 +145,15 @@ package final class SocketConnection: Connection, @unchecked Sendable {
 
     package override func loopEnded() { self.close() }
 
-    /// Notifies the delegate after its current call has returned.
-    func notifyLater(_ events: PendingEvents) {
+    /// Queues events for the delegate, so that it is not called reentrantly.
+    func notifyDelegateLater(_ events: PendingEvents) {
         guard self.socket >= 0 else { return }
         self.pendingEvents.insert(events)
-        self.loop.resumeSoon(self)
+        self.loop.resumeAfterCurrentEvents(self)
     }
 
     package override func iterationEnded() {
-        self.whenClosed.take()?()
+        self.onClose.take()?()
         let delegate = self.delegate
         self.delegate = nil
         delegate?.connectionEnded(self.failure)
@@ -160,29 +162,31 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     // MARK: Reading and writing
 
     package override func read() {
-        assert(self.loop.isOnThread)
+        assert(self.loop.isOnLoopThread)
         guard !self.input.isReadPending, !self.input.isClosed, self.socket >= 0 else { return }
         self.input.isReadPending = true
-        if self.input.isReadable, !self.input.isDelivering { self.loop.resumeSoon(self) }
+        if self.input.isReadable, !self.input.isDeliveringToDelegate { self.loop.resumeAfterCurrentEvents(self) }
     }
 
     package override var mayHaveMoreInput: Bool { self.input.isReadable }
 
     package override func send(_ bytes: ByteBuffer) { self.sendNow(bytes) }
 
-    package override func send(_ file: OpenFile, _ part: Range<Int>) -> SendFileResult { self.sendNow(file, part) }
+    package override func send(_ file: OpenFile, _ byteRange: Range<Int>) -> SendFileResult {
+        self.sendNow(file, byteRange)
+    }
 
     package override func enqueue(_ bytes: ByteBuffer) {
-        assert(self.loop.isOnThread)
-        self.sendBatched()
+        assert(self.loop.isOnLoopThread)
+        self.sendBatchedWriteIfAny()
         guard self.acceptsWrites else { return }
         self.output.queue.append(bytes, isReceiverSlow: self.output.isSendBufferFull)
         if self.output.isSendBufferFull { self.checkHighWatermark() }
     }
 
     package override func flush() {
-        assert(self.loop.isOnThread)
-        if self.needsFlush, !self.moveQueueToBatch() { self.sendQueued() }
+        assert(self.loop.isOnLoopThread)
+        if self.needsFlush, !self.moveQueuedBytesToWriteBatch() { self.sendQueued() }
     }
 
     package override var needsFlush: Bool {
@@ -190,7 +194,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     }
 
     package override var queuedBytes: Int {
-        self.sendBatched()
+        self.sendBatchedWriteIfAny()
         return self.output.queue.byteCount
     }
 
@@ -198,17 +202,17 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         self.queuedBytes + (self.socket >= 0 ? StreamSocket.unacknowledgedBytes(self.socket) : 0)
     }
 
-    package override var isPeerUnresponsive: Bool { self.socket >= 0 && StreamSocket.isUnresponsive(self.socket) }
+    package override var isPeerUnresponsive: Bool { self.socket >= 0 && StreamSocket.isPeerUnresponsive(self.socket) }
 
     package override var hasPeerClosed: Bool { self.socket >= 0 && StreamSocket.hasPeerClosed(self.socket) }
 
     // MARK: Closing
 
     package override func endOutput() {
-        assert(self.loop.isOnThread)
-        self.sendBatched()
+        assert(self.loop.isOnLoopThread)
+        self.sendBatchedWriteIfAny()
         guard self.acceptsWrites else {
-            if self.output.isClosed, !self.isOutputBroken { self.notifyLater(.outputEnd) }
+            if self.output.isClosed, !self.hasOutputFailed { self.notifyDelegateLater(.outputEnd) }
             return
         }
         self.output.pendingClose = .output
@@ -217,7 +221,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     }
 
     package override func closeWhenSent() {
-        self.sendBatched()
+        self.sendBatchedWriteIfAny()
         guard !self.output.isClosed else {
             self.close()
             return
@@ -228,14 +232,14 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     }
 
     /// Closes the connection because of an error.
-    func fail(_ code: CInt, _ call: String) {
-        self.failure = self.failure ?? IOError(errnoCode: code, reason: call)
+    func fail(_ code: CInt, _ systemCall: String) {
+        self.failure = self.failure ?? IOError(errnoCode: code, reason: systemCall)
         self.close()
     }
 
     package override func close(isOrderly: Bool) {
-        assert(self.loop.isOnThread)
-        self.sendBatched()
+        assert(self.loop.isOnLoopThread)
+        self.sendBatchedWriteIfAny()
         guard self.socket >= 0 else { return }
         self.loop.close(self.socket)
         self.socket = -1
@@ -245,7 +249,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     }
 
     package override func reset() {
-        self.sendBatched()
+        self.sendBatchedWriteIfAny()
         if self.socket >= 0 { StreamSocket.resetOnClose(self.socket) }
         self.close()
     }
@@ -253,7 +257,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     // MARK: Addresses
 
     package override var remoteEndpoint: ProxyProtocolHeader.AddressAndPort? {
-        self.client ?? ProxyProtocolHeader.AddressAndPort(ListeningSocket.peerAddress(of: self.socket))
+        self.clientAddress ?? ProxyProtocolHeader.AddressAndPort(ListeningSocket.peerAddress(of: self.socket))
     }
 
     package override var localEndpoint: ProxyProtocolHeader.AddressAndPort? {

@@ -4,7 +4,7 @@ package import NIOCore
 ///
 /// The subrequest is balanced, queued and retried like a client's request.
 package final class SubrequestConnection: Connection {
-    /// The maximum response size in bytes, which is enough for a login page.
+    /// The maximum size in bytes of a subrequest's response, enough for a login page from an auth service.
     private static let maxResponseSize = 1 << 20
 
     private let eventLoop: any EventLoop

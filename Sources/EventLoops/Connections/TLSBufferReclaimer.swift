@@ -9,8 +9,8 @@ import NIOCore
 ///
 /// The reference is dropped before NIOSSL is called, to avoid a harmless copy-on-write. Confined to its event loop.
 final class TLSBufferReclaimer {
-    /// Nanoseconds between idle checks.
-    private static let interval: UInt64 = 1_000_000_000
+    /// The nanoseconds between checks for whether the TLS connection is idle.
+    private static let idleCheckIntervalNanoseconds: UInt64 = 1_000_000_000
     private static let pageSize: Int = Int(getpagesize())
 
     /// A reference to NIOSSL's encrypted output buffer or decrypted input buffer.
@@ -45,9 +45,9 @@ final class TLSBufferReclaimer {
     }
 
     private let socket: SocketConnection
-    private var output = TrackedBuffer()
-    private var input = TrackedBuffer()
-    /// Whether a buffer was tracked since the last check.
+    private var encryptedOutput = TrackedBuffer()
+    private var decryptedInput = TrackedBuffer()
+    /// Whether NIOSSL has used one of its buffers since the last idle check.
     private var wasUsedSinceLastCheck = false
     /// The timer of the next idle check, if any.
     private var timerID: UInt64?
@@ -55,42 +55,49 @@ final class TLSBufferReclaimer {
     /// Creates a reclaimer for a socket that only NIOSSL may write to from now on.
     init(of socket: SocketConnection) { self.socket = socket }
 
-    /// Called before NIOSSL encrypts.
-    func willEncrypt() { self.output.copy = nil }
+    /// Drops the reference to NIOSSL's output buffer before NIOSSL encrypts into it, to avoid a copy-on-write.
+    func willEncrypt() { self.encryptedOutput.copy = nil }
 
     /// Called with the buffer that NIOSSL wrote to the socket.
-    func didEncrypt(_ buffer: ByteBuffer) { if self.output.track(buffer) { self.checkLater() } }
+    func didEncrypt(_ buffer: ByteBuffer) {
+        if self.encryptedOutput.track(buffer) { self.markUsedAndScheduleIdleCheck() }
+    }
 
-    /// Called before NIOSSL decrypts.
-    func willDecrypt() { self.input.copy = nil }
+    /// Drops the reference to NIOSSL's input buffer before NIOSSL decrypts into it, to avoid a copy-on-write.
+    func willDecrypt() { self.decryptedInput.copy = nil }
 
     /// Called with the buffer that NIOSSL decrypted.
-    func didDecrypt(_ buffer: ByteBuffer) { if self.input.track(buffer) { self.checkLater() } }
+    func didDecrypt(_ buffer: ByteBuffer) {
+        if self.decryptedInput.track(buffer) { self.markUsedAndScheduleIdleCheck() }
+    }
 
     /// Cancels the pending idle check.
     func cancelIdleCheck() { if let timerID = self.timerID.take() { self.socket.loop.cancelTimer(timerID) } }
 
-    private func checkLater() {
+    private func markUsedAndScheduleIdleCheck() {
         self.wasUsedSinceLastCheck = true
-        if self.timerID == nil { self.scheduleCheck() }
+        if self.timerID == nil { self.scheduleIdleCheck() }
     }
 
-    private func scheduleCheck() {
-        self.timerID = self.socket.loop.setTimer(at: NIODeadline.now().uptimeNanoseconds + Self.interval) {
+    private func scheduleIdleCheck() {
+        self.timerID = self.socket.loop.setTimer(
+            at: NIODeadline.now().uptimeNanoseconds + Self.idleCheckIntervalNanoseconds
+        ) {
             self.releasePagesIfIdle()
         }
     }
 
-    /// Releases the pages unless the connection was used since the last check or has queued output.
+    /// Releases the memory pages of NIOSSL's buffers, unless the connection was used since the last idle check or has
+    /// queued output.
     func releasePagesIfIdle() {
         self.cancelIdleCheck()
         // Queued writes still reference slices of NIOSSL's output buffer, so its pages cannot be released yet.
         guard !self.wasUsedSinceLastCheck, self.socket.queuedBytes == 0 else {
             self.wasUsedSinceLastCheck = false
-            return self.scheduleCheck()
+            return self.scheduleIdleCheck()
         }
-        self.output.releasePages(keeping: 0)
-        // The last input, such as a partial request head, may still be referenced.
-        self.input.releasePages(keeping: self.input.copy?.writerIndex ?? 0)
+        self.encryptedOutput.releasePages(keeping: 0)
+        // Keep the pages of the last decrypted input, such as a partial request head, since it may still be referenced.
+        self.decryptedInput.releasePages(keeping: self.decryptedInput.copy?.writerIndex ?? 0)
     }
 }

@@ -1,13 +1,13 @@
 package import NIOCore
 package import NIOSSL
 
-/// The TLS state of one connection, for the handler that follows TLS in the pipeline.
+/// The TLS state of one connection, used by the channel handler that follows the NIOSSL handler.
 ///
-/// The base class for clients' connections, used directly for backends' connections; confined to the connection's event loop.
+/// Backend connections use this class directly, and client connections subclass it. Confined to its event loop.
 open class TLSConnectionState {
     /// The NIOSSL handler, which is next to the socket.
     package final private(set) var handler: NIOSSLHandler
-    /// The NIOSSL handler's pipeline context, set while the application handler after it is in the pipeline.
+    /// The NIOSSL handler's pipeline context; nil unless the handler that consumes its plaintext is in the pipeline.
     private final var context: ChannelHandlerContext?
     /// Whether the handshake has succeeded.
     package final var isEstablished = false

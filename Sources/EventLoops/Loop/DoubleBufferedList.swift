@@ -6,8 +6,8 @@ struct DoubleBufferedList<Element> {
     private static var maxRecycledCapacity: Int { 1_024 }
 
     private var pendingElements: [Element] = []
-    /// An empty array with reserved capacity.
-    private var spare: [Element] = []
+    /// An empty array whose storage is reused for the next batch of elements.
+    private var spareStorage: [Element] = []
 
     var isEmpty: Bool { self.pendingElements.isEmpty }
 
@@ -16,11 +16,11 @@ struct DoubleBufferedList<Element> {
     /// Removes and returns all elements in order.
     ///
     /// The array should be recycled afterwards.
-    mutating func take() -> [Element] {
+    mutating func takeAll() -> [Element] {
         guard !self.pendingElements.isEmpty else { return [] }
         let taken = self.pendingElements
-        self.pendingElements = self.spare
-        self.spare = []
+        self.pendingElements = self.spareStorage
+        self.spareStorage = []
         return taken
     }
 
@@ -28,6 +28,6 @@ struct DoubleBufferedList<Element> {
     mutating func recycle(_ list: consuming [Element]) {
         guard 1...Self.maxRecycledCapacity ~= list.capacity else { return }
         list.removeAll(keepingCapacity: true)
-        self.spare = list
+        self.spareStorage = list
     }
 }

@@ -20,35 +20,37 @@ struct ScheduledTaskQueue {
     private static let maxCancelledEntries = 64
 
     private var heap: [Entry] = []
-    private var tasks: [UInt64: () -> Void] = [:]
+    private var tasksByID: [UInt64: () -> Void] = [:]
 
-    var isEmpty: Bool { self.tasks.isEmpty }
+    var isEmpty: Bool { self.tasksByID.isEmpty }
 
-    /// When the next task is due at the earliest; nil when there is none.
-    var nextDeadline: NIODeadline? { self.tasks.isEmpty ? nil : self.heap.first?.deadline }
+    /// A lower bound on the next task's deadline, or nil if there are no tasks.
+    var nextDeadline: NIODeadline? { self.tasksByID.isEmpty ? nil : self.heap.first?.deadline }
 
     /// Adds a task.
     ///
     /// `id` must be higher than all earlier ones.
     mutating func add(_ id: UInt64, at deadline: NIODeadline, _ task: @escaping () -> Void) {
-        self.tasks[id] = task
+        self.tasksByID[id] = task
         self.heap.append(Entry(deadline: deadline, id: id))
         self.siftUp(from: self.heap.count - 1)
     }
 
     /// Cancels a task; does nothing when it is not in the queue.
     mutating func remove(_ id: UInt64) {
-        guard self.tasks.removeValue(forKey: id) != nil else { return }
-        guard self.heap.count - self.tasks.count > max(Self.maxCancelledEntries, self.heap.count / 2) else { return }
-        let tasks = self.tasks
-        self.heap = self.heap.filter { tasks[$0.id] != nil }.sorted { $0.isBefore($1) }
+        guard self.tasksByID.removeValue(forKey: id) != nil else { return }
+        guard self.heap.count - self.tasksByID.count > max(Self.maxCancelledEntries, self.heap.count / 2) else {
+            return
+        }
+        let tasksByID = self.tasksByID
+        self.heap = self.heap.filter { tasksByID[$0.id] != nil }.sorted { $0.isBefore($1) }
     }
 
     /// Removes and returns the next task that is due; nil when there is none.
     mutating func takeDue(now: NIODeadline) -> (() -> Void)? {
         while let first = self.heap.first, first.deadline <= now {
             self.dropFirst()
-            if let task = self.tasks.removeValue(forKey: first.id) { return task }
+            if let task = self.tasksByID.removeValue(forKey: first.id) { return task }
         }
         return nil
     }

@@ -10,7 +10,7 @@ extension Endpoint {
     }
 
     /// The same host with another port; unchanged if `port` is nil.
-    package func at(port: Int?) -> Endpoint {
+    package func replacing(port: Int?) -> Endpoint {
         guard let port else { return self }
         return switch self {
         case .ip(let host, _): .ip(host, port: port)

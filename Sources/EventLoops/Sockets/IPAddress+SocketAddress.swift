@@ -3,7 +3,7 @@ package import HTTPWire
 package import NIOCore
 
 extension IPAddress {
-    /// The IP address of a socket address; nil for a Unix socket's.
+    /// Extracts the IP address from a socket address, or returns nil for a Unix socket.
     package init?(_ address: SocketAddress?) {
         guard let address else { return nil }
         // In a `sockaddr`, the IP address comes after the family, the port and, for IPv6, the flow label.
@@ -24,7 +24,7 @@ extension IPAddress {
     }
 }
 
-extension RequestClient {
+extension EffectiveClientInfo {
     init(_ address: SocketAddress?, isSecure: Bool) {
         self.init(address: IPAddress(address), port: UInt16(clamping: address?.port ?? 0), isSecure: isSecure)
     }

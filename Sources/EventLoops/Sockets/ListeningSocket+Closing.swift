@@ -2,10 +2,10 @@ import CLinux
 import Glibc
 
 extension ListeningSocket {
-    /// Rejects new connections, while those in the queue can still be accepted.
+    /// Blocks new connections, while those in the accept queue can still be accepted.
     ///
-    /// The kernel drops packets that begin a connection (SYN without ACK). Their clients repeat them after a second, and are then
-    /// refused, or accepted by another socket that uses the port by then. The file of a Unix socket is removed.
+    /// The kernel drops new SYN packets. Clients retransmit them after a second, and are then refused, or accepted by a
+    /// socket that has taken over the port. For a Unix socket, the file is removed.
     package func blockNewConnections() {
         self.unlinkSocketFile()
         /// The offset of the flags in a TCP header.
@@ -28,8 +28,8 @@ extension ListeningSocket {
                 socklen_t(MemoryLayout<clinux_filter>.size)
             )
         }
-        // Recent kernels require CAP_NET_ADMIN to filter a TCP socket. Fall back to requiring a TTL of 255, which
-        // blocks nearly all clients.
+        // Recent kernels require CAP_NET_ADMIN for the filter that drops SYN packets. Fall back to a minimum TTL of
+        // 255, which almost no client's packets have.
         if result != 0 { Self.setMinimumTTL(255, on: self.descriptor) }
     }
 

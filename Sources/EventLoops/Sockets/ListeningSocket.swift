@@ -8,22 +8,29 @@ package import Systemd
 /// Created by direct system calls, so that failures name the call, the backlog can be chosen, and an inherited socket can be used
 /// in the same way.
 package struct ListeningSocket: Sendable {
-    /// The descriptor; the code that opened the socket closes it or passes it to a channel.
+    /// The socket's file descriptor.
+    ///
+    /// The code that opened the socket must close it or pass it to a channel.
     package let descriptor: CInt
-    /// The address it is bound to, with the port that the kernel chose.
+    /// The address that the socket is bound to, including any port assigned by the kernel.
     package let localAddress: SocketAddress
-    private let unlinkPath: String?
+    private let unixSocketPathToUnlink: String?
     /// Whether the socket belongs to a systemd socket unit, so that other processes may accept from it too.
-    package let isInherited: Bool
+    package let isInheritedFromSystemd: Bool
     /// Whether the socket was bound with IP_FREEBIND because the address was not assigned to this host.
-    package var isFreeBound = false
+    package var usesIPFreeBind = false
 
     /// Takes over an existing socket.
-    package init(descriptor: CInt, localAddress: SocketAddress, unlinkPath: String?, isInherited: Bool = false) {
+    package init(
+        descriptor: CInt,
+        localAddress: SocketAddress,
+        unixSocketPathToUnlink: String?,
+        isInheritedFromSystemd: Bool = false
+    ) {
         self.descriptor = descriptor
         self.localAddress = localAddress
-        self.unlinkPath = unlinkPath
-        self.isInherited = isInherited
+        self.unixSocketPathToUnlink = unixSocketPathToUnlink
+        self.isInheritedFromSystemd = isInheritedFromSystemd
     }
 
     /// Duplicates a socket that systemd passed, so that the listener can be closed and opened again.
@@ -33,18 +40,23 @@ package struct ListeningSocket: Sendable {
         let name = "socket \(socket.name)"
         let descriptor = fcntl(socket.descriptor, F_DUPFD_CLOEXEC, 0)
         guard descriptor >= 0 else { throw Failure(address: name, systemCall: "fcntl", errno: Glibc.errno) }
-        // The path of a Unix socket is not needed, since it tells nothing about the clients.
+        // An inherited Unix socket has no IP address, so use an empty path as a placeholder.
         let path = try? SocketAddress(unixDomainSocketPath: "")
         guard let address = Self.boundAddress(of: descriptor) ?? path else {
             Glibc.close(descriptor)
             throw Failure(address: name, systemCall: "getsockname", errno: EINVAL)
         }
-        Self.setInheritedOptions(of: descriptor)
-        return ListeningSocket(descriptor: descriptor, localAddress: address, unlinkPath: nil, isInherited: true)
+        Self.setAcceptedSocketOptions(of: descriptor)
+        return ListeningSocket(
+            descriptor: descriptor,
+            localAddress: address,
+            unixSocketPathToUnlink: nil,
+            isInheritedFromSystemd: true
+        )
     }
 
     /// Sets TCP_NODELAY and SO_KEEPALIVE, which accepted connections inherit.
-    private static func setInheritedOptions(of fd: CInt) {
+    private static func setAcceptedSocketOptions(of fd: CInt) {
         StreamSocket.enableNoDelay(fd)
         StreamSocket.enableKeepAlive(fd)
     }
@@ -58,7 +70,7 @@ package struct ListeningSocket: Sendable {
         package let systemCall: String
         package let errno: CInt
         /// The listener's name, if the socket belongs to one.
-        package var listener: String?
+        package var listenerName: String?
 
         package init(address: String, systemCall: String, errno: CInt) {
             self.address = address
@@ -66,24 +78,28 @@ package struct ListeningSocket: Sendable {
             self.errno = errno
         }
 
-        /// For the log: the listener's key, the address, the call and the system's error message.
+        /// The error message for the log, with the listener's configuration key, the address, the system call and the
+        /// errno text.
         package var description: String {
-            (self.listener.map { "listeners.\($0): " } ?? "")
-                + "cannot listen on \(self.address): \(self.systemCall): \(String(cString: strerror(self.errno)))"
+            let reason = String(cString: strerror(self.errno))
+            let remedy = self.errno == EAFNOSUPPORT ? "; enable IPv6, or use an IPv4 address such as 0.0.0.0" : ""
+            return (self.listenerName.map { "listeners.\($0): " } ?? "")
+                + "cannot listen on \(self.address): \(self.systemCall): \(reason)\(remedy)"
         }
     }
 
-    /// Opens, binds and listens.
+    /// Opens a socket, binds it and listens.
     ///
     /// - Parameters:
     ///   - endpoint: `.ip` or `.unix`; a socket file without a listening process is replaced.
-    ///   - isShared: Whether another socket may use the same port, if that one allows it too; see ``RetiringSockets``.
+    ///   - allowsPortSharing: Whether the port may be shared with another socket that allows it too, such as one that a reload
+    ///     is about to close.
     /// - Throws: ``Failure`` with the system call that failed.
     /// - Returns: The socket.
-    package static func open(_ endpoint: Endpoint, isShared: Bool = false) throws -> ListeningSocket {
+    package static func open(_ endpoint: Endpoint, allowsPortSharing: Bool = false) throws -> ListeningSocket {
         let text = endpoint.text
         let address: SocketAddress
-        var unlinkPath: String?
+        var unixSocketPathToUnlink: String?
         switch endpoint {
         case .ip(let host, let port):
             address = try SocketAddress(ipAddress: host, port: port)
@@ -92,10 +108,10 @@ package struct ListeningSocket: Sendable {
                 throw Failure(address: text, systemCall: "bind", errno: ENAMETOOLONG)
             }
             address = unixAddress
-            unlinkPath = path
+            unixSocketPathToUnlink = path
             Self.removeStaleSocket(path: path, address: address)
         case .host(let name, _):
-            throw Failure(address: name, systemCall: "a listener takes literal addresses only", errno: EINVAL)
+            throw Failure(address: name, systemCall: "expected an IP address, not a host name", errno: EINVAL)
         }
         let domain = address.protocol.rawValue
         let fd = Glibc.socket(CInt(domain), CInt(SOCK_STREAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue), 0)
@@ -115,27 +131,27 @@ package struct ListeningSocket: Sendable {
             // Clear IPV6_V6ONLY so that `[::]` also accepts IPv4, regardless of net.ipv6.bindv6only.
             try check(setsockopt(fd, CInt(IPPROTO_IPV6), IPV6_V6ONLY, &zero, size), "setsockopt(IPV6_V6ONLY)")
         }
-        if isShared {
+        if allowsPortSharing {
             try check(setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &one, size), "setsockopt(SO_REUSEPORT)")
         }
         var isFreeBound = false
         try check(Self.bind(fd, to: address, isFreeBound: &isFreeBound), "bind")
         try check(Glibc.listen(fd, Self.backlog), "listen")
-        if isShared { setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &zero, size) }
-        Self.setInheritedOptions(of: fd)
+        if allowsPortSharing { setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &zero, size) }
+        Self.setAcceptedSocketOptions(of: fd)
         var socket = ListeningSocket(
             descriptor: fd,
             localAddress: Self.boundAddress(of: fd) ?? address,
-            unlinkPath: unlinkPath
+            unixSocketPathToUnlink: unixSocketPathToUnlink
         )
-        socket.isFreeBound = isFreeBound
+        socket.usesIPFreeBind = isFreeBound
         return socket
     }
 
     /// Calls bind(2), retrying with IP_FREEBIND if the host does not have the address yet, as with a keepalived
     /// floating IP.
     ///
-    /// Returns bind's result and leaves `errno` set. `isFreeBound` becomes true if the retry was needed.
+    /// Returns bind's result and leaves `errno` set. `usesIPFreeBind` becomes true if the retry was needed.
     package static func bind(_ fd: CInt, to address: SocketAddress, isFreeBound: inout Bool) -> CInt {
         func bind() -> CInt { address.withSockAddr { Glibc.bind(fd, $0, socklen_t($1)) } }
         guard bind() != 0 else { return 0 }
@@ -156,7 +172,7 @@ package struct ListeningSocket: Sendable {
 
     /// Removes the file of a Unix socket.
     func unlinkSocketFile() {
-        if let path = self.unlinkPath { unlink(path) }
+        if let path = self.unixSocketPathToUnlink { unlink(path) }
     }
 
     /// Returns a socket's local address, or nil if it is not an IP address.
@@ -195,7 +211,7 @@ package struct ListeningSocket: Sendable {
             if file >= 0 { Glibc.close(file) }
             return
         }
-        // Non-blocking, since the process that owns the socket may be too busy to accept.
+        // Probe with a non-blocking connect, since the process listening on the socket may be too busy to accept.
         let kind = CInt(SOCK_STREAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue) | CInt(SOCK_NONBLOCK.rawValue)
         let probe = Glibc.socket(AF_UNIX, kind, 0)
         guard probe >= 0 else { return }

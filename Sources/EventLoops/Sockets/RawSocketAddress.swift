@@ -2,18 +2,18 @@ package import Base
 import Glibc
 package import HTTPWire
 
-/// The address of an IP socket in the kernel's format (`sockaddr_in`, `sockaddr_in6`), for comparing it and passing it back.
+/// An IP address and port in the kernel's format (`sockaddr_in` or `sockaddr_in6`), usable as a key and in system calls.
 package struct RawSocketAddress: Hashable, BitwiseCopyable {
-    /// The size of the longer format in bytes, rounded up.
+    /// The size of `sockaddr_in6` in bytes, rounded up.
     package static let size = 32
 
-    /// Family, port, and the IPv4 address.
+    /// The address family, the port and the IPv4 address, packed into one word.
     var familyPortAndIPv4: UInt64 = 0
-    /// The first half of the IPv6 address; ``low`` has the other.
-    var high: UInt64 = 0
-    var low: UInt64 = 0
+    /// The first half of the IPv6 address; ``ipv6Low`` has the other.
+    var ipv6High: UInt64 = 0
+    var ipv6Low: UInt64 = 0
     /// The scope of an IPv6 address.
-    var scope: UInt64 = 0
+    var ipv6ScopeID: UInt64 = 0
 
     /// Copies a raw `sockaddr`.
     package init(_ bytes: UnsafeRawPointer, count: Int) {
@@ -37,15 +37,16 @@ package struct RawSocketAddress: Hashable, BitwiseCopyable {
 
     /// Compares two addresses, including scope and port.
     package static func == (one: RawSocketAddress, other: RawSocketAddress) -> Bool {
-        one.familyPortAndIPv4 == other.familyPortAndIPv4 && one.high == other.high && one.low == other.low
-            && one.scope == other.scope
+        one.familyPortAndIPv4 == other.familyPortAndIPv4 && one.ipv6High == other.ipv6High
+            && one.ipv6Low == other.ipv6Low
+            && one.ipv6ScopeID == other.ipv6ScopeID
     }
 
     package func hash(into hasher: inout Hasher) {
         hasher.combine(self.familyPortAndIPv4)
-        hasher.combine(self.high)
-        hasher.combine(self.low)
-        hasher.combine(self.scope)
+        hasher.combine(self.ipv6High)
+        hasher.combine(self.ipv6Low)
+        hasher.combine(self.ipv6ScopeID)
     }
 
     private var isIPv6: Bool {
@@ -53,8 +54,8 @@ package struct RawSocketAddress: Hashable, BitwiseCopyable {
     }
 
     /// Writes the address as a `sockaddr` and returns its length.
-    package func write(to place: UnsafeMutableRawPointer) -> UInt32 {
-        place.storeBytes(of: self, as: RawSocketAddress.self)
+    package func writeSockaddr(to destination: UnsafeMutableRawPointer) -> UInt32 {
+        destination.storeBytes(of: self, as: RawSocketAddress.self)
         return UInt32(self.length)
     }
 
@@ -66,9 +67,9 @@ package struct RawSocketAddress: Hashable, BitwiseCopyable {
     private var length: Int { self.isIPv6 ? 28 : 16 }
 
     /// The address without the port.
-    package var address: IPAddress? { self.withAddress { IPAddress(bytes: $0) } }
+    package var address: IPAddress? { self.withIPAddressBytes { IPAddress(bytes: $0) } }
 
-    /// The IP address and port; nil for a Unix socket's.
+    /// The IP address and port, or nil for a Unix socket.
     package var endpoint: ProxyProtocolHeader.AddressAndPort? {
         let family = withUnsafeBytes(of: self) { $0.load(as: sa_family_t.self) }
         guard family == sa_family_t(AF_INET) || family == sa_family_t(AF_INET6), let address = self.address else {
@@ -85,9 +86,9 @@ package struct RawSocketAddress: Hashable, BitwiseCopyable {
     /// The address without the port, for logs.
     package var addressText: String { self.address?.text ?? "unknown" }
 
-    private func withAddress<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
+    private func withIPAddressBytes<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
         // In a `sockaddr`, the IP address comes after the family, the port and, for IPv6, the flow label.
-        let place = self.isIPv6 ? 8..<24 : 4..<8
-        return withUnsafeBytes(of: self) { body(UnsafeRawBufferPointer(rebasing: $0[place])) }
+        let addressRange = self.isIPv6 ? 8..<24 : 4..<8
+        return withUnsafeBytes(of: self) { body(UnsafeRawBufferPointer(rebasing: $0[addressRange])) }
     }
 }

@@ -22,8 +22,10 @@ package enum StreamSocket {
 
     /// Whether a TCP connection to this port is connected to itself: if no process listens on a port in the kernel's ephemeral
     /// range, the kernel may choose that very port as the local one.
-    static func isSelfConnected(_ socket: CInt, at port: UInt16) -> Bool {
-        guard port >= 1_024, let own = RawSocketAddress(using: { getsockname(socket, $0, $1) }), own.port == port else {
+    static func isSelfConnected(_ socket: CInt, remotePort: UInt16) -> Bool {
+        guard remotePort >= 1_024, let own = RawSocketAddress(using: { getsockname(socket, $0, $1) }),
+            own.port == remotePort
+        else {
             return false
         }
         return own == RawSocketAddress(using: { getpeername(socket, $0, $1) })
@@ -55,7 +57,7 @@ package enum StreamSocket {
     }
 
     /// Whether sent segments are unacknowledged, and no acknowledgement of any kind has come for some seconds.
-    static func isUnresponsive(_ socket: CInt) -> Bool {
+    static func isPeerUnresponsive(_ socket: CInt) -> Bool {
         self.tcpInfo(of: socket).map { $0.tcpi_unacked > 0 && $0.tcpi_last_ack_recv > 5_000 } ?? false
     }
 
@@ -74,8 +76,8 @@ package enum StreamSocket {
     }
 
     /// The idle seconds before a TCP keepalive probe; some cloud load balancers drop idle flows after 240 s.
-    private static let keepAliveTime: CInt = 120
-    private static let kernelDefaultKeepAliveTime: CInt = 7_200
+    private static let keepAliveIdleSeconds: CInt = 120
+    private static let kernelKeepAliveIdleSeconds: CInt = 7_200
 
     /// Enables TCP keepalive, which detects dead peers and keeps idle flows known to load balancers and NAT gateways.
     ///
@@ -85,9 +87,9 @@ package enum StreamSocket {
         _ = setsockopt(socket, SOL_SOCKET, SO_KEEPALIVE, &one, socklen_t(MemoryLayout<CInt>.size))
         var (seconds, length) = (CInt(0), socklen_t(MemoryLayout<CInt>.size))
         guard getsockopt(socket, CInt(IPPROTO_TCP), TCP_KEEPIDLE, &seconds, &length) == 0,
-            seconds == self.kernelDefaultKeepAliveTime
+            seconds == self.kernelKeepAliveIdleSeconds
         else { return }
-        seconds = self.keepAliveTime
+        seconds = self.keepAliveIdleSeconds
         _ = setsockopt(socket, CInt(IPPROTO_TCP), TCP_KEEPIDLE, &seconds, length)
     }
 
@@ -99,8 +101,8 @@ package enum StreamSocket {
     }
 
     /// Enables delayed ACKs, or disables them and sends any pending ACK (tcp(7), TCP_QUICKACK).
-    static func delayAcknowledgements(of socket: CInt, _ areDelayed: Bool) {
-        var isQuick: CInt = areDelayed ? 0 : 1
+    static func setDelayedACKs(on socket: CInt, _ isEnabled: Bool) {
+        var isQuick: CInt = isEnabled ? 0 : 1
         _ = setsockopt(socket, CInt(IPPROTO_TCP), TCP_QUICKACK, &isQuick, socklen_t(MemoryLayout<CInt>.size))
     }
 
@@ -120,7 +122,7 @@ package enum StreamSocket {
 
     /// The bytes in the kernel's send buffer: those not sent, or sent and not acknowledged.
     static func unacknowledgedBytes(_ socket: CInt) -> Int {
-        // TIOCOUTQ (tcp(7)).
+        // The TIOCOUTQ ioctl, which returns the number of bytes in the send queue; see tcp(7).
         let request: UInt = 0x5411
         var count: CInt = 0
         return ioctl(socket, request, &count) == 0 ? Int(count) : 0
@@ -129,24 +131,26 @@ package enum StreamSocket {
 
 /// An accepted connection that is not served yet.
 package struct AcceptedSocket: Sendable {
-    /// The descriptor, which the receiver of this value owns.
+    /// The socket's file descriptor.
+    ///
+    /// Whoever receives this value must close it.
     package let socket: CInt
     /// The client's address; nil for a Unix socket.
-    package let client: ProxyProtocolHeader.AddressAndPort?
+    package let clientAddress: ProxyProtocolHeader.AddressAndPort?
 
     /// A connection from a known client address.
     init(socket: CInt, client: ProxyProtocolHeader.AddressAndPort?) {
         self.socket = socket
-        self.client = client
+        self.clientAddress = client
     }
 
-    /// A connection that was accepted without asking for the client's address.
+    /// Wraps an accepted socket, and looks up the client's address with getpeername(2).
     package init(_ socket: CInt) {
         self.init(socket: socket, client: ProxyProtocolHeader.AddressAndPort(ListeningSocket.peerAddress(of: socket)))
     }
 
     /// Whether the TCP connection was already reset, which leaves it without a peer address.
-    package var wasReset: Bool { self.client == nil && ListeningSocket.boundAddress(of: self.socket) != nil }
+    package var wasReset: Bool { self.clientAddress == nil && ListeningSocket.boundAddress(of: self.socket) != nil }
 }
 
 extension IOError {

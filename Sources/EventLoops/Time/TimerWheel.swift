@@ -1,37 +1,38 @@
 package import NIOCore
 
-/// The timeouts of one event loop, with a resolution of 10 ms: setting one usually costs only a store, and never an allocation.
+/// A timer wheel for one event loop's timeouts, with a resolution of 10 ms; setting a timeout never allocates.
 ///
-/// A hashed wheel with lazy entries (Varghese and Lauck, "Hashed and Hierarchical Timing Wheels", scheme 6): when an object's
-/// deadline is postponed, it stays in its slot, and is moved when the slot's time comes. That is the case for nearly all timeouts
-/// here: "60 s after the last byte" is set again with each message and almost never expires.
+/// It is a hashed wheel (Varghese and Lauck, "Hashed and Hierarchical Timing Wheels", scheme 6). Postponing a deadline
+/// only stores the new time, and the entry moves when the wheel reaches its old slot. This suits idle timeouts, which
+/// are reset with each message and rarely expire.
 ///
-/// Only ever used on its event loop.
+/// Confined to its event loop.
 package final class TimerWheel {
-    /// Nanoseconds of one tick.
+    /// The duration of one tick in nanoseconds.
     static var tickNanoseconds: UInt64 { 10_000_000 }
-    /// The number of slots, a power of two; an object with a deadline beyond the horizon (10.2 s) is moved when its slot's time
-    /// comes.
+    /// The number of slots in the wheel, a power of two.
+    ///
+    /// A deadline more than one revolution (10.2 s) away is reinserted when the wheel reaches its slot.
     static let slotCount: UInt64 = 1_024
     /// The minimum nanoseconds between wake-ups, which leaves the event loop time for its sockets.
-    private static let minWakeUpGap: UInt64 = 1_000_000
+    private static let minWakeUpGapNanoseconds: UInt64 = 1_000_000
 
     private let eventLoop: any EventLoop
     private let clock: LoopClock
-    private var slots: [TimedObjectList]
+    private var slots: [TimerWheelEntryList]
     /// One bit for each slot, set if it is not empty, so that the next wake-up is found without visiting the slots.
     private var occupiedSlotBits: [UInt64]
     /// The last tick whose slot was processed.
     private var lastProcessedTick: UInt64
     /// The tick of the scheduled wake-up; `UInt64.max` when there is none.
-    private var wakeTick: UInt64 = .max
+    private var nextWakeUpTick: UInt64 = .max
     private var wakeUp: Scheduled<Void>?
 
     /// Creates an empty wheel that starts at `now`, or at the current time.
     package init(eventLoop: any EventLoop, clock: LoopClock = LoopClock(), now: UInt64? = nil) {
         self.eventLoop = eventLoop
         self.clock = clock
-        self.slots = Array(repeating: TimedObjectList(), count: Int(Self.slotCount))
+        self.slots = Array(repeating: TimerWheelEntryList(), count: Int(Self.slotCount))
         self.occupiedSlotBits = Array(repeating: 0, count: Int(Self.slotCount / 64))
         self.lastProcessedTick = (now ?? clock.now) / Self.tickNanoseconds
     }
@@ -39,40 +40,40 @@ package final class TimerWheel {
     /// Sets an object's only deadline, in place of the one it had.
     ///
     /// - Parameters:
-    ///   - object: The object; it must be removed from the wheel before it is released.
+    ///   - entry: The object; it must be removed from the wheel before it is released.
     ///   - now: Nanoseconds of the monotonic clock.
     ///   - nanoseconds: How far away the deadline is; it fires at most two ticks later, never earlier.
-    package func setDeadline(_ object: TimedObject, now: UInt64, after nanoseconds: UInt64) {
+    package func setDeadline(_ entry: TimerWheelEntry, now: UInt64, after nanoseconds: UInt64) {
         let tick = (now &+ nanoseconds) / Self.tickNanoseconds &+ 1
-        object.deadlineTick = tick
-        if object.linkedTick > tick { self.moveToEarlierSlot(object) }
+        entry.deadlineTick = tick
+        if entry.wheelSlotTick > tick { self.moveToEarlierSlot(entry) }
     }
 
     /// Moves an object to the slot of its new deadline, which is earlier than that of its present slot.
-    func moveToEarlierSlot(_ object: TimedObject) {
-        self.unlink(object)
-        self.link(object)
-        if object.linkedTick < self.wakeTick { self.scheduleWakeUp(at: object.linkedTick) }
+    func moveToEarlierSlot(_ entry: TimerWheelEntry) {
+        self.unlink(entry)
+        self.link(entry)
+        if entry.wheelSlotTick < self.nextWakeUpTick { self.scheduleWakeUp(atTick: entry.wheelSlotTick) }
     }
 
     /// Cancels an object's deadline.
     ///
     /// The object is unlinked lazily, when the wheel reaches its slot.
-    package func clearDeadline(_ object: TimedObject) {
-        object.deadlineTick = .max
+    package func clearDeadline(_ entry: TimerWheelEntry) {
+        entry.deadlineTick = .max
     }
 
     /// Removes an object from the wheel; must be called before the object is released.
-    package func remove(_ object: TimedObject) {
-        object.deadlineTick = .max
-        self.unlink(object)
+    package func remove(_ entry: TimerWheelEntry) {
+        entry.deadlineTick = .max
+        self.unlink(entry)
     }
 
     /// Cancels the wheel's scheduled wake-up when the event loop shuts down.
     package func stop() {
         self.wakeUp?.cancel()
         self.wakeUp = nil
-        self.wakeTick = .max
+        self.nextWakeUpTick = .max
     }
 
     /// Processes all slots up to `now`: calls objects whose deadline has passed, and moves the others to later slots.
@@ -82,8 +83,8 @@ package final class TimerWheel {
         // After a long stall, visit each slot once rather than once per tick.
         var tick = max(self.lastProcessedTick &+ 1, nowTick > Self.slotCount ? nowTick &- Self.slotCount &+ 1 : 0)
         while tick <= nowTick {
-            // Deadlines set by callbacks go into later slots, at most one revolution ahead, so this pass never mixes
-            // them with deadlines of another revolution.
+            // Advance the tick before running callbacks, so that the deadlines they set go into later slots, at most
+            // one revolution ahead.
             self.lastProcessedTick = tick
             let slot = Int(tick % Self.slotCount)
             if self.isOccupied(slot) { self.expire(slot: slot, nowTick: nowTick, now: now) }
@@ -94,11 +95,11 @@ package final class TimerWheel {
     private func expire(slot: Int, nowTick: UInt64, now: UInt64) {
         // Detach the slot's list first, since deadlines that callbacks add to this slot are due a full revolution
         // later.
-        self.expiringObjects = self.slots[slot]
+        self.expiringEntries = self.slots[slot]
         self.expiringSlot = slot
-        self.slots[slot] = TimedObjectList()
+        self.slots[slot] = TimerWheelEntryList()
         self.setOccupied(slot, false)
-        while let object = self.expiringObjects.popFirst() {
+        while let object = self.expiringEntries.popFirst() {
             if object.deadlineTick <= nowTick {
                 object.deadlineTick = .max
                 object.deadlineReached(now: now)
@@ -112,24 +113,24 @@ package final class TimerWheel {
     /// The objects still to be processed in the expiring slot.
     ///
     /// Callbacks may remove objects from this list.
-    private var expiringObjects = TimedObjectList()
+    private var expiringEntries = TimerWheelEntryList()
     private var expiringSlot = -1
 
-    private func link(_ object: TimedObject) {
+    private func link(_ entry: TimerWheelEntry) {
         let horizon = self.lastProcessedTick &+ Self.slotCount &- 1
-        let tick = max(min(object.deadlineTick, horizon), self.lastProcessedTick &+ 1)
+        let tick = max(min(entry.deadlineTick, horizon), self.lastProcessedTick &+ 1)
         let slot = Int(tick % Self.slotCount)
-        self.slots[slot].append(object, tick: tick)
+        self.slots[slot].append(entry, tick: tick)
         self.setOccupied(slot, true)
     }
 
-    private func unlink(_ object: TimedObject) {
-        guard object.linkedTick != .max else { return }
-        let slot = Int(object.linkedTick % Self.slotCount)
-        if slot == self.expiringSlot, object.linkedTick <= self.lastProcessedTick {
-            self.expiringObjects.remove(object)
+    private func unlink(_ entry: TimerWheelEntry) {
+        guard entry.wheelSlotTick != .max else { return }
+        let slot = Int(entry.wheelSlotTick % Self.slotCount)
+        if slot == self.expiringSlot, entry.wheelSlotTick <= self.lastProcessedTick {
+            self.expiringEntries.remove(entry)
         } else {
-            self.slots[slot].remove(object)
+            self.slots[slot].remove(entry)
             if self.slots[slot].isEmpty { self.setOccupied(slot, false) }
         }
     }
@@ -143,10 +144,10 @@ package final class TimerWheel {
         if value { self.occupiedSlotBits[slot >> 6] |= bit } else { self.occupiedSlotBits[slot >> 6] &= ~bit }
     }
 
-    private func scheduleWakeUp(at tick: UInt64, notBefore earliest: UInt64 = 0) {
+    private func scheduleWakeUp(atTick tick: UInt64, notBefore earliestNanoseconds: UInt64 = 0) {
         self.wakeUp?.cancel()
-        self.wakeTick = tick
-        let deadline = NIODeadline.uptimeNanoseconds(max(tick &* Self.tickNanoseconds, earliest))
+        self.nextWakeUpTick = tick
+        let deadline = NIODeadline.uptimeNanoseconds(max(tick &* Self.tickNanoseconds, earliestNanoseconds))
         let wheel = NIOLoopBound(self, eventLoop: self.eventLoop)
         self.wakeUp = self.eventLoop.scheduleTask(deadline: deadline) {
             wheel.value.wake()
@@ -156,12 +157,13 @@ package final class TimerWheel {
     private func wake() {
         self.wakeUp = nil
         // Suppress wake-ups for deadlines set by callbacks. The next one is scheduled after all slots are processed.
-        self.wakeTick = 0
+        self.nextWakeUpTick = 0
         self.advance(now: self.clock.now)
-        self.wakeTick = .max
-        // The event loop polls sockets only when no task is due, so back-to-back wake-ups would starve them.
+        self.nextWakeUpTick = .max
+        // Leave a gap before the timer wheel's next wake-up. The event loop polls sockets only when no task is due, so
+        // they would otherwise starve.
         if let next = self.nextOccupiedTick() {
-            self.scheduleWakeUp(at: next, notBefore: self.clock.now &+ Self.minWakeUpGap)
+            self.scheduleWakeUp(atTick: next, notBefore: self.clock.now &+ Self.minWakeUpGapNanoseconds)
         }
     }
 

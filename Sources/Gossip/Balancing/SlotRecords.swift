@@ -1,66 +1,82 @@
 /// A record about one `max_connections` limit, encoded as a fixed number of non-negative integers.
-package protocol SlotRecord: Sendable, Equatable {
+package protocol ConnectionLimitWireRecord: Sendable, Equatable {
     static var fieldCount: Int { get }
-    var fields: [Int] { get }
+    var wireFieldValues: [Int] { get }
     init(fields: [Int])
 }
 
-/// A member's report to the limit coordinator about its use of one limit.
-package struct SlotClaim: SlotRecord {
-    /// Distinguishes this claim from the member's earlier claims on the same limit.
+/// A member's usage of one connection limit, as reported to the node that coordinates the limit.
+package struct ConnectionSlotClaim: ConnectionLimitWireRecord {
+    /// An ID that changes when the member registers the same connection limit again, to tell its old and new usage
+    /// reports apart.
     package var id: Int = 0
-    /// The member's configured limit, or 0 to withdraw the claim.
+    /// The member's configured `max_connections`, or 0 if it no longer uses this limit.
     package var limit: Int = 0
-    package var inUse: Int = 0
-    /// The number of slots that the member may use without another grant.
-    package var quota: Int = 0
-    /// The ``SlotGrant/serial`` of the last grant that ``quota`` reflects.
-    package var appliedSerial: Int = 0
-    package var waiterCount: Int = 0
-    /// The arrival time of the oldest waiting request, in microseconds on the member's clock.
-    package var oldestArrival: Int = 0
-    /// Whether the member's requests are too short to wait for a round trip to the coordinator.
-    package var isLinkTooSlow: Bool = false
+    package var slotsInUse: Int = 0
+    /// The number of connection slots that the member may use without asking the coordinator again.
+    package var slotQuota: Int = 0
+    /// The ``ConnectionSlotGrant/sequenceNumber`` of the latest grant from the coordinator that the member has applied to ``slotQuota``.
+    package var lastAppliedGrantSequence: Int = 0
+    package var waitingRequestCount: Int = 0
+    /// When the oldest request that is waiting for a connection slot arrived, in microseconds on the member's clock.
+    package var oldestWaiterArrivalMicroseconds: Int = 0
+    /// Whether the member's latency to the coordinating node is too high to enforce the connection limit exactly.
+    ///
+    /// The round-trip time is compared with the duration of the member's requests.
+    package var isCoordinatorRTTTooHigh: Bool = false
 
     package init() {}
 
     package static let fieldCount: Int = 8
 
-    package var fields: [Int] {
-        [id, limit, inUse, quota, appliedSerial, waiterCount, oldestArrival, isLinkTooSlow ? 1 : 0]
+    package var wireFieldValues: [Int] {
+        [
+            id, limit, slotsInUse, slotQuota, lastAppliedGrantSequence, waitingRequestCount,
+            oldestWaiterArrivalMicroseconds, isCoordinatorRTTTooHigh ? 1 : 0,
+        ]
     }
 
     package init(fields: [Int]) {
-        (id, limit, inUse, quota) = (fields[0], fields[1], fields[2], fields[3])
-        (appliedSerial, waiterCount, oldestArrival, isLinkTooSlow) = (fields[4], fields[5], fields[6], fields[7] != 0)
+        (id, limit, slotsInUse, slotQuota) = (fields[0], fields[1], fields[2], fields[3])
+        (lastAppliedGrantSequence, waitingRequestCount, oldestWaiterArrivalMicroseconds, isCoordinatorRTTTooHigh) = (
+            fields[4], fields[5], fields[6], fields[7] != 0
+        )
     }
 }
 
-/// The limit coordinator's response to a ``SlotClaim``.
-package struct SlotGrant: SlotRecord {
+/// The connection slots that the node coordinating a `max_connections` limit grants in response to a member's usage report.
+package struct ConnectionSlotGrant: ConnectionLimitWireRecord {
     package var claimID: Int = 0
-    /// Increases with each new quota, so that a member applies a quota only once.
-    package var serial: Int = 0
-    package var quota: Int = 0
-    /// Whether the member keeps unused slots of the quota, because usage is well below the limit.
-    package var isReserved: Bool = false
-    /// The slots that other members use if the limit is reached, and otherwise 0.
-    package var usedByOthers: Int = 0
-    /// The latest arrival time of a request that may use an unreserved slot, in microseconds on the member's clock.
-    package var cutoff: Int = 0
-    /// Whether the limit is approximate because some member's link is too slow.
-    package var isApproximate: Bool = false
+    /// A sequence number that increases with each new quota, so that a member applies each quota only once.
+    package var sequenceNumber: Int = 0
+    package var slotQuota: Int = 0
+    /// Whether the member may keep granted connection slots while they are idle, because usage is well below the limit.
+    package var mayKeepIdleSlots: Bool = false
+    /// The number of connection slots in use on other members if the cluster-wide limit is reached, otherwise 0.
+    package var slotsUsedByOthers: Int = 0
+    /// Requests that arrived after this time may not use the granted slots, so that older requests on other members go first.
+    ///
+    /// The time is in microseconds on the member's clock. It is ignored if ``mayKeepIdleSlots`` is set.
+    package var requestArrivalCutoffMicroseconds: Int = 0
+    /// Whether the connection limit is only approximately enforced, because a member's latency to the coordinator is
+    /// too high.
+    package var isLimitApproximate: Bool = false
 
     package init() {}
 
     package static let fieldCount: Int = 7
 
-    package var fields: [Int] {
-        [claimID, serial, quota, isReserved ? 1 : 0, usedByOthers, cutoff, isApproximate ? 1 : 0]
+    package var wireFieldValues: [Int] {
+        [
+            claimID, sequenceNumber, slotQuota, mayKeepIdleSlots ? 1 : 0, slotsUsedByOthers,
+            requestArrivalCutoffMicroseconds, isLimitApproximate ? 1 : 0,
+        ]
     }
 
     package init(fields: [Int]) {
-        (claimID, serial, quota, isReserved) = (fields[0], fields[1], fields[2], fields[3] != 0)
-        (usedByOthers, cutoff, isApproximate) = (fields[4], fields[5], fields[6] != 0)
+        (claimID, sequenceNumber, slotQuota, mayKeepIdleSlots) = (fields[0], fields[1], fields[2], fields[3] != 0)
+        (slotsUsedByOthers, requestArrivalCutoffMicroseconds, isLimitApproximate) = (
+            fields[4], fields[5], fields[6] != 0
+        )
     }
 }

@@ -14,12 +14,12 @@ struct MemberRecord: Sendable, Equatable {
     var alternateAddresses: [PeerAddress]? = []
     var metadata: MemberMetadata
     /// The name hash of the member that reported this one as suspect or dead, or 0 in any other state.
-    var accuser: UInt64 = 0
+    var accuserHash: UInt64 = 0
     /// Seconds since the member was found to be dead or to have left.
     var ageSeconds: UInt64 = 0
-    /// Whether the sender is notifying the member that TCP connections to it fail.
+    /// Whether the record's sender cannot open TCP connections to the member that the record describes.
     ///
-    /// Never forwarded.
+    /// The flag is sent only to that member and is never forwarded.
     var isTCPBlocked = false
 
     /// The maximum number of alternate addresses sent per member.
@@ -27,7 +27,7 @@ struct MemberRecord: Sendable, Equatable {
 }
 
 /// The leading fields of a member record, enough to skip known records without decoding the rest.
-struct MemberRecordHead: Sendable, Equatable {
+struct MemberRecordLeadingFields: Sendable, Equatable {
     var identity: MemberIdentity
     var incarnation: UInt64
     var state: MemberState
@@ -36,38 +36,38 @@ struct MemberRecordHead: Sendable, Equatable {
 extension PayloadWriter {
     /// Appends a member record and returns whether it fit.
     @discardableResult
-    mutating func member(_ record: MemberRecord) -> Bool {
+    mutating func writeMember(_ record: MemberRecord) -> Bool {
         let mark = beginMessage(.member)
         writeByte(record.state.rawValue)
         writeVarint(record.identity.epoch)
         writeVarint(record.incarnation)
         writeString(record.identity.name)
-        address(record.address)
-        writeFixed64(record.accuser)
+        writeAddress(record.address)
+        writeFixed64(record.accuserHash)
         writeVarint(record.ageSeconds)
         writeString(record.metadata.host)
         writeVarint(UInt64(record.metadata.instance))
         writeString(record.metadata.zone)
-        writeString(record.metadata.version, max: PayloadFormat.maxVersionLength)
+        writeString(record.metadata.version, maxBytes: GossipWireFormat.maxVersionLength)
         writeByte((record.metadata.isReady ? 1 : 0) | (record.metadata.isDraining ? 2 : 0))
         if let alternateAddresses = record.alternateAddresses {
-            addresses(alternateAddresses)
+            writeAddresses(alternateAddresses)
             if record.isTCPBlocked { writeByte(1) }
         }
-        return end(mark)
+        return endMessage(startingAt: mark)
     }
 }
 
 extension PayloadReader {
     /// Reads the leading fields of a member record.
-    mutating func memberHead() -> MemberRecordHead? {
+    mutating func readMemberHead() -> MemberRecordLeadingFields? {
         guard let state = readByte().flatMap(MemberState.init(rawValue:)),
-            let epoch = readVarint(max: PayloadFormat.maxTimestampMilliseconds),
-            let incarnation = readVarint(max: PayloadFormat.maxIncarnation),
+            let epoch = readVarint(max: GossipWireFormat.maxTimestampMilliseconds),
+            let incarnation = readVarint(max: GossipWireFormat.maxIncarnation),
             let name = readString(), !name.isEmpty,
-            state == .alive || state == .left || incarnation <= PayloadFormat.maxAccusedIncarnation
+            state == .alive || state == .left || incarnation <= GossipWireFormat.maxSuspectOrDeadIncarnation
         else { return nil }
-        return MemberRecordHead(
+        return MemberRecordLeadingFields(
             identity: MemberIdentity(name: name, epoch: epoch),
             incarnation: incarnation,
             state: state
@@ -75,11 +75,11 @@ extension PayloadReader {
     }
 
     /// Reads the rest of a member record, ignoring fields added by newer releases.
-    mutating func member(after head: MemberRecordHead) -> MemberRecord? {
-        guard let primaryAddress = address(),
+    mutating func readMember(after head: MemberRecordLeadingFields) -> MemberRecord? {
+        guard let primaryAddress = readAddress(),
             let accuser = readFixed64(), let age = readVarint(max: UInt64(UInt32.max)),
             let host = readString(), let instance = readVarint(max: UInt64(UInt16.max)), let zone = readString(),
-            let version = readString(max: PayloadFormat.maxVersionLength), let flags = readByte()
+            let version = readString(maxBytes: GossipWireFormat.maxVersionLength), let flags = readByte()
         else { return nil }
         let metadata = MemberMetadata(
             host: host,
@@ -89,9 +89,9 @@ extension PayloadReader {
             isReady: flags & 1 != 0,
             isDraining: flags & 2 != 0
         )
-        // Records of earlier releases end here.
-        let hasMoreFields = remaining > 0
-        let alternateAddresses = hasMoreFields ? addresses() : nil
+        // Member records sent by earlier releases have no fields after this point.
+        let hasMoreFields = remainingByteCount > 0
+        let alternateAddresses = hasMoreFields ? readAddresses() : nil
         guard !hasMoreFields || alternateAddresses != nil else { return nil }
         let isTCPBlocked = readByte().map { $0 & 1 != 0 } ?? false
         return MemberRecord(
@@ -101,7 +101,7 @@ extension PayloadReader {
             address: primaryAddress,
             alternateAddresses: alternateAddresses,
             metadata: metadata,
-            accuser: accuser,
+            accuserHash: accuser,
             ageSeconds: age,
             isTCPBlocked: isTCPBlocked
         )

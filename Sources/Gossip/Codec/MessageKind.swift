@@ -4,7 +4,9 @@
 /// Unknown kinds are skipped so that newer releases can add some. An unknown version is rejected, since its layout may
 /// differ.
 enum MessageKind: UInt8, Sendable {
-    /// Filler that enlarges a request, because a response may not be longer than its request.
+    /// Filler that enlarges a request to allow a larger response.
+    ///
+    /// To prevent amplification attacks, a response to an unknown address may not be longer than the request.
     case padding = 0
     /// A liveness probe.
     case ping = 1
@@ -19,7 +21,7 @@ enum MessageKind: UInt8, Sendable {
     case load = 7
     /// Another member's load and health reports, forwarded once.
     case relayedLoad = 8
-    /// Hashes of the member table and of the overrides.
+    /// Hashes of the sender's member table and backend overrides, which the receiver compares with its own.
     case digest = 9
     /// Over TCP: pushes the sender's state and requests the receiver's.
     case stateRequest = 10
@@ -27,7 +29,7 @@ enum MessageKind: UInt8, Sendable {
     case stateResponse = 11
     /// Over TCP: a liveness probe.
     case streamPing = 12
-    /// Over TCP: acknowledges a stream ping.
+    /// Over TCP: acknowledges a TCP liveness probe.
     case streamAck = 13
     /// Over TCP: the health reports of one member.
     case healthReports = 14
@@ -55,7 +57,7 @@ enum MessageKind: UInt8, Sendable {
     case peerQuery = 23
     /// Over TCP: the response to a ``PeerQuery``.
     case peerQueryResponse = 24
-    // The cases of ``BalancingMessage``.
+    // A member's connection limit usage. This and the following kinds encode the cases of ``DataPlanePeerMessage``.
     case slotClaims = 25
     case slotGrants = 26
     case countUpdate = 27
@@ -63,7 +65,7 @@ enum MessageKind: UInt8, Sendable {
 }
 
 /// Constants of the gossip wire format.
-enum PayloadFormat {
+enum GossipWireFormat {
     /// The version, which is a payload's first byte.
     static let version: UInt8 = 1
     /// The maximum length in bytes of a node, host, zone, pool or backend name.
@@ -72,12 +74,13 @@ enum PayloadFormat {
     static let maxVersionLength = 64
     /// The latest accepted timestamp, in milliseconds since 1970 (about the year 6000).
     static let maxTimestampMilliseconds: UInt64 = 1 << 47
-    /// The highest incarnation number accepted in a suspect or dead message.
+    /// The highest SWIM incarnation number accepted in a suspect or dead message.
     ///
-    /// Real values only count events since the process started.
-    static let maxAccusedIncarnation: UInt64 = 1 << 48
-    /// The highest valid incarnation.
+    /// Legitimate values stay far below it, since they only count events since the process started.
+    static let maxSuspectOrDeadIncarnation: UInt64 = 1 << 48
+    /// The highest valid SWIM incarnation number.
     ///
-    /// It exceeds ``maxAccusedIncarnation``, so any accusation can be refuted.
+    /// It exceeds ``maxSuspectOrDeadIncarnation``, so a suspected member can always refute the suspicion with a higher
+    /// number.
     static let maxIncarnation: UInt64 = 1 << 49
 }

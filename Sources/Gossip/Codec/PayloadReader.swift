@@ -7,20 +7,20 @@ struct PayloadReader {
     /// The end offset of the current message.
     private var messageEnd = 1
     /// The start offset of the current message's body.
-    private var start = 1
+    private var messageBodyStart = 1
     /// Whether a message claims to be longer than the payload: nothing after it can be read.
     private(set) var isTruncated = false
 
     /// Creates a reader, or returns nil if the payload is empty or has an unsupported version.
     init?(_ payload: [UInt8]) {
-        guard let version = payload.first, version == PayloadFormat.version else { return nil }
+        guard let version = payload.first, version == GossipWireFormat.version else { return nil }
         bytes = payload
     }
 
     /// The number of unread bytes in the current message.
-    var remaining: Int { messageEnd - position }
+    var remainingByteCount: Int { messageEnd - position }
     /// The current message's entire body, regardless of the read position.
-    var body: [UInt8] { Array(bytes[start..<messageEnd]) }
+    var currentMessageBody: [UInt8] { Array(bytes[messageBodyStart..<messageEnd]) }
 
     /// Skips to the next message and returns its raw kind, which may be unknown, or nil at the end.
     mutating func nextMessageKind() -> UInt8? {
@@ -35,7 +35,7 @@ struct PayloadReader {
             return nil
         }
         messageEnd = position + Int(length)
-        start = position
+        messageBodyStart = position
         return kind
     }
 
@@ -73,9 +73,9 @@ struct PayloadReader {
         readVarint(max: UInt64(UInt32.max)).map { UInt32(truncatingIfNeeded: $0) }
     }
 
-    /// Reads an entry count, or returns nil if that many entries of at least `size` bytes cannot fit in the message.
-    mutating func readEntryCount(ofAtLeast size: Int) -> Int? {
-        guard let value = readVarint(), value <= UInt64(remaining / max(1, size)) else { return nil }
+    /// Reads an entry count, or returns nil if that many entries of at least `minEntrySize` bytes cannot fit in the message.
+    mutating func readEntryCount(minEntrySize: Int) -> Int? {
+        guard let value = readVarint(), value <= UInt64(remainingByteCount / max(1, minEntrySize)) else { return nil }
         return Int(value)
     }
 
@@ -87,9 +87,11 @@ struct PayloadReader {
         return UInt64(littleEndian: value)
     }
 
-    /// Reads a string, or returns nil if it exceeds `max` bytes, is truncated or is not UTF-8.
-    mutating func readString(max: Int = PayloadFormat.maxNameLength) -> String? {
-        guard let length = readVarint(), length <= UInt64(max), length <= UInt64(remaining) else { return nil }
+    /// Reads a string, or returns nil if it exceeds `maxBytes` bytes, is truncated or is not UTF-8.
+    mutating func readString(maxBytes: Int = GossipWireFormat.maxNameLength) -> String? {
+        guard let length = readVarint(), length <= UInt64(maxBytes), length <= UInt64(remainingByteCount) else {
+            return nil
+        }
         let start = position
         position += Int(length)
         return String(validating: bytes[start..<position], as: UTF8.self)
@@ -97,7 +99,7 @@ struct PayloadReader {
 
     /// Reads `count` raw bytes.
     mutating func readBytes(_ count: Int) -> ArraySlice<UInt8>? {
-        guard count >= 0, count <= remaining else { return nil }
+        guard count >= 0, count <= remainingByteCount else { return nil }
         defer { position += count }
         return bytes[position..<position + count]
     }

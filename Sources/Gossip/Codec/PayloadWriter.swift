@@ -3,19 +3,19 @@ struct PayloadWriter {
     /// The encoded payload so far, including the leading version byte.
     private(set) var bytes: [UInt8] = []
     /// The maximum payload size in bytes.
-    let limit: Int
+    let maxBytes: Int
 
-    init(limit: Int) {
-        self.limit = limit
-        bytes.reserveCapacity(min(max(limit, 1), 1_200))
-        bytes.append(PayloadFormat.version)
+    init(maxBytes: Int) {
+        self.maxBytes = maxBytes
+        bytes.reserveCapacity(min(max(maxBytes, 1), 1_200))
+        bytes.append(GossipWireFormat.version)
     }
 
     var isEmpty: Bool { bytes.count == 1 }
     /// Bytes that may still be written.
-    var writableBytes: Int { limit - bytes.count }
+    var writableBytes: Int { maxBytes - bytes.count }
 
-    /// Begins a message and returns the offset to pass to ``end(_:)``.
+    /// Begins a message and returns the offset to pass to ``endMessage(startingAt:)``.
     mutating func beginMessage(_ kind: MessageKind) -> Int {
         let mark = bytes.count
         bytes.append(kind.rawValue)
@@ -23,19 +23,19 @@ struct PayloadWriter {
         return mark
     }
 
-    /// Ends the message that starts at `mark`.
+    /// Ends the message that starts at `startOffset`.
     ///
     /// If it exceeds the limit, removes it and returns false.
     @discardableResult
-    mutating func end(_ mark: Int) -> Bool {
-        let length = bytes.count - mark - 2
+    mutating func endMessage(startingAt startOffset: Int) -> Bool {
+        let length = bytes.count - startOffset - 2
         let extra = Self.varintSize(of: UInt64(length)) - 1
-        guard bytes.count + extra <= limit else {
-            bytes.removeSubrange(mark...)
+        guard bytes.count + extra <= maxBytes else {
+            bytes.removeSubrange(startOffset...)
             return false
         }
         if extra == 0 {
-            bytes[mark + 1] = UInt8(length)
+            bytes[startOffset + 1] = UInt8(length)
         } else {
             var encoded: [UInt8] = []
             var rest = UInt64(length)
@@ -44,7 +44,7 @@ struct PayloadWriter {
                 rest &>>= 7
             }
             encoded.append(UInt8(rest))
-            bytes.replaceSubrange(mark + 1...mark + 1, with: encoded)
+            bytes.replaceSubrange(startOffset + 1...startOffset + 1, with: encoded)
         }
         return true
     }
@@ -60,12 +60,12 @@ struct PayloadWriter {
     ///
     /// Does nothing if a padding message would not fit.
     mutating func pad(to size: Int) {
-        let missing = min(size, limit) - bytes.count
+        let missing = min(size, maxBytes) - bytes.count
         guard missing >= 2 else { return }
         let mark = beginMessage(.padding)
         let header = missing - 2 < 0x80 ? 2 : missing - 3 < 0x4000 ? 3 : 4
         bytes.append(contentsOf: repeatElement(0, count: max(0, missing - header)))
-        end(mark)
+        endMessage(startingAt: mark)
     }
 
     mutating func writeByte(_ value: UInt8) {
@@ -92,8 +92,8 @@ struct PayloadWriter {
     }
 
     /// Appends a length-prefixed UTF-8 string, truncated to `max` bytes at a character boundary.
-    mutating func writeString(_ value: String, max: Int = PayloadFormat.maxNameLength) {
-        let truncated = Self.truncate(value, to: max)
+    mutating func writeString(_ value: String, maxBytes max: Int = GossipWireFormat.maxNameLength) {
+        let truncated = Self.truncate(value, toByteCount: max)
         writeVarint(UInt64(truncated.utf8.count))
         bytes.append(contentsOf: truncated.utf8)
     }
@@ -103,7 +103,7 @@ struct PayloadWriter {
         value < 0x80 ? 1 : (63 - value.leadingZeroBitCount) / 7 + 1
     }
 
-    private static func truncate(_ value: String, to max: Int) -> String {
+    private static func truncate(_ value: String, toByteCount max: Int) -> String {
         guard value.utf8.count > max else { return value }
         var truncated = value
         while truncated.utf8.count > max { truncated.removeLast() }

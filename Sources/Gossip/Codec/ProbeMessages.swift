@@ -14,7 +14,7 @@ struct Ping: Sendable, Equatable {
     var sequence: UInt64
     var target: Target
     /// Whether the ack should include the responder's member record.
-    var wantsRecord = false
+    var wantsMemberRecord = false
 }
 
 /// A request to ping a third member.
@@ -27,92 +27,95 @@ struct PingRequest: Sendable, Equatable {
 }
 
 /// Hashes of the replicated tables, compared to detect divergence.
-struct Digest: Sendable, Equatable {
+struct GossipStateDigest: Sendable, Equatable {
     /// The hash of the member table.
-    var members: UInt64
-    var overrides: UInt64
-    /// The hash of the backend additions and removals.
+    var membersHash: UInt64
+    var overridesHash: UInt64
+    /// The hash of the overrides that add or remove backends.
     ///
-    /// Nil unless both members support them.
-    var additions: UInt64?
+    /// Nil unless both members support such overrides.
+    var additionsHash: UInt64?
 }
 
 extension PayloadWriter {
-    mutating func ping(_ ping: Ping) {
+    mutating func writePing(_ ping: Ping) {
         let mark = beginMessage(.ping)
         writeVarint(ping.sequence)
-        writeByte(ping.wantsRecord ? 1 : 0)
-        target(ping.target)
-        end(mark)
+        writeByte(ping.wantsMemberRecord ? 1 : 0)
+        writePingTarget(ping.target)
+        endMessage(startingAt: mark)
     }
 
     /// Appends a request for an indirect ping.
-    mutating func pingRequest(_ request: PingRequest) {
+    mutating func writePingRequest(_ request: PingRequest) {
         let mark = beginMessage(.pingRequest)
         writeVarint(request.sequence)
         writeVarint(request.waitMilliseconds)
-        target(request.target)
-        end(mark)
+        writePingTarget(request.target)
+        endMessage(startingAt: mark)
     }
 
     /// Appends a response that contains only the request's sequence number.
-    mutating func writeResponse(_ kind: MessageKind, sequence: UInt64) {
+    mutating func writeProbeResponse(_ kind: MessageKind, sequence: UInt64) {
         let mark = beginMessage(kind)
         writeVarint(sequence)
-        end(mark)
+        endMessage(startingAt: mark)
     }
 
-    /// Appends a digest.
+    /// Appends the hashes of the member table and overrides, which the receiver compares with its own.
     ///
     /// If `isResponse` is set, the receiver does not reply.
-    mutating func digest(_ digest: Digest, isResponse: Bool) {
+    mutating func writeDigest(_ digest: GossipStateDigest, isResponse: Bool) {
         let mark = beginMessage(.digest)
         writeByte(isResponse ? 1 : 0)
-        writeFixed64(digest.members)
-        writeFixed64(digest.overrides)
-        if let additions = digest.additions { writeFixed64(additions) }
-        end(mark)
+        writeFixed64(digest.membersHash)
+        writeFixed64(digest.overridesHash)
+        if let additions = digest.additionsHash { writeFixed64(additions) }
+        endMessage(startingAt: mark)
     }
 
     /// Appends a TCP liveness probe, which contains only the target member.
     mutating func writeTCPPing(_ target: Ping.Target) {
         let mark = beginMessage(.streamPing)
-        self.target(target)
-        end(mark)
+        self.writePingTarget(target)
+        endMessage(startingAt: mark)
     }
 
-    /// Appends the first message of a transfer: one byte of flags, and this member's protocol number.
-    mutating func writeTransferHeader(_ kind: MessageKind, _ flags: UInt8) {
+    /// Appends the first message of a TCP state transfer: one byte of flags and this member's protocol version.
+    mutating func writeStateTransferHeader(_ kind: MessageKind, flags: UInt8) {
         let mark = beginMessage(kind)
         writeByte(flags)
-        writeByte(GossipProtocol.current)
-        end(mark)
+        writeByte(GossipProtocolVersion.current)
+        endMessage(startingAt: mark)
     }
 
-    private mutating func target(_ target: Ping.Target) {
+    private mutating func writePingTarget(_ target: Ping.Target) {
         writeFixed64(target.nameHash)
         writeVarint(target.epoch)
     }
 }
 
 extension PayloadReader {
-    mutating func ping() -> Ping? {
-        guard let sequence = readVarint(), let flags = readByte(), let target = target() else { return nil }
-        return Ping(sequence: sequence, target: target, wantsRecord: flags & 1 != 0)
+    mutating func readPing() -> Ping? {
+        guard let sequence = readVarint(), let flags = readByte(), let target = readTarget() else { return nil }
+        return Ping(sequence: sequence, target: target, wantsMemberRecord: flags & 1 != 0)
     }
 
     /// Reads a request for an indirect ping.
-    mutating func pingRequest() -> PingRequest? {
-        guard let sequence = readVarint(), let wait = readVarint(), let target = target() else { return nil }
+    mutating func readPingRequest() -> PingRequest? {
+        guard let sequence = readVarint(), let wait = readVarint(), let target = readTarget() else { return nil }
         return PingRequest(sequence: sequence, target: target, waitMilliseconds: wait)
     }
 
-    mutating func digest() -> (digest: Digest, isAnswer: Bool)? {
+    mutating func readDigest() -> (digest: GossipStateDigest, isResponse: Bool)? {
         guard let flags = readByte(), let members = readFixed64(), let overrides = readFixed64() else { return nil }
-        return (Digest(members: members, overrides: overrides, additions: readFixed64()), flags & 1 != 0)
+        return (
+            GossipStateDigest(membersHash: members, overridesHash: overrides, additionsHash: readFixed64()),
+            flags & 1 != 0
+        )
     }
 
-    mutating func target() -> Ping.Target? {
+    mutating func readTarget() -> Ping.Target? {
         guard let hash = readFixed64(), let epoch = readVarint() else { return nil }
         return Ping.Target(nameHash: hash, epoch: epoch)
     }

@@ -15,32 +15,39 @@ struct HealthReportTable: Sendable {
 
     var isEmpty: Bool { entries.isEmpty }
 
-    /// Merges up to `max` health reports and returns those that are newer than the stored ones.
+    /// Stores a peer's health reports, for at most `maxCount` backends, and returns those that were accepted.
     ///
-    /// For forwarded reports, `trust` is how long a directly received report takes precedence. It is nil for reports
-    /// that arrive in order from the member itself.
-    mutating func receive(_ healthReports: [HealthReport], now: Duration, max: Int, after trust: Duration?)
+    /// `priorityPeriod` is nil if the reports came directly from that peer. If another member forwarded them, they replace only
+    /// older reports, and none that was received directly within the last `priorityPeriod`.
+    mutating func merge(
+        _ healthReports: [HealthReport],
+        now: Duration,
+        maxCount: Int,
+        preferringDirectFor priorityPeriod: Duration?
+    )
         -> [HealthReport]
     {
         healthReports.filter { healthReport in
             let checkedAt = now - .milliseconds(Int64(healthReport.ageMilliseconds))
             if let old = entries[healthReport.key] {
-                if let trust {
-                    // A state transfer may take seconds, so the forwarded reports may be older than their stated ages.
-                    guard checkedAt > old.checkedAt, old.receivedDirectlyAt.map({ now - $0 > trust }) ?? true else {
+                if let priorityPeriod {
+                    // Prefer a recent report from the member itself to a forwarded one, which may have spent seconds in
+                    // transit and be older than it claims.
+                    guard checkedAt > old.checkedAt, old.receivedDirectlyAt.map({ now - $0 > priorityPeriod }) ?? true
+                    else {
                         return false
                     }
                 }
-            } else if entries.count >= max {
+            } else if entries.count >= maxCount {
                 return false
             }
             entries[healthReport.key] = Entry(
                 isUp: healthReport.isUp,
-                streak: healthReport.streak,
+                streak: healthReport.consecutiveResults,
                 checkedAt: checkedAt,
                 upSince: healthReport.upForMilliseconds.map { now - .milliseconds(Int64($0)) },
                 reportedAt: now,
-                receivedDirectlyAt: trust == nil ? now : nil
+                receivedDirectlyAt: priorityPeriod == nil ? now : nil
             )
             return true
         }
@@ -52,7 +59,7 @@ struct HealthReportTable: Sendable {
             HealthReport(
                 key: key,
                 isUp: stored.isUp,
-                streak: stored.streak,
+                consecutiveResults: stored.streak,
                 ageMilliseconds: UInt32(clamping: (now - stored.checkedAt).wholeMilliseconds),
                 upForMilliseconds: stored.upSince.map { UInt32(clamping: (now - $0).wholeMilliseconds) }
             )

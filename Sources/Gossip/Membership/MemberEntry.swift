@@ -10,15 +10,15 @@ struct MemberEntry: Sendable {
     var address: PeerAddress
     var advertisedAddress: PeerAddress
     var alternateAddresses: [PeerAddress] = []
-    /// The incarnation of the record that supplied ``alternateAddresses``, if any.
-    var addressesIncarnation: UInt64?
+    /// The member's SWIM incarnation number when its alternate addresses were last received, or nil if they never were.
+    var incarnationAtLastAlternateAddressUpdate: UInt64?
     var metadata: MemberMetadata
-    /// The member's ``GossipProtocol`` number, or nil until it announces one.
+    /// The member's ``GossipProtocolVersion`` number, or nil until it announces one.
     var protocolNumber: UInt8?
     var isTCPOnly = false
     /// When the member entered its current state.
     var stateChangedAt: Duration
-    /// The hash of the accuser's name, while suspect or dead.
+    /// The name hash of the member that reported this one as suspect or dead.
     var accuserHash: UInt64 = 0
     /// When the last UDP packet or TCP response arrived from the member.
     var lastSeenAt: Duration?
@@ -33,18 +33,18 @@ struct MemberEntry: Sendable {
     /// A member that stops sending them is probed immediately.
     var lastLoadReportAt: Duration?
     /// The sequence number of the last load message accepted from the member.
-    var loadSequence: UInt64?
-    /// Hashes of the rate limit usage received with ``loadSequence``.
+    var lastLoadSequence: UInt64?
+    /// Hashes of the rate limit usage reports received from the member for its latest gossip interval.
     ///
-    /// Usage is additive, so relayed duplicates must be detected.
+    /// A relayed report may arrive more than once, and its usage must not be counted twice.
     var seenRateLimitReportHashes: [UInt64] = []
     /// The earliest time at which the member is notified again that it is suspected or marked dead.
-    var nextAccusationAt = Duration.zero
-    /// Which types of traffic reach the member.
-    var link = LinkState()
+    var nextSuspicionNoticeAt = Duration.zero
+    /// Whether TCP connections and full-size UDP packets from this node reach the member.
+    var link = MemberLinkState()
     var healthReports = HealthReportTable()
-    /// This entry's contribution to the table's digest.
-    var digestContribution: UInt64 = 0
+    /// This entry's contribution to the member table hash that peers compare to detect divergence.
+    var memberTableDigestContribution: UInt64 = 0
     /// Whether the member was purged, so that this table entry can be reused.
     var isPurged = false
 
@@ -59,23 +59,23 @@ struct MemberEntry: Sendable {
         address = record.address
         advertisedAddress = record.address
         metadata = record.metadata
-        accuserHash = record.accuser
+        accuserHash = record.accuserHash
         stateChangedAt = record.state.isLive ? now : now - .seconds(Int64(clamping: record.ageSeconds))
-        use(addressesOf: record, versions: versions)
+        updateAddresses(from: record, versions: versions)
     }
 
     var isLive: Bool { state.isLive && !isPurged }
 
     /// Returns the member's current record for gossiping to peers.
-    func record(now: Duration) -> MemberRecord {
+    func memberRecord(now: Duration) -> MemberRecord {
         MemberRecord(
             identity: identity,
             incarnation: incarnation,
             state: state,
             address: advertisedAddress,
-            alternateAddresses: hasAllAddresses ? alternateAddresses : nil,
+            alternateAddresses: areAlternateAddressesCurrent ? alternateAddresses : nil,
             metadata: metadata,
-            accuser: state == .suspect || state == .dead ? accuserHash : 0,
+            accuserHash: state == .suspect || state == .dead ? accuserHash : 0,
             ageSeconds: state.isLive ? 0 : (now - stateChangedAt).wholeMilliseconds / 1_000
         )
     }
@@ -83,13 +83,13 @@ struct MemberEntry: Sendable {
     var pingTarget: Ping.Target { Ping.Target(nameHash: nameHash, epoch: identity.epoch) }
 
     /// Whether the member was seen over UDP or TCP at or after the given time.
-    func wasSeen(stateChangedAt moment: Duration) -> Bool {
+    func wasSeen(since moment: Duration) -> Bool {
         guard let lastSeenAt else { return false }
         return lastSeenAt >= moment
     }
 
     /// Whether a direct UDP packet arrived from the member at or after the given time.
-    func wasSeenOverUDP(stateChangedAt moment: Duration) -> Bool {
+    func wasSeenOverUDP(since moment: Duration) -> Bool {
         guard let lastPacketAt else { return false }
         return lastPacketAt >= moment
     }

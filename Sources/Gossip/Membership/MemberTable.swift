@@ -11,24 +11,24 @@ struct MemberTable: Sendable {
         case live(Int)
         /// The sender is dead or has left.
         case gone(Int)
-        /// The sender's epoch is older than the known one.
+        /// A newer process uses the sender's name, after a restart or a name conflict.
         case olderEpoch(Int)
-        /// The sender's epoch is newer than the known one.
+        /// The sender has a known member's name and a later epoch, after a restart or a name conflict.
         case newerEpoch
     }
 
-    /// The entries, indexed by slot.
+    /// The member entries.
     ///
-    /// Slots of purged members are reused.
+    /// The indices of purged members are reused.
     var entries: [MemberEntry]
     /// The table indices of the live members, excluding this node.
-    private(set) var live: [Int] = []
+    private(set) var liveMemberSlots: [Int] = []
     /// Incremented whenever the set of live members changes.
-    private(set) var liveVersion: UInt64 = 0
-    /// A hash over all records that does not depend on their order; a suspect counts as alive.
+    private(set) var liveMembersVersion: UInt64 = 0
+    /// An order-independent hash of all member records, in which suspect members count as alive.
     private(set) var digest: UInt64 = 0
-    /// The slots, sorted by member name.
-    private(set) var sortedSlots: [Int] = [0]
+    /// The member table indices, sorted by member name.
+    private(set) var slotsSortedByMemberName: [Int] = [0]
     private var slotsByName: [String: Int]
     private var freeSlots: [Int] = []
     /// The IP versions that this node can send to.
@@ -38,20 +38,22 @@ struct MemberTable: Sendable {
     init(local: MemberRecord, ipVersions: IPVersions) {
         self.ipVersions = ipVersions
         entries = [MemberEntry(local, now: .zero, versions: ipVersions)]
-        entries[0].protocolNumber = GossipProtocol.current
+        entries[0].protocolNumber = GossipProtocolVersion.current
         slotsByName = [local.identity.name: 0]
         updateDigestAndLiveSet(0)
     }
 
     /// The number of known members, including this node.
-    var count: Int { sortedSlots.count }
+    var count: Int { slotsSortedByMemberName.count }
 
-    /// The lowest protocol number of this node and all live members; see ``GossipProtocol``.
-    var commonProtocol: UInt8 {
-        live.reduce(GossipProtocol.current) { min($0, entries[$1].protocolNumber ?? GossipProtocol.first) }
+    /// The lowest gossip protocol version among this node and all live members.
+    var minProtocolVersion: UInt8 {
+        liveMemberSlots.reduce(GossipProtocolVersion.current) {
+            min($0, entries[$1].protocolNumber ?? GossipProtocolVersion.first)
+        }
     }
 
-    func slot(of name: String) -> Int? { slotsByName[name] }
+    func slot(ofMemberNamed name: String) -> Int? { slotsByName[name] }
 
     func status(of sender: MemberIdentity) -> SenderStatus {
         guard let slot = slotsByName[sender.name] else { return .unknown }
@@ -60,14 +62,14 @@ struct MemberTable: Sendable {
         return epoch > sender.epoch ? .olderEpoch(slot) : .newerEpoch
     }
 
-    /// The slot of a member whose name has this hash.
+    /// Returns the table index of a member whose name has this hash.
     ///
     /// - Complexity: O(members).
-    func slot(ofHash hash: UInt64) -> Int? {
-        sortedSlots.first { entries[$0].nameHash == hash }
+    func slot(forNameHash hash: UInt64) -> Int? {
+        slotsSortedByMemberName.first { entries[$0].nameHash == hash }
     }
 
-    /// Adds a member with a new name and returns its slot.
+    /// Adds a previously unknown member and returns its table index.
     mutating func add(_ record: MemberRecord, now: Duration) -> Int {
         let entry = MemberEntry(record, now: now, versions: ipVersions)
         let slot: Int
@@ -79,25 +81,23 @@ struct MemberTable: Sendable {
             entries.append(entry)
         }
         slotsByName[record.identity.name] = slot
-        sortedSlots.insert(slot, at: position(of: record.identity.name))
+        slotsSortedByMemberName.insert(slot, at: sortedIndex(of: record.identity.name))
         updateDigestAndLiveSet(slot)
         return slot
     }
 
-    /// Replaces a member's record.
-    ///
-    /// A new epoch discards all state from the previous one.
+    /// Replaces a member's record, discarding the state kept about the member if it has restarted.
     mutating func update(_ slot: Int, to record: MemberRecord, now: Duration) {
         let old = entries[slot]
         if old.identity.epoch != record.identity.epoch {
             var entry = MemberEntry(record, now: now, versions: ipVersions)
-            entry.digestContribution = old.digestContribution
+            entry.memberTableDigestContribution = old.memberTableDigestContribution
             entries[slot] = entry
         } else {
             entries[slot].incarnation = record.incarnation
-            entries[slot].use(addressesOf: record, versions: ipVersions)
+            entries[slot].updateAddresses(from: record, versions: ipVersions)
             entries[slot].metadata = record.metadata
-            entries[slot].accuserHash = record.accuser
+            entries[slot].accuserHash = record.accuserHash
             if old.state != record.state {
                 entries[slot].stateChangedAt =
                     record.state.isLive ? now : now - .seconds(Int64(clamping: record.ageSeconds))
@@ -112,21 +112,23 @@ struct MemberTable: Sendable {
     mutating func purge(_ slot: Int) {
         guard slot > 0, !entries[slot].isPurged else { return }
         let name = entries[slot].identity.name
-        digest &-= entries[slot].digestContribution
-        entries[slot].digestContribution = 0
+        digest &-= entries[slot].memberTableDigestContribution
+        entries[slot].memberTableDigestContribution = 0
         entries[slot].isPurged = true
         entries[slot].healthReports = HealthReportTable()
         slotsByName[name] = nil
-        sortedSlots.removeAll { $0 == slot }
+        slotsSortedByMemberName.removeAll { $0 == slot }
         freeSlots.append(slot)
         setLive(slot, false)
     }
 
-    /// Slots of members that are dead or have left.
-    var gone: [Int] { sortedSlots.filter { !entries[$0].isLive } }
+    /// The table indices of the members that are dead or have left the cluster.
+    var deadOrLeftSlots: [Int] { slotsSortedByMemberName.filter { !entries[$0].isLive } }
 
     /// The member that has been dead or gone for longest.
-    var longestGoneSlot: Int? { gone.filter { $0 > 0 }.min { entries[$0].stateChangedAt < entries[$1].stateChangedAt } }
+    var oldestDeadOrLeftSlot: Int? {
+        deadOrLeftSlots.filter { $0 > 0 }.min { entries[$0].stateChangedAt < entries[$1].stateChangedAt }
+    }
 
     /// Updates the digest and the list of live members.
     private mutating func updateDigestAndLiveSet(_ slot: Int) {
@@ -134,23 +136,25 @@ struct MemberTable: Sendable {
         let phase: UInt64 = entry.state == .dead ? 1 : entry.state == .left ? 2 : 0
         var part = HashMixer.combine(entry.nameHash, entry.identity.epoch)
         part = HashMixer.combine(part, entry.incarnation &<< 2 | phase)
-        digest = digest &- entry.digestContribution &+ part
-        entries[slot].digestContribution = part
+        digest = digest &- entry.memberTableDigestContribution &+ part
+        entries[slot].memberTableDigestContribution = part
         setLive(slot, entry.isLive)
     }
 
     private mutating func setLive(_ slot: Int, _ isLive: Bool) {
         guard slot > 0 else { return }
-        let index = live.firstIndex(of: slot)
+        let index = liveMemberSlots.firstIndex(of: slot)
         if isLive, index == nil {
-            live.append(slot)
-            liveVersion &+= 1
+            liveMemberSlots.append(slot)
+            liveMembersVersion &+= 1
         } else if !isLive, let index {
-            live.remove(at: index)
-            liveVersion &+= 1
+            liveMemberSlots.remove(at: index)
+            liveMembersVersion &+= 1
         }
     }
 
-    /// The index or insertion point of a member name in ``sortedSlots``.
-    private func position(of name: String) -> Int { sortedSlots.partitionPoint { entries[$0].identity.name >= name } }
+    /// The index or insertion point of a member name in ``slotsSortedByMemberName``.
+    private func sortedIndex(of name: String) -> Int {
+        slotsSortedByMemberName.partitionPoint { entries[$0].identity.name >= name }
+    }
 }

@@ -3,41 +3,44 @@ import Base
 /// The order in which members are probed: one after the other, shuffled again for each round (SWIM, 4.3), so that the time to the
 /// first probe of a dead member is bounded.
 struct ProbeOrder: Sendable {
-    private var order: [Int] = []
+    private var memberSlotsInProbeOrder: [Int] = []
     private var cursor = 0
-    private var version: UInt64?
+    private var liveMembersVersion: UInt64?
 
-    /// Returns the slot of the next live member that satisfies `isWanted`, visiting each member at most once.
-    mutating func next(
+    /// Returns the member table index of the next live member that satisfies `isEligible`, visiting each member at most
+    /// once.
+    mutating func nextMemberSlot(
         in table: MemberTable,
-        using random: inout SeededGenerator,
-        where isWanted: (MemberEntry) -> Bool
+        using random: inout SeededRandomGenerator,
+        where isEligible: (MemberEntry) -> Bool
     ) -> Int? {
         var looked = 0
-        let total = table.live.count
-        if version != table.liveVersion { update(table, using: &random) }
+        let total = table.liveMemberSlots.count
+        if liveMembersVersion != table.liveMembersVersion { syncWithLiveMembers(of: table, using: &random) }
         while looked < total {
-            if cursor >= order.count {
-                order = table.live.shuffled(using: &random)
+            if cursor >= memberSlotsInProbeOrder.count {
+                memberSlotsInProbeOrder = table.liveMemberSlots.shuffled(using: &random)
                 cursor = 0
             }
-            let slot = order[cursor]
+            let slot = memberSlotsInProbeOrder[cursor]
             cursor += 1
             looked += 1
-            if isWanted(table.entries[slot]) { return slot }
+            if isEligible(table.entries[slot]) { return slot }
         }
         return nil
     }
 
     /// Removes members that are gone, and inserts new ones at random positions in the rest of the round.
-    private mutating func update(_ table: MemberTable, using random: inout SeededGenerator) {
-        version = table.liveVersion
-        var rest = order[min(cursor, order.count)...].filter { table.entries[$0].isLive }
-        let known = Set(order)
-        for slot in table.live where !known.contains(slot) {
-            rest.insert(slot, at: random.below(rest.count + 1))
+    private mutating func syncWithLiveMembers(of table: MemberTable, using random: inout SeededRandomGenerator) {
+        liveMembersVersion = table.liveMembersVersion
+        var rest = memberSlotsInProbeOrder[min(cursor, memberSlotsInProbeOrder.count)...].filter {
+            table.entries[$0].isLive
         }
-        order = rest
+        let known = Set(memberSlotsInProbeOrder)
+        for slot in table.liveMemberSlots where !known.contains(slot) {
+            rest.insert(slot, at: random.nextIntBelow(rest.count + 1))
+        }
+        memberSlotsInProbeOrder = rest
         cursor = 0
     }
 }

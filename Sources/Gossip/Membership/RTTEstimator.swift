@@ -6,7 +6,7 @@ struct RTTEstimator: Sendable {
     private var nextSampleIndex = 0
     private var cachedTimeout: Duration?
 
-    /// Creates an estimator whose timeout is clamped to `range`.
+    /// Creates an estimator whose timeout is clamped to `timeoutRange`.
     init(timeoutRange: ClosedRange<Duration>) {
         self.timeoutRange = timeoutRange
     }

@@ -3,30 +3,30 @@
 /// It shrinks with each independent confirmation (Lifeguard, LHA-Suspicion).
 struct Suspicion: Sendable {
     let memberSlot: Int
-    let epoch: UInt64
-    /// The suspected incarnation.
+    let memberEpoch: UInt64
+    /// The SWIM incarnation number at which the member is suspected.
     var incarnation: UInt64
     /// When the member was first reported as suspect.
     var startedAt: Duration
-    /// Hashes of the accusers' names.
+    /// The name hashes of the members that suspect this member of having failed.
     private(set) var accuserHashes: [UInt64]
     /// When the suspect is declared dead.
     var deadline = Duration.zero
 
-    init(memberSlot: Int, epoch: UInt64, incarnation: UInt64, accuser: UInt64, now: Duration) {
+    init(memberSlot: Int, memberEpoch: UInt64, incarnation: UInt64, accuser: UInt64, now: Duration) {
         self.memberSlot = memberSlot
-        self.epoch = epoch
+        self.memberEpoch = memberEpoch
         self.incarnation = incarnation
         startedAt = now
         accuserHashes = [accuser]
     }
 
-    /// Adds an accuser's name hash.
+    /// Records that another member, identified by its name hash, confirms the suspicion.
     ///
-    /// Returns false for a duplicate, or if there are already `max` confirmations.
-    mutating func confirm(by accuser: UInt64, max: Int) -> Bool {
-        guard accuserHashes.count <= max, !accuserHashes.contains(accuser) else { return false }
-        accuserHashes.append(accuser)
+    /// Returns false for a duplicate, or if there are already `maxConfirmations` confirmations.
+    mutating func addConfirmation(accuserHash: UInt64, maxConfirmations: Int) -> Bool {
+        guard accuserHashes.count <= maxConfirmations, !accuserHashes.contains(accuserHash) else { return false }
+        accuserHashes.append(accuserHash)
         return true
     }
 

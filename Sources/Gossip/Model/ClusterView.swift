@@ -5,15 +5,15 @@ package struct ClusterView: Sendable, Equatable {
         package var state: MemberState
         /// The member's primary gossip address.
         package var address: PeerAddress
-        package var otherAddresses: [PeerAddress]
+        package var alternateAddresses: [PeerAddress]
         package var metadata: MemberMetadata
         /// Whether the member is reachable only over TCP, which suggests that UDP is blocked.
         package var isTCPOnly: Bool
         /// Whether this node cannot reach the member over UDP or TCP, though other members can.
         package var isPartitioned: Bool
         /// The types of traffic that do not reach the member.
-        package var linkFailures: [LinkFailure]
-        /// The member's ``GossipProtocol`` number, or nil until it announces one.
+        package var linkFailures: [PartialConnectivityFailure]
+        /// The member's ``GossipProtocolVersion`` number, or nil until it announces one.
         package var protocolNumber: UInt8?
         /// The monotonic time at which the member died or left, or nil while it is live.
         package var goneSince: Duration?
@@ -22,18 +22,18 @@ package struct ClusterView: Sendable, Equatable {
             identity: MemberIdentity,
             state: MemberState,
             address: PeerAddress,
-            otherAddresses: [PeerAddress] = [],
+            alternateAddresses: [PeerAddress] = [],
             metadata: MemberMetadata,
             isTCPOnly: Bool = false,
             isPartitioned: Bool = false,
-            linkFailures: [LinkFailure] = [],
+            linkFailures: [PartialConnectivityFailure] = [],
             protocolNumber: UInt8? = nil,
             goneSince: Duration? = nil
         ) {
             self.identity = identity
             self.state = state
             self.address = address
-            self.otherAddresses = otherAddresses
+            self.alternateAddresses = alternateAddresses
             self.metadata = metadata
             self.isTCPOnly = isTCPOnly
             self.isPartitioned = isPartitioned
@@ -47,26 +47,26 @@ package struct ClusterView: Sendable, Equatable {
     }
 
     /// The node whose view this is.
-    package var local: MemberIdentity
+    package var localIdentity: MemberIdentity
     /// All known members, including this node, one per name and sorted by identity.
     ///
     /// Members about to be purged are omitted.
     package var members: [Member]
-    /// The active overrides, sorted by subject.
+    /// The active backend overrides, sorted by the backend and property that they override.
     package var overrides: [BackendOverride]
-    /// The lowest protocol number of the node and all live members; see ``GossipProtocol``.
-    package var commonProtocol: UInt8
+    /// The lowest gossip protocol version among this node and all live members.
+    package var minProtocolVersion: UInt8
 
     package init(
-        local: MemberIdentity,
+        localIdentity: MemberIdentity,
         members: [Member],
         overrides: [BackendOverride],
-        commonProtocol: UInt8 = GossipProtocol.first
+        minProtocolVersion: UInt8 = GossipProtocolVersion.first
     ) {
-        self.local = local
+        self.localIdentity = localIdentity
         self.members = members
         self.overrides = overrides
-        self.commonProtocol = commonProtocol
+        self.minProtocolVersion = minProtocolVersion
     }
 
     /// The live members, the node itself included.

@@ -9,7 +9,7 @@ package struct ConnectivitySurveyResult: Sendable, Equatable {
         case unreachable = "silent"
     }
 
-    /// A member that was both queried and probed in the survey.
+    /// A member included in the connectivity survey, and whether it reported its results.
     package struct Member: Sendable, Equatable {
         package var name: String
         /// The member's advertised gossip address.
@@ -28,15 +28,15 @@ package struct ConnectivitySurveyResult: Sendable, Equatable {
         /// The name of the destination member.
         package var to: String
         /// Whether UDP packets get through; nil when that was not found out.
-        package var udp: Bool?
+        package var isUDPReachable: Bool?
         /// Whether TCP connections succeed; nil when that was not found out.
-        package var tcp: Bool?
+        package var isTCPReachable: Bool?
     }
 
     /// The members, this node included, by name.
     package var members: [Member]
     /// The number of paths on which both UDP and TCP work.
-    package var workingPathCount: Int
+    package var workingNetworkPathCount: Int
     /// The failed or undetermined paths from members that responded.
     package var failedPaths: [Path]
 }

@@ -4,7 +4,7 @@ package struct HealthReport: Sendable, Equatable {
     /// Whether the backend is healthy according to the reporting member's health check thresholds.
     package var isUp: Bool
     /// The number of consecutive check results that agree with ``isUp``.
-    package var streak: UInt16
+    package var consecutiveResults: UInt16
     /// Milliseconds since the member last checked the backend.
     ///
     /// The receiver adds the time since arrival.
@@ -19,13 +19,13 @@ package struct HealthReport: Sendable, Equatable {
     package init(
         key: BackendKey,
         isUp: Bool,
-        streak: UInt16,
+        consecutiveResults: UInt16,
         ageMilliseconds: UInt32,
         upForMilliseconds: UInt32? = nil
     ) {
         self.key = key
         self.isUp = isUp
-        self.streak = streak
+        self.consecutiveResults = consecutiveResults
         self.ageMilliseconds = ageMilliseconds
         self.upForMilliseconds = upForMilliseconds
     }

@@ -1,8 +1,7 @@
-/// Identifies a backend of a pool in packets: 64 bits of a hash of both names.
+/// Identifies a backend in gossip packets: a 64-bit hash of the pool and backend names.
 ///
-/// Every node makes the same key from the same names, so no table of numbers has to be replicated, and nodes whose
-/// configurations differ for a while never mistake one backend for another. Among 10,000 backends two share a key with a
-/// chance of 3 in 10^12.
+/// Every node derives the same key, so no ID table has to be replicated, and nodes whose configurations temporarily
+/// differ never confuse backends. The collision probability among 10,000 backends is 3 in 10^12.
 package struct BackendKey: Hashable, Sendable, Comparable {
     package var rawValue: UInt64
 
@@ -24,8 +23,8 @@ package struct PoolKey: Hashable, Sendable, Comparable {
     package static func < (one: PoolKey, other: PoolKey) -> Bool { one.rawValue < other.rawValue }
 }
 
-/// Identifies a client of one limit in packets: a 64-bit hash of the limit's owner and the client key.
-package struct ClientCountKey: Hashable, Sendable {
+/// Identifies a client of a connection limit in gossip packets: a hash of the listener or route and the client's key.
+package struct ConnectionLimitClientID: Hashable, Sendable {
     package var rawValue: UInt64
 
     package init(rawValue: UInt64) {
@@ -33,8 +32,8 @@ package struct ClientCountKey: Hashable, Sendable {
     }
 }
 
-/// Identifies a rate limit bucket in packets: a 64-bit hash of the limit's owner and the bucket's key.
-package struct BucketKey: Hashable, Sendable {
+/// Identifies a rate limit bucket in gossip packets: a hash of the listener or route, its limit and the bucket's key.
+package struct RateLimitBucketID: Hashable, Sendable {
     package var rawValue: UInt64
 
     package init(rawValue: UInt64) {

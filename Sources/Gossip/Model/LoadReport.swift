@@ -15,82 +15,83 @@ package struct LoadReport: Sendable, Equatable {
         }
     }
 
-    /// The member's arrival rate for one pool.
+    /// The rate at which the member assigns requests or connections to one pool's backends.
     package struct PoolRate: Sendable, Equatable {
         package var key: PoolKey
-        /// Backend selections per second, in thousandths.
-        package var milliPerSecond: UInt32
+        /// The number of times per second that the member selects a backend of the pool, multiplied by 1,000.
+        package var milliPicksPerSecond: UInt32
 
-        package init(key: PoolKey, milliPerSecond: UInt32) {
+        package init(key: PoolKey, milliPicksPerSecond: UInt32) {
             self.key = key
-            self.milliPerSecond = milliPerSecond
+            self.milliPicksPerSecond = milliPicksPerSecond
         }
     }
 
     /// The member's consumption from one rate limit bucket since its last report.
-    package struct BucketUse: Sendable, Equatable {
-        package var key: BucketKey
+    package struct RateLimitBucketUsage: Sendable, Equatable {
+        package var key: RateLimitBucketID
         /// The consumed tokens, expressed as the time in microseconds that the bucket needs to refill them.
-        package var microseconds: UInt64
+        package var refillMicroseconds: UInt64
 
-        package init(key: BucketKey, microseconds: UInt64) {
+        package init(key: RateLimitBucketID, refillMicroseconds: UInt64) {
             self.key = key
-            self.microseconds = microseconds
+            self.refillMicroseconds = refillMicroseconds
         }
     }
 
     /// One client's connection count at the member, for connection limits.
     package struct ClientCount: Sendable, Equatable {
-        package var key: ClientCountKey
+        package var key: ConnectionLimitClientID
         /// The client's connections at this member, capped at ``maxCount``.
         package var count: UInt32
         /// Whether the sender asks the other members to report their connection counts for this client.
-        package var wantsCounts: Bool
+        package var wantsPeerCounts: Bool
 
-        /// The highest count on the wire, which exceeds any limit.
+        /// The largest count that a load report can encode, which exceeds any configurable limit.
         package static let maxCount: UInt32 = 1 << 24
 
-        package init(key: ClientCountKey, count: UInt32, wantsCounts: Bool) {
+        package init(key: ConnectionLimitClientID, count: UInt32, wantsPeerCounts: Bool) {
             self.key = key
             self.count = min(count, Self.maxCount)
-            self.wantsCounts = wantsCounts
+            self.wantsPeerCounts = wantsPeerCounts
         }
     }
 
-    /// The minimum time for which a reachable member keeps reporting a backend after removing it.
-    package static let removedBackendReportTime = Duration.milliseconds(800) * (RollingUpdateTable.maxZerosSent - 1)
+    /// The minimum time for which a member's load reports still list a removed backend, with a count of 0, in case of packet loss.
+    package static let minTimeToReportRemovedBackend =
+        Duration.milliseconds(800) * (GossipDeltaSelector.maxResendsOfRemovedKey - 1)
 
     /// In-flight counts by backend.
-    package var counts: [BackendCount]
-    package var rates: [PoolRate]
-    /// Exchanges in flight at the member, over all pools.
+    package var backendCounts: [BackendCount]
+    package var poolRates: [PoolRate]
+    /// The member's in-flight requests and connections, summed over all pools.
     package var inFlight: UInt32
-    /// The member's open client connections that were accepted from sockets shared by its host's instances.
-    package var connections: UInt32
-    /// One plus the total connections accepted from shared sockets, modulo 2^32 and skipping 0.
+    /// The member's open client connections that came from listening sockets shared with other Apus processes on its host.
+    package var sharedSocketConnections: UInt32
+    /// A wrapping counter of the connections accepted from listening sockets shared with other instances on the host.
     ///
-    /// Zero if the member accepts from none.
-    package var accepted: UInt32
-    /// Usage per bucket.
+    /// It starts at 1 and skips 0, which means that the member accepts from no shared socket.
+    package var acceptCounter: UInt32
+    /// The usage of each rate limit bucket.
     ///
     /// Unlike the other values these are deltas, so each is sent once.
-    package var bucketUses: [BucketUse] = []
-    /// The client counts that peers need.
+    package var rateLimitUsage: [RateLimitBucketUsage] = []
+    /// The per-client connection counts that peers need to enforce limits.
     ///
-    /// In a received report, 0 marks a client that is no longer relevant.
+    /// In a received report, a count of 0 withdraws the sender's earlier count for that client.
     package var clientCounts: [ClientCount] = []
 
     package init(
-        counts: [BackendCount] = [],
-        rates: [PoolRate] = [],
+        backendCounts: [BackendCount] = [],
+        poolRates: [PoolRate] = [],
         inFlight: UInt32 = 0,
-        connections: UInt32 = 0,
-        accepted: UInt32 = 0
+        sharedSocketConnections: UInt32 = 0,
+        acceptCounter: UInt32 = 0
     ) {
-        self.counts = counts
-        self.rates = rates
+        self.backendCounts = backendCounts
+        self.poolRates = poolRates
         self.inFlight = inFlight
-        self.connections = connections
-        self.accepted = accepted
+        self.sharedSocketConnections = sharedSocketConnections
+        self.acceptCounter = acceptCounter
     }
 }

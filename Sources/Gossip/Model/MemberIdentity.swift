@@ -18,41 +18,46 @@ package struct MemberIdentity: Hashable, Sendable, Comparable {
     }
 }
 
-/// Resolves a name conflict between two live nodes in favour of the older one.
+/// Resolves a name conflict between two live nodes in favour of the one that started first.
 ///
-/// Members prefer the latest epoch of a name, so the older node reclaims it with an epoch just after the newcomer's.
-/// Only reclaiming epochs are multiples of 8. Otherwise the older node could mistake a newcomer that started soon after
-/// it for an incumbent. Release `a74541a` may start with any epoch, so with such a newcomer this mistake still happens
-/// one time in eight.
+/// Members give a name to the node with the latest epoch (start time), so the older node reclaims it by announcing an
+/// epoch just after the newer node's. Such epochs are multiples of 8 and ordinary ones are not, so a node can tell
+/// whether its rival has reclaimed the name or merely started later. A node of release `a74541a` may start with any
+/// epoch, and is therefore misjudged one time in eight.
 extension MemberIdentity {
-    private static let reclaimEpochMultiple: UInt64 = 8
-    /// The number of epochs to pick from at random when reclaiming a name, so that two nodes doing so at once are
-    /// likely to differ.
-    private static let reclaimEpochCount: UInt64 = 64
-    /// How far a reclaiming epoch may be ahead of the newcomer's, in milliseconds.
+    private static let nameReclaimEpochMultiple: UInt64 = 8
+    /// The number of start times (epochs) from which a node picks at random to win its name back from another node.
     ///
-    /// The older node may have reclaimed the name from other newcomers in the meantime.
-    private static let maxReclaimEpochGap: UInt64 = 10_000
+    /// The randomness makes it unlikely that two nodes doing so at once pick the same one.
+    private static let nameReclaimEpochChoices: UInt64 = 64
+    /// The largest lead in milliseconds at which a same-named node's epoch (start time) counts as reclaiming the name.
+    ///
+    /// The name's original holder picks an epoch just after its rival's, but may have raised it further against other
+    /// rivals.
+    private static let maxNameReclaimEpochGap: UInt64 = 10_000
 
-    /// Returns the epoch for a process that starts at the given Unix time in milliseconds.
-    package static func epoch(beginningAt milliseconds: UInt64) -> UInt64 {
-        milliseconds.isMultiple(of: reclaimEpochMultiple) ? milliseconds + 1 : milliseconds
+    /// Returns a new process's epoch: its Unix start time in milliseconds, plus 1 if that is a multiple of 8.
+    ///
+    /// Multiples of 8 are reserved for nodes that reclaim their name after a name conflict.
+    package static func epoch(forProcessStartedAt unixMilliseconds: UInt64) -> UInt64 {
+        unixMilliseconds.isMultiple(of: nameReclaimEpochMultiple) ? unixMilliseconds + 1 : unixMilliseconds
     }
 
-    /// Returns the identity with which an older node reclaims its name from this newer one.
+    /// Returns an identity with the same name and a later epoch, which the name's original holder uses to win a name
+    /// conflict.
     ///
     /// `random` selects the epoch.
-    package func reclaimingIdentity(random: UInt64) -> MemberIdentity {
+    package func identityForReclaimingName(random: UInt64) -> MemberIdentity {
         MemberIdentity(
             name: name,
-            epoch: (epoch / Self.reclaimEpochMultiple + 1 + random % Self.reclaimEpochCount) * Self.reclaimEpochMultiple
+            epoch: (epoch / Self.nameReclaimEpochMultiple + 1 + random % Self.nameReclaimEpochChoices)
+                * Self.nameReclaimEpochMultiple
         )
     }
 
-    /// Whether this identity is an older node that reclaimed its name from `newcomer`, or from a node started soon
-    /// after it.
+    /// Whether this identity belongs to the node name's original holder, which raised its epoch to win it back from `newcomer`.
     package func hasReclaimedName(from newcomer: MemberIdentity) -> Bool {
-        epoch.isMultiple(of: Self.reclaimEpochMultiple) && epoch > newcomer.epoch
-            && epoch - newcomer.epoch <= Self.maxReclaimEpochGap
+        epoch.isMultiple(of: Self.nameReclaimEpochMultiple) && epoch > newcomer.epoch
+            && epoch - newcomer.epoch <= Self.maxNameReclaimEpochGap
     }
 }

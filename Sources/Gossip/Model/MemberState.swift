@@ -1,14 +1,14 @@
 /// A member's liveness state (SWIM, Das et al., 2002).
 package enum MemberState: UInt8, Sendable, Hashable, CaseIterable {
-    /// The member responds.
+    /// The member is responding.
     ///
-    /// It can become suspect or left.
+    /// The next state is `suspect` or `left`.
     case alive = 0
     /// A probe failed.
     ///
     /// The member becomes alive if it refutes the suspicion in time, and dead otherwise.
     case suspect = 1
-    /// The suspicion timed out.
+    /// The member was suspected and did not refute that in time.
     ///
     /// Only a packet from the member itself revives it.
     case dead = 2

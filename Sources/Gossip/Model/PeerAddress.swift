@@ -2,7 +2,7 @@
 ///
 /// Both notations of an IPv4 address are equal: an IPv4-mapped IPv6 address (RFC 4291, 2.5.5.2) is held as the IPv4 address.
 package struct PeerAddress: Hashable, Sendable {
-    /// 4 or 16 bytes in network order.
+    /// The IP address: 4 or 16 bytes in network order.
     package let bytes: [UInt8]
     /// The port, 1 to 65535.
     package let port: UInt16

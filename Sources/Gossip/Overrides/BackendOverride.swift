@@ -5,7 +5,9 @@ import Base
 /// For each subject the last writer wins, ordered by time and then node name. Weight and drain are separate overrides,
 /// so changes made on both sides of a partition merge.
 package struct BackendOverride: Sendable, Hashable {
-    /// Each kind has a separate message and file, since the first release supports only weight and drain overrides.
+    /// Whether an override changes an existing backend, or adds or removes one.
+    ///
+    /// The two kinds use separate gossip messages and files, because the first Apus release supports only the former.
     package enum Kind: String, Sendable, CaseIterable {
         /// Changes the weight or drain state of an existing backend.
         case override = "overrides"
@@ -18,7 +20,8 @@ package struct BackendOverride: Sendable, Hashable {
         case weight = 0
         /// 1 if the backend is draining.
         case drain = 1
-        /// Pool membership: the weight with which the backend was added, 0 to 256, or ``BackendOverride/removed``.
+        /// Pool membership: the weight with which the backend was added, 0 to 256, or
+        /// ``BackendOverride/removedFromPoolValue``.
         case presence = 2
 
         package var kind: Kind { self == .presence ? .addition : .override }
@@ -42,7 +45,7 @@ package struct BackendOverride: Sendable, Hashable {
     }
 
     /// The ``Property/presence`` value of a backend that was removed from its pool.
-    package static let removed = UInt32.max
+    package static let removedFromPoolValue = UInt32.max
     private static let maxWeight: UInt32 = 256
 
     package var subject: Subject
@@ -52,15 +55,15 @@ package struct BackendOverride: Sendable, Hashable {
     package var value: UInt32?
     package var time: HybridTime
     /// The name of the node that created the override.
-    package var origin: String
+    package var originNodeName: String
     /// The expiry time in milliseconds since 1970, or nil for none.
     package var expiry: UInt64?
 
-    package init(subject: Subject, value: UInt32?, time: HybridTime, origin: String, expiry: UInt64? = nil) {
+    package init(subject: Subject, value: UInt32?, time: HybridTime, originNodeName: String, expiry: UInt64? = nil) {
         self.subject = subject
         self.value = value
         self.time = time
-        self.origin = origin
+        self.originNodeName = originNodeName
         self.expiry = expiry
     }
 
@@ -68,9 +71,12 @@ package struct BackendOverride: Sendable, Hashable {
 
     private static let yearMilliseconds: UInt64 = 365 * 24 * 3_600_000
 
-    /// The expiry that marks an override as permanent: 100 years ahead, since older releases would drop an override
-    /// with any other marker.
-    package static func permanentExpiry(from wall: UInt64) -> UInt64 { wall.saturatingAdd(100 * yearMilliseconds) }
+    /// Returns an expiry time 100 years after `wallMilliseconds`, which marks a backend override as permanent.
+    ///
+    /// A separate flag is not used, because older releases would drop an override that had one.
+    package static func farFutureExpiry(from wallMilliseconds: UInt64) -> UInt64 {
+        wallMilliseconds.saturatingAdd(100 * yearMilliseconds)
+    }
 
     /// Whether the override persists when its backend is no longer listed for the pool.
     package var isPermanent: Bool {
@@ -78,43 +84,48 @@ package struct BackendOverride: Sendable, Hashable {
     }
 
     /// Milliseconds until expiry, or nil if only an operator or the backend's removal ends the override.
-    package func remainingMilliseconds(wall: UInt64) -> UInt64? {
-        isPermanent ? nil : expiry.map { $0 > wall ? $0 - wall : 0 }
+    package func remainingMilliseconds(at wallMilliseconds: UInt64) -> UInt64? {
+        isPermanent ? nil : expiry.map { $0 > wallMilliseconds ? $0 - wallMilliseconds : 0 }
     }
 
     /// Whether this override replaces `other`, which is for the same backend and property.
-    package func supersedes(over other: BackendOverride) -> Bool {
-        time == other.time ? origin > other.origin : time > other.time
+    package func supersedes(_ other: BackendOverride) -> Bool {
+        time == other.time ? originNodeName > other.originNodeName : time > other.time
     }
 
     /// Whether the override was cleared or has expired.
-    func isInactive(wall: UInt64) -> Bool { value == nil || expiry.map { $0 <= wall } ?? false }
+    func isInactive(at wallMilliseconds: UInt64) -> Bool {
+        value == nil || expiry.map { $0 <= wallMilliseconds } ?? false
+    }
 
     /// A hash of the override that is the same on every node, used in the anti-entropy digest.
     var hash: UInt64 {
         var hash = HashMixer.combine(subject.hash, time.milliseconds)
         hash = HashMixer.combine(hash, UInt64(time.counter))
-        return HashMixer.combine(hash, HashMixer.hash(origin))
+        return HashMixer.combine(hash, HashMixer.hash(originNodeName))
     }
 }
 
 extension BackendOverride {
     /// The override's property and value as encoded in messages and files.
     package struct WireValue: Sendable, Equatable {
-        /// Selects the operation within the kind, 0 to 63.
-        package var tag: UInt8
+        /// The code, 0 to 63, for what the override does: set the weight or drain state, or add or remove the backend.
+        ///
+        /// Each ``BackendOverride/Kind`` has its own numbering.
+        package var opcode: UInt8
         /// The value, or nil to clear an earlier override.
         package var number: UInt32?
 
-        package init(tag: UInt8, number: UInt32?) {
-            self.tag = tag
+        package init(opcode: UInt8, number: UInt32?) {
+            self.opcode = opcode
             self.number = number
         }
     }
 
     package var wireValue: WireValue {
-        guard kind == .addition else { return WireValue(tag: subject.property.rawValue, number: value) }
-        return value == Self.removed ? WireValue(tag: 1, number: 1) : WireValue(tag: 0, number: value)
+        guard kind == .addition else { return WireValue(opcode: subject.property.rawValue, number: value) }
+        return value == Self.removedFromPoolValue
+            ? WireValue(opcode: 1, number: 1) : WireValue(opcode: 0, number: value)
     }
 
     /// Decodes an override from a message or file.
@@ -126,22 +137,22 @@ extension BackendOverride {
         pool: String,
         backend: String,
         time: HybridTime,
-        origin: String,
+        originNodeName: String,
         expiry: UInt64?
     ) {
         var (property, value) = (Property.presence, wireValue.number)
-        switch (kind, wireValue.tag) {
+        switch (kind, wireValue.opcode) {
         case (.override, let tag):
             guard let known = Property(rawValue: tag), known.kind == .override else { return nil }
             property = known
         case (.addition, 0): guard wireValue.number ?? 0 <= Self.maxWeight else { return nil }
         case (.addition, 1):
             guard wireValue.number == 1 else { return nil }
-            value = Self.removed
+            value = Self.removedFromPoolValue
         case (.addition, _): return nil
         }
         let subject = Subject(pool: pool, backend: backend, property: property)
-        self.init(subject: subject, value: value, time: time, origin: origin, expiry: expiry)
+        self.init(subject: subject, value: value, time: time, originNodeName: originNodeName, expiry: expiry)
     }
 }
 

@@ -8,18 +8,19 @@ struct HybridClock: Sendable {
     private var latestTimestamp = HybridTime(milliseconds: 0)
 
     /// Returns a timestamp later than all previous ones and than `earlier`, if given.
-    mutating func next(wall: UInt64, after earlier: HybridTime?) -> HybridTime {
-        let floor = HybridTime(milliseconds: min(wall, PayloadFormat.maxTimestampMilliseconds))
+    mutating func nextTimestamp(wallMilliseconds: UInt64, after earlier: HybridTime?) -> HybridTime {
+        let floor = HybridTime(milliseconds: min(wallMilliseconds, GossipWireFormat.maxTimestampMilliseconds))
         let timestamp = max(floor, Self.successor(of: latestTimestamp))
-        // The new override must win over an earlier one with a timestamp far ahead, without moving the clock there.
+        // If the previous override's timestamp is ahead of this clock, return its successor so that the new override
+        // wins, but do not advance the clock that far.
         if let earlier, earlier >= timestamp { return Self.successor(of: earlier) }
         latestTimestamp = timestamp
         return timestamp
     }
 
     /// Advances the clock to a remote timestamp, or returns false if that is too far ahead.
-    mutating func observe(_ timestamp: HybridTime, wall: UInt64) -> Bool {
-        guard timestamp.milliseconds <= wall &+ Self.maxSkewMilliseconds else { return false }
+    mutating func observe(_ timestamp: HybridTime, wallMilliseconds: UInt64) -> Bool {
+        guard timestamp.milliseconds <= wallMilliseconds &+ Self.maxSkewMilliseconds else { return false }
         latestTimestamp = max(latestTimestamp, timestamp)
         return true
     }
@@ -33,7 +34,9 @@ struct HybridClock: Sendable {
 
 /// A hybrid logical clock timestamp (Kulkarni et al., 2014), which orders overrides across nodes.
 package struct HybridTime: Hashable, Sendable, Comparable {
-    /// The latest time that the creating node had observed, in milliseconds since 1970.
+    /// The physical part of the timestamp, in milliseconds since 1970.
+    ///
+    /// It is the later of the creating node's wall clock and the latest timestamp that the node had seen.
     package var milliseconds: UInt64
     /// The logical counter that orders timestamps within the same millisecond.
     package var counter: UInt32

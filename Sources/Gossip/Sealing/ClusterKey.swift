@@ -5,15 +5,15 @@ package import Cryptography
 package struct ClusterKey: Sendable, Equatable {
     package static let byteCount = 32
 
-    /// The short hash that stands for the key in packets, in status and in logs.
-    package let id: KeyID
+    /// The short hash that identifies the cluster key in packets, status output and logs.
+    package let id: ClusterKeyID
     /// The key itself; never logged.
     package let secret: SymmetricKey
 
     /// Creates a key, or returns nil unless there are exactly ``byteCount`` bytes.
     package init?(bytes: [UInt8]) {
         guard bytes.count == Self.byteCount else { return nil }
-        id = KeyID(of: bytes)
+        id = ClusterKeyID(of: bytes)
         secret = SymmetricKey(data: bytes)
     }
 
@@ -22,26 +22,28 @@ package struct ClusterKey: Sendable, Equatable {
     /// `generator` must be cryptographically secure.
     package static func generateBase64(using generator: inout some RandomNumberGenerator) -> String {
         let words = (0..<byteCount / 8).map { _ in generator.next() }
-        return Base64.text(of: words.flatMap { word in (0..<8).map { UInt8(truncatingIfNeeded: word >> ($0 * 8)) } })
+        return Base64.encodedString(
+            of: words.flatMap { word in (0..<8).map { UInt8(truncatingIfNeeded: word >> ($0 * 8)) } }
+        )
     }
 }
 
 /// A short hash that identifies a key without revealing it.
-package struct KeyID: Hashable, Sendable, CustomStringConvertible {
-    /// 32 bits of the hash.
+package struct ClusterKeyID: Hashable, Sendable, CustomStringConvertible {
+    /// 32 bits of the cluster key's hash.
     package let rawValue: UInt32
 
     package init(rawValue: UInt32) {
         self.rawValue = rawValue
     }
 
-    /// Derives the ID by hashing a cluster key or, in an insecure cluster, the ``SealContext`` bytes.
+    /// Derives the ID by hashing a cluster key or, without encryption, a packet's associated data, such as the cluster name.
     init(of bytes: [UInt8]) {
         let hash = SHA256.hash(Array("apus key id".utf8) + bytes)
         rawValue = hash.prefix(4).reduce(0) { $0 << 8 | UInt32($1) }
     }
 
-    /// Eight hexadecimal digits.
+    /// The key ID as eight hexadecimal digits.
     package var description: String {
         let digits = String(rawValue, radix: 16)
         return String(repeating: "0", count: 8 - digits.utf8.count) + digits

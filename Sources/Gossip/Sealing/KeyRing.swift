@@ -10,7 +10,7 @@ package struct KeyRing: Sendable, Equatable {
     /// A rotation needs two.
     package static let maxKeys = 16
 
-    /// The keys, sealing key first.
+    /// The cluster keys, of which the first encrypts outgoing packets.
     ///
     /// Never empty, and all IDs are distinct.
     package let keys: [ClusterKey]
@@ -23,20 +23,20 @@ package struct KeyRing: Sendable, Equatable {
 
     package var sealingKey: ClusterKey { keys[0] }
 
-    package subscript(_ id: KeyID) -> ClusterKey? {
+    package subscript(_ id: ClusterKeyID) -> ClusterKey? {
         keys.first { $0.id == id }
     }
 }
 
 /// Whether a cluster's gossip traffic is encrypted and authenticated.
-package enum ClusterSecurity: Sendable, Equatable {
+package enum GossipEncryptionMode: Sendable, Equatable {
     /// Packets are encrypted and authenticated with these keys.
     case sealed(KeyRing)
     /// Packets are neither encrypted nor authenticated, so anyone who can reach the port can send any message.
     case insecure
 
-    /// The ID of the sealing key, or nil in insecure mode.
-    package var keyID: KeyID? {
+    /// The ID of the key that encrypts outgoing packets, or nil in insecure mode.
+    package var keyID: ClusterKeyID? {
         switch self {
         case .sealed(let ring): ring.sealingKey.id
         case .insecure: nil

@@ -1,8 +1,8 @@
 /// An anti-replay window over a sender's latest 1,024 counters (RFC 6479).
 struct ReplayWindow: Sendable, Equatable {
-    /// The window size.
+    /// The number of packet counters that the replay window covers.
     ///
-    /// Counters older than the window count as seen.
+    /// Older counters are treated as replays.
     static let size: UInt64 = 1_024
 
     private var bitmap = [UInt64](repeating: 0, count: Int(size) / 64)
@@ -19,15 +19,16 @@ struct ReplayWindow: Sendable, Equatable {
         return bitmap[word] & bit == 0
     }
 
-    /// Whether a counter arrives too long after a newer one for network delay to explain, which indicates a replay of a
-    /// packet sent to another node.
-    func isLate(_ counter: UInt64, now: Duration) -> Bool {
+    /// Whether a packet arrived too long after a higher-numbered one to be explained by network reordering.
+    ///
+    /// It may have been captured on its way to another node and replayed here, where its counter has not been seen yet.
+    func arrivedTooLateToBeReordered(_ counter: UInt64, now: Duration) -> Bool {
         guard let highestCounter, let lastAdvancedAt, counter < highestCounter else { return false }
-        return now - lastAdvancedAt > Self.maxDelay
+        return now - lastAdvancedAt > Self.maxReorderDelay
     }
 
-    /// The maximum tolerated reordering delay.
-    private static let maxDelay = Duration.seconds(2)
+    /// How late an out-of-order packet may arrive and still be accepted.
+    private static let maxReorderDelay = Duration.seconds(2)
 
     mutating func markSeen(_ counter: UInt64, now: Duration? = nil) {
         if let highestCounter, counter > highestCounter {

@@ -1,26 +1,32 @@
 import Base
 
-/// Rate-limits log events by category, so that events an outsider can trigger do not suppress the others.
+/// Rate-limits gossip log events per category, so that a flood of one, such as malformed packets, does not hide the others.
 struct GossipLogLimiter: Sendable {
-    private static let limitLogInterval = Duration.seconds(60)
-    private static let maxTrackedLimits = 16
+    private static let limitWarningInterval = Duration.seconds(60)
+    private static let maxTrackedLimitWarnings = 16
     private var eventLimiter = EventRateLimiter(burst: 128, perSecond: 10)
     private var malformedPacketLimiter = EventRateLimiter(burst: 4, perSecond: 0.2)
-    private var lastLoggedAtByLimit: [String: Duration] = [:]
+    private var lastWarningTimeByLimitName: [String: Duration] = [:]
 
     /// Returns whether an event may be logged now, and counts it.
     mutating func allow(_ event: GossipLogEvent, at now: Duration) -> Bool {
         switch event {
-        case .limitReached(let text):
-            if let last = lastLoggedAtByLimit[text], now - last < Self.limitLogInterval { return false }
-            if lastLoggedAtByLimit.count >= Self.maxTrackedLimits {
-                lastLoggedAtByLimit = lastLoggedAtByLimit.filter { now - $0.value < Self.limitLogInterval }
-                guard lastLoggedAtByLimit.count < Self.maxTrackedLimits else { return false }
-            }
-            lastLoggedAtByLimit[text] = now
-            return true
-        case .malformed: return malformedPacketLimiter.allow(at: now)
-        default: return eventLimiter.allow(at: now)
+        case .limitReached(let limit): return allowLimitWarning(limit.rawValue, at: now)
+        case .clockSkew(let member): return allowLimitWarning("clock skew of \(member)", at: now)
+        case .malformed: return malformedPacketLimiter.tryAcquire(at: now)
+        default: return eventLimiter.tryAcquire(at: now)
         }
+    }
+
+    private mutating func allowLimitWarning(_ limitName: String, at now: Duration) -> Bool {
+        if let last = lastWarningTimeByLimitName[limitName], now - last < Self.limitWarningInterval { return false }
+        if lastWarningTimeByLimitName.count >= Self.maxTrackedLimitWarnings {
+            lastWarningTimeByLimitName = lastWarningTimeByLimitName.filter {
+                now - $0.value < Self.limitWarningInterval
+            }
+            guard lastWarningTimeByLimitName.count < Self.maxTrackedLimitWarnings else { return false }
+        }
+        lastWarningTimeByLimitName[limitName] = now
+        return true
     }
 }

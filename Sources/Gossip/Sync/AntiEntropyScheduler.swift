@@ -1,26 +1,27 @@
-/// Starts a rate-limited state transfer when a digest mismatch persists.
+/// Decides when to exchange the full cluster state with a peer whose state hashes keep differing from this node's.
 ///
-/// In a busy cluster, digests differ briefly while updates spread. If two members cannot converge because one cannot
-/// reach a third, transfers do not help, so they back off.
+/// Brief differences are normal while updates spread. Transfers are rate-limited, and back off if they do not resolve
+/// the difference, as when only one of the two nodes can reach a third.
 struct AntiEntropyScheduler: Sendable {
-    private static let minimumInterval = Duration.seconds(1)
+    private static let minTransferInterval = Duration.seconds(1)
     private static let firstBackoff = Duration.seconds(4)
     private static let maxBackoff = Duration.seconds(32)
     private var digestMismatchSince: Duration?
     private var nextTransferAllowedAt = Duration.zero
-    private var lastMismatch: (mine: Digest, theirs: Digest)?
+    private var lastMismatch: (localDigest: GossipStateDigest, peerDigest: GossipStateDigest)?
     private var retryAt = Duration.zero
     private var backoff = Self.firstBackoff
 
-    /// Compares digests and returns the sections to transfer, which are none until they have differed for
-    /// `gracePeriod`.
-    mutating func compare(
-        mine: Digest,
-        theirs: Digest,
+    /// Compares the local state hashes with a peer's and returns the tables to synchronize.
+    ///
+    /// Returns none until a mismatch has lasted for `gracePeriod`.
+    mutating func sectionsToTransfer(
+        localDigest: GossipStateDigest,
+        peerDigest: GossipStateDigest,
         now: Duration,
         gracePeriod: Duration
-    ) -> TransferSections {
-        guard mine != theirs else {
+    ) -> StateTransferContentFlags {
+        guard localDigest != peerDigest else {
             digestMismatchSince = nil
             return []
         }
@@ -29,32 +30,38 @@ struct AntiEntropyScheduler: Sendable {
             return []
         }
         guard now - since >= gracePeriod, now >= nextTransferAllowedAt else { return [] }
-        let isSame = lastMismatch.map { $0.mine == mine && $0.theirs == theirs } ?? false
+        let isSame = lastMismatch.map { $0.localDigest == localDigest && $0.peerDigest == peerDigest } ?? false
         if isSame {
             guard now >= retryAt else { return [] }
             backoff = min(backoff * 2, Self.maxBackoff)
         } else {
             backoff = Self.firstBackoff
         }
-        lastMismatch = (mine, theirs)
+        lastMismatch = (localDigest, peerDigest)
         retryAt = now + backoff
         digestMismatchSince = nil
-        nextTransferAllowedAt = now + Self.minimumInterval
-        var sections: TransferSections = []
-        if mine.members != theirs.members { sections.insert(.members) }
-        if mine.overrides != theirs.overrides || mine.additions != theirs.additions { sections.insert(.overrides) }
+        nextTransferAllowedAt = now + Self.minTransferInterval
+        var sections: StateTransferContentFlags = []
+        if localDigest.membersHash != peerDigest.membersHash { sections.insert(.members) }
+        if localDigest.overridesHash != peerDigest.overridesHash
+            || localDigest.additionsHash != peerDigest.additionsHash
+        {
+            sections.insert(.overrides)
+        }
         return sections
     }
 
-    /// Resets the backoff after a failed transfer, since a successful one may still resolve the mismatch.
+    /// Resets the backoff after a state transfer fails, since it is meant for transfers that complete but leave states different.
     mutating func transferFailed() {
         lastMismatch = nil
     }
 
-    /// Returns whether a transfer unrelated to digests may start now, and counts it.
+    /// Returns whether the rate limit allows a state transfer now and, if so, records it.
+    ///
+    /// Used for transfers that were not triggered by a digest mismatch.
     mutating func tryStartTransfer(now: Duration) -> Bool {
         guard now >= nextTransferAllowedAt else { return false }
-        nextTransferAllowedAt = now + Self.minimumInterval
+        nextTransferAllowedAt = now + Self.minTransferInterval
         return true
     }
 }

@@ -6,8 +6,8 @@ struct SeedList: Sendable {
     /// Seeds' addresses that led to this node itself when they were last tried.
     ///
     /// They are tried again: an address that several nodes share may lead to another one the next time.
-    private var selfAddresses: Set<PeerAddress> = []
-    private var triedCount = 0
+    private var addressesReachingSelf: Set<PeerAddress> = []
+    private var triedSeedCount = 0
 
     init(localAddress: PeerAddress) {
         self.localAddress = localAddress
@@ -17,36 +17,36 @@ struct SeedList: Sendable {
     var remoteAddresses: [PeerAddress] { addresses.filter { !$0.isSameEndpoint(as: localAddress) } }
 
     /// Whether every seed address turned out to be this node itself.
-    var allLeadToSelf: Bool { remoteAddresses.allSatisfy(selfAddresses.contains) }
+    var areAllSeedsLocalNode: Bool { remoteAddresses.allSatisfy(addressesReachingSelf.contains) }
 
     /// Whether every seed has been tried in this round.
-    var hasTriedAllSeeds: Bool { triedCount >= remoteAddresses.count }
+    var hasTriedAllSeeds: Bool { triedSeedCount >= remoteAddresses.count }
 
     mutating func replace(_ addresses: [PeerAddress]) {
         self.addresses = []
         for address in addresses where !self.addresses.contains(address) { self.addresses.append(address) }
-        selfAddresses.formIntersection(self.addresses)
-        triedCount = 0
+        addressesReachingSelf.formIntersection(self.addresses)
+        triedSeedCount = 0
     }
 
     /// Whether an address led back to this node when it was last tried.
-    func leadsToSelf(_ address: PeerAddress) -> Bool { selfAddresses.contains(address) }
+    func leadsToSelf(_ address: PeerAddress) -> Bool { addressesReachingSelf.contains(address) }
 
     /// Records whether an address led to this node itself or to another one.
-    mutating func record(_ address: PeerAddress, isLocal: Bool) {
+    mutating func recordContact(with address: PeerAddress, reachedSelf: Bool) {
         guard addresses.contains(address) else { return }
-        if isLocal { selfAddresses.insert(address) } else { selfAddresses.remove(address) }
+        if reachedSelf { addressesReachingSelf.insert(address) } else { addressesReachingSelf.remove(address) }
     }
 
     /// Returns up to `count` seeds not yet tried in this round.
-    mutating func next(_ count: Int) -> [PeerAddress] {
-        let next = remoteAddresses.dropFirst(triedCount).prefix(count)
-        triedCount += next.count
+    mutating func takeNextSeeds(count: Int) -> [PeerAddress] {
+        let next = remoteAddresses.dropFirst(triedSeedCount).prefix(count)
+        triedSeedCount += next.count
         return Array(next)
     }
 
     /// Begins a new round, in which all seeds are asked again.
-    mutating func beginRound() { triedCount = 0 }
+    mutating func beginRound() { triedSeedCount = 0 }
 }
 
 extension PeerAddress {

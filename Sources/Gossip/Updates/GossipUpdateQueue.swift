@@ -24,54 +24,62 @@ struct GossipUpdateQueue: Sendable {
 
     var isEmpty: Bool { items.isEmpty }
     var count: Int { items.count }
-    /// The lowest ``GossipProtocol`` number that any queued update requires, or nil if the queue is empty.
-    var minimumProtocol: UInt8? { items.lazy.map(\.protocolNumber).min() }
+    /// The lowest ``GossipProtocolVersion`` number that any queued update requires, or nil if the queue is empty.
+    var minProtocolVersion: UInt8? { items.lazy.map(\.protocolNumber).min() }
 
-    /// Queues an update, replacing older ones on the same subject.
+    /// Queues a gossip update, replacing older ones about the same member or backend override.
     ///
     /// - Parameters:
     ///   - message: The encoded message.
     ///   - priority: The update's priority.
-    ///   - subject: A hash of the update's subject.
-    ///   - variant: If nonzero, the update replaces only the same variant and variant 0.
-    ///   - number: The minimum ``GossipProtocol`` number of the recipients.
+    ///   - subjectHash: A hash that identifies the member or override.
+    ///   - variant: Distinguishes updates on one subject that must all be sent, such as suspicions from different
+    ///     members. Updates with different nonzero variants do not replace each other.
+    ///   - minProtocolVersion: The minimum gossip protocol version of the recipients.
     mutating func add(
         _ message: [UInt8],
         priority: Priority,
-        subject: UInt64,
+        subjectHash: UInt64,
         variant: UInt64 = 0,
-        for number: UInt8 = GossipProtocol.first
+        minProtocolVersion: UInt8 = GossipProtocolVersion.first
     ) {
         items.removeAll {
-            $0.priority == priority && $0.subject == subject
+            $0.priority == priority && $0.subject == subjectHash
                 && (variant == 0 || $0.variant == variant || $0.variant == 0)
         }
         if items.count >= Self.capacity, let evictionCandidate = evictionCandidate() {
             items.remove(at: evictionCandidate)
         }
         items.append(
-            Item(priority: priority, subject: subject, variant: variant, message: message, protocolNumber: number)
+            Item(
+                priority: priority,
+                subject: subjectHash,
+                variant: variant,
+                message: message,
+                protocolNumber: minProtocolVersion
+            )
         )
     }
 
-    /// Writes the updates that protocol `number` supports into at most `room` bytes, and drops those sent `limit`
-    /// times.
-    mutating func fill(
-        _ writer: inout PayloadWriter,
-        limit: Int,
-        room: Int = .max,
-        for number: UInt8 = GossipProtocol.first
+    /// Writes the queued updates that protocol version `peerProtocolVersion` supports, using at most `maxBytes` bytes.
+    ///
+    /// An update is removed from the queue once it has been sent `retransmitLimit` times.
+    mutating func writeUpdates(
+        to writer: inout PayloadWriter,
+        retransmitLimit: Int,
+        maxBytes: Int = .max,
+        peerProtocolVersion: UInt8 = GossipProtocolVersion.first
     ) {
         guard !items.isEmpty else { return }
-        let last = writer.bytes.count + min(room, writer.writableBytes)
+        let last = writer.bytes.count + min(maxBytes, writer.writableBytes)
         var isSpent = false
-        for index in indicesInSendOrder() where items[index].protocolNumber <= number {
+        for index in indicesInSendOrder() where items[index].protocolNumber <= peerProtocolVersion {
             guard writer.bytes.count + items[index].message.count <= last else { continue }
             guard writer.append(message: items[index].message) else { continue }
             items[index].transmitCount += 1
-            if items[index].transmitCount >= limit { isSpent = true }
+            if items[index].transmitCount >= retransmitLimit { isSpent = true }
         }
-        if isSpent { items.removeAll { $0.transmitCount >= limit } }
+        if isSpent { items.removeAll { $0.transmitCount >= retransmitLimit } }
     }
 
     /// The indices ordered by priority, then fewest transmissions, then newest first.

@@ -4,20 +4,22 @@ package import Base
 package struct IPNetwork: Hashable, Sendable, BitwiseCopyable {
     /// The network's first address.
     package let address: IPAddress
-    /// The prefix length in IPv6 form: 0 to 128.
-    package let prefix: Int
+    /// The prefix length in bits, 0 to 128.
+    ///
+    /// IPv4 networks are stored as IPv4-mapped IPv6 networks, so their prefix length is 96 greater.
+    package let prefixLength: Int
 
     /// Creates the network that contains an address.
     ///
     /// - Parameters:
     ///   - address: Any address in the network.
-    ///   - prefix: The prefix length: 0 to 32 for IPv4, 0 to 128 for IPv6.
-    package init(_ address: IPAddress, prefix: Int) {
-        let whole = address.isIPv4 ? prefix + 96 : prefix
-        self.prefix = min(128, max(0, whole))
+    ///   - prefixLength: The prefix length: 0 to 32 for IPv4, 0 to 128 for IPv6.
+    package init(_ address: IPAddress, prefixLength: Int) {
+        let whole = address.isIPv4 ? prefixLength + 96 : prefixLength
+        self.prefixLength = min(128, max(0, whole))
         self.address = IPAddress(
-            high: address.high & Self.mask(self.prefix),
-            low: address.low & Self.mask(self.prefix - 64)
+            high: address.high & Self.mask(prefixBits: self.prefixLength),
+            low: address.low & Self.mask(prefixBits: self.prefixLength - 64)
         )
     }
 
@@ -27,17 +29,20 @@ package struct IPNetwork: Hashable, Sendable, BitwiseCopyable {
         guard let address = IPAddress(parts[0]) else { return nil }
         let bits = address.isIPv4 ? 32 : 128
         guard let prefix = parts.count == 1 ? bits : UInt8(parts[1]).map(Int.init), prefix <= bits else { return nil }
-        self.init(address, prefix: prefix)
+        self.init(address, prefixLength: prefix)
     }
 
     /// The CIDR notation, or just the address for a single-address network.
     package var text: String {
-        prefix == 128 ? address.text : "\(address.text)/\(address.isIPv4 ? prefix - 96 : prefix)"
+        prefixLength == 128 ? address.text : "\(address.text)/\(address.isIPv4 ? prefixLength - 96 : prefixLength)"
     }
 
     /// The network's last address.
     package var lastAddress: IPAddress {
-        IPAddress(high: address.high | ~Self.mask(prefix), low: address.low | ~Self.mask(prefix - 64))
+        IPAddress(
+            high: address.high | ~Self.mask(prefixBits: prefixLength),
+            low: address.low | ~Self.mask(prefixBits: prefixLength - 64)
+        )
     }
 
     /// Whether the network contains an address.
@@ -45,14 +50,15 @@ package struct IPNetwork: Hashable, Sendable, BitwiseCopyable {
     /// An IPv6 network never contains an IPv4 address.
     @inline(__always)
     package func contains(_ other: IPAddress) -> Bool {
-        (address.high ^ other.high) & Self.mask(prefix) == 0 && (address.low ^ other.low) & Self.mask(prefix - 64) == 0
-            && (prefix >= 96 || !other.isIPv4)
+        (address.high ^ other.high) & Self.mask(prefixBits: prefixLength) == 0
+            && (address.low ^ other.low) & Self.mask(prefixBits: prefixLength - 64) == 0
+            && (prefixLength >= 96 || !other.isIPv4)
     }
 
-    /// A 64-bit mask with the top `bits` bits set, clamped to 0...64.
+    /// A 64-bit mask with the top `prefixBits` bits set, clamped to 0...64.
     @inline(__always)
-    private static func mask(_ bits: Int) -> UInt64 {
-        bits <= 0 ? 0 : bits >= 64 ? .max : ~0 << UInt64(64 - bits)
+    private static func mask(prefixBits: Int) -> UInt64 {
+        prefixBits <= 0 ? 0 : prefixBits >= 64 ? .max : ~0 << UInt64(64 - prefixBits)
     }
 }
 

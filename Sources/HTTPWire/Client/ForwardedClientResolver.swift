@@ -1,8 +1,6 @@
 /// Determines the real client from the forwarding headers of trusted proxies.
 package enum ForwardedClientResolver {
-    /// The maximum number of proxy hops to follow in forwarding headers.
-    ///
-    /// Real proxy chains are over ten times shorter.
+    /// The maximum number of proxy hops to follow in forwarding headers, far more than any real proxy chain has.
     package static let maxHops = 64
 
     /// Resolves the client of the last parsed request, which came from a trusted proxy.
@@ -14,27 +12,33 @@ package enum ForwardedClientResolver {
     ///   - parser: The request's parser.
     ///   - bytes: The request's bytes.
     ///   - peer: The direct peer, and which of its headers are trusted.
-    ///   - trusted: The trusted proxies.
+    ///   - trustedProxies: The trusted proxies.
     /// - Returns: The client. Values that no trusted proxy reports are taken from `peer`.
     package static func resolveClient(
         _ parser: HeadParser,
         in bytes: UnsafeRawBufferPointer,
-        peer: RequestClient,
-        trusted: AddressSet
-    ) -> RequestClient {
-        let element = forwardedElementForClient(parser, in: bytes, trusted: trusted)
+        peer: EffectiveClientInfo,
+        trustedProxies: AddressSet
+    ) -> EffectiveClientInfo {
+        let element = forwardedElementForClient(parser, in: bytes, trustedProxies: trustedProxies)
         var client = peer
-        if let endpoint = clientEndpoint(parser, in: bytes, peer: peer, trusted: trusted, element: element) {
+        if let endpoint = clientEndpoint(
+            parser,
+            in: bytes,
+            peer: peer,
+            trustedProxies: trustedProxies,
+            forwardedElement: element
+        ) {
             client.address = endpoint.address
             client.port = endpoint.port
         }
         if let scheme = parser.firstValue(of: .xForwardedProto, in: bytes).map(firstListItem) ?? element?.scheme {
             client.isSecure = ASCII.equals(scheme, "https") || ASCII.equals(scheme, "wss")
         }
-        if peer.trustedHeaders.contains(.port),
+        if peer.trustedHeaders.contains(.xForwardedPort),
             let port = parser.firstValue(of: .xForwardedPort, in: bytes).map(firstListItem)
         {
-            client.requestedPort = UInt16(String(decoding: port, as: UTF8.self)) ?? 0
+            client.forwardedDestinationPort = UInt16(String(decoding: port, as: UTF8.self)) ?? 0
         }
         if let host = parser.firstValue(of: .xForwardedHost, in: bytes).map(firstListItem) ?? element?.host {
             client.forwardedHostPort = port(of: host) ?? (client.isSecure ? 443 : 80)
@@ -45,19 +49,19 @@ package enum ForwardedClientResolver {
     /// The port in a `host:port` string, if any.
     private static func port(of host: UnsafeRawBufferPointer) -> UInt16? {
         guard let base = host.baseAddress else { return nil }
-        let end = HostAndPort.hostEnd(base, from: 0, to: host.count)
+        let end = HostAndPortValidator.hostEnd(base, from: 0, to: host.count)
         return end < 0 ? nil : UInt16(String(decoding: host[end...].dropFirst(), as: UTF8.self))
     }
 
     /// The host and optional port from `Forwarded`; nil if missing or invalid.
-    package static func host(
+    package static func forwardedHost(
         _ parser: HeadParser,
         in bytes: UnsafeRawBufferPointer,
-        trusted: AddressSet
+        trustedProxies: AddressSet
     ) -> UnsafeRawBufferPointer? {
-        guard let host = forwardedElementForClient(parser, in: bytes, trusted: trusted)?.host,
+        guard let host = forwardedElementForClient(parser, in: bytes, trustedProxies: trustedProxies)?.host,
             let base = host.baseAddress,
-            HostAndPort.hostEnd(base, from: 0, to: host.count) > 0
+            HostAndPortValidator.hostEnd(base, from: 0, to: host.count) > 0
         else { return nil }
         return host
     }
@@ -70,17 +74,17 @@ package enum ForwardedClientResolver {
     private static func clientEndpoint(
         _ parser: HeadParser,
         in bytes: UnsafeRawBufferPointer,
-        peer: RequestClient,
-        trusted: AddressSet,
-        element: ForwardedElement?
+        peer: EffectiveClientInfo,
+        trustedProxies: AddressSet,
+        forwardedElement: ForwardedElement?
     ) -> ProxyProtocolHeader.AddressAndPort? {
-        if peer.trustedHeaders.contains(.realIP), let value = parser.firstValue(of: .xRealIP, in: bytes),
-            let endpoint = ForwardedAddress.parseEndpoint(value)
+        if peer.trustedHeaders.contains(.xRealIP), let value = parser.firstValue(of: .xRealIP, in: bytes),
+            let endpoint = ForwardedAddressParser.parseEndpoint(value)
         {
             return endpoint
         }
-        guard parser.hasHeader(.xForwardedFor) else { return element?.endpoint }
-        var walk = ProxyChainWalker(trusted: trusted)
+        guard parser.hasHeader(.xForwardedFor) else { return forwardedElement?.endpoint }
+        var walk = ProxyChainWalker(trusted: trustedProxies)
         for index in stride(from: parser.headerCount - 1, through: 0, by: -1)
         where parser.header(index).knownHeader == .xForwardedFor {
             if !walk.walkAddressList(parser.header(index).value.slice(of: bytes)) { break }
@@ -92,19 +96,20 @@ package enum ForwardedClientResolver {
     private static func forwardedElementForClient(
         _ parser: HeadParser,
         in bytes: UnsafeRawBufferPointer,
-        trusted: AddressSet
+        trustedProxies: AddressSet
     ) -> ForwardedElement? {
         let others = KnownHeaderSet(.xForwardedFor, .xForwardedProto, .xForwardedHost)
         guard !(0..<parser.headerCount).contains(where: { others.contains(parser.header($0).knownHeader) }) else {
             return nil
         }
         var found: ForwardedElement?
-        var walk = ProxyChainWalker(trusted: trusted)
+        var walk = ProxyChainWalker(trusted: trustedProxies)
         for index in stride(from: parser.headerCount - 1, through: 0, by: -1)
         where parser.header(index).knownHeader == .forwarded {
             for element in ForwardedElement.parseAll(of: parser.header(index).value.slice(of: bytes)).reversed() {
                 let shouldContinue = walk.visitHop(element.endpoint)
-                // A proxy that hides the client address may still report the scheme and host.
+                // Keep the element even without an address: a proxy that hides the client's address may still report
+                // the scheme and host.
                 found = element
                 found?.endpoint = walk.endpoint
                 if !shouldContinue { return found }
@@ -115,7 +120,7 @@ package enum ForwardedClientResolver {
 
     private static func firstListItem(_ list: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         // Each proxy appends to a forwarding header, so the first list item describes the original client.
-        ForwardedAddress.trimmed(UnsafeRawBufferPointer(rebasing: list.prefix { $0 != Octet.comma }))
+        ForwardedAddressParser.trimmed(UnsafeRawBufferPointer(rebasing: list.prefix { $0 != Octet.comma }))
     }
 
     /// Follows the addresses of proxies back to the client.
@@ -132,7 +137,8 @@ package enum ForwardedClientResolver {
             while true {
                 var start = end
                 while start > 0, value[start - 1] != Octet.comma { start -= 1 }
-                guard visitHop(ForwardedAddress.parseEndpoint(UnsafeRawBufferPointer(rebasing: value[start..<end])))
+                guard
+                    visitHop(ForwardedAddressParser.parseEndpoint(UnsafeRawBufferPointer(rebasing: value[start..<end])))
                 else {
                     return false
                 }
@@ -152,13 +158,13 @@ package enum ForwardedClientResolver {
 
 extension HeadParser {
     /// Whether the last parsed request has this header.
-    package func hasHeader(_ known: KnownHeader) -> Bool {
-        (0..<headerCount).contains { header($0).knownHeader == known }
+    package func hasHeader(_ knownHeader: KnownHeader) -> Bool {
+        (0..<headerCount).contains { header($0).knownHeader == knownHeader }
     }
 
     /// The first value of this header in the last parsed request, if any.
-    func firstValue(of known: KnownHeader, in bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
-        for index in 0..<headerCount where header(index).knownHeader == known {
+    func firstValue(of knownHeader: KnownHeader, in bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
+        for index in 0..<headerCount where header(index).knownHeader == knownHeader {
             return header(index).value.slice(of: bytes)
         }
         return nil

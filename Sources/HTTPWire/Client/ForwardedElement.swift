@@ -1,10 +1,10 @@
 /// One element of the `Forwarded` header, describing one proxy hop (RFC 7239, section 4).
 struct ForwardedElement {
-    /// The `for` parameter, if it is an IP address.
+    /// The `for` parameter of the Forwarded header: the hop's client, if it is an IP address.
     var endpoint: ProxyProtocolHeader.AddressAndPort?
-    /// The `proto` parameter.
+    /// The `proto` parameter of the Forwarded header, such as `https`.
     var scheme: UnsafeRawBufferPointer?
-    /// The `host` parameter.
+    /// The `host` parameter of the Forwarded header: the Host that the proxy received.
     var host: UnsafeRawBufferPointer?
 
     /// Parses a header value into its elements.
@@ -39,14 +39,14 @@ struct ForwardedElement {
 
     /// Stores the value of a pair `name=value`, which may be in quotes.
     private mutating func parsePair(_ pair: UnsafeRawBufferPointer) {
-        let pair = ForwardedAddress.trimmed(pair)
+        let pair = ForwardedAddressParser.trimmed(pair)
         guard let equals = pair.firstIndex(of: Octet.equals) else { return }
         let name = UnsafeRawBufferPointer(rebasing: pair[..<equals])
         var text = pair[(equals + 1)...]
         if text.count >= 2, text.first == Octet.quote, text.last == Octet.quote { text = text.dropFirst().dropLast() }
         let value = UnsafeRawBufferPointer(rebasing: text)
         if ASCII.equals(name, "for") {
-            endpoint = ForwardedAddress.parseEndpoint(value) ?? endpoint
+            endpoint = ForwardedAddressParser.parseEndpoint(value) ?? endpoint
         } else if ASCII.equals(name, "proto") {
             scheme = value
         } else if ASCII.equals(name, "host") {

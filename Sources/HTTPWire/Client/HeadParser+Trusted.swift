@@ -3,7 +3,7 @@ extension HeadParser {
     /// The headers not copied from a trusted proxy's request: hop-by-hop, regenerated, or possibly spoofed by its
     /// client.
     @inline(never)
-    func headersDroppedForTrustedProxy(_ rewrite: RequestRewrite) -> KnownHeaderSet {
+    func headersDroppedForTrustedProxy(_ rewrite: RequestHeadRewriteOptions) -> KnownHeaderSet {
         var headers = Self.hopByHopHeaders
         headers.insert(.xForwardedFor)
         headers.insert(.forwarded)
@@ -16,9 +16,13 @@ extension HeadParser {
         return headers
     }
 
-    /// Writes Forwarded with this hop appended, if the request has that header.
-    func writeForwarded(_ writer: inout ByteWriter, _ base: UnsafeRawPointer, _ rewrite: RequestRewrite) {
-        guard writeTrustedHeaderValues(of: .forwarded, &writer, base, rewrite, before: "Forwarded: ") else { return }
+    /// Copies a trusted proxy's `Forwarded` header, if there is one, and appends a `for=` element with that proxy's address.
+    func writeForwardedHeader(
+        _ writer: inout ByteWriter,
+        _ base: UnsafeRawPointer,
+        _ rewrite: RequestHeadRewriteOptions
+    ) {
+        guard writeTrustedHeaderValues(of: .forwarded, &writer, base, rewrite, prefix: "Forwarded: ") else { return }
         let isIPv6 = rewrite.peerAddress.contains(Octet.colon)
         writer.write(isIPv6 ? "for=\"[" : "for=")
         writer.write(rewrite.peerAddress)
@@ -26,11 +30,15 @@ extension HeadParser {
     }
 
     /// Writes X-Forwarded-Prefix: any prefix stripped by an earlier proxy, followed by the one this route strips.
-    func writeForwardedPrefix(_ writer: inout ByteWriter, _ base: UnsafeRawPointer, _ rewrite: RequestRewrite) {
+    func writeForwardedPrefix(
+        _ writer: inout ByteWriter,
+        _ base: UnsafeRawPointer,
+        _ rewrite: RequestHeadRewriteOptions
+    ) {
         guard let prefix = rewrite.changes?.strippedPrefix, !prefix.isEmpty else { return }
         writer.write("X-Forwarded-Prefix: ")
         if rewrite.client.trusts(.xForwardedPrefix), let index = firstIndex(of: .xForwardedPrefix) {
-            var value = results.pointee.headers[index].value
+            var value = lastParseResults.pointee.headers[index].value
             while !value.isEmpty, base[octet: value.end - 1] == Octet.slash { value.length -= 1 }
             writer.write(value, of: base)
         }
@@ -38,22 +46,22 @@ extension HeadParser {
         writer.write("\r\n")
     }
 
-    /// Writes all values of a trusted header, each followed by a comma.
+    /// Writes the values that a trusted proxy sent in a forwarding header, each followed by a comma so that one can be appended.
     ///
     /// Returns whether any were written.
     func writeTrustedHeaderValues(
-        of known: KnownHeader,
+        of header: KnownHeader,
         _ writer: inout ByteWriter,
         _ base: UnsafeRawPointer,
-        _ rewrite: RequestRewrite,
-        before: StaticString = ""
+        _ options: RequestHeadRewriteOptions,
+        prefix: StaticString = ""
     ) -> Bool {
-        guard rewrite.client.trusts(known) else { return false }
+        guard options.client.trusts(header) else { return false }
         var isFirst = true
-        for index in 0..<headerCount where results.pointee.headers[index].knownHeader == known {
-            let value = results.pointee.headers[index].value
+        for index in 0..<headerCount where lastParseResults.pointee.headers[index].knownHeader == header {
+            let value = lastParseResults.pointee.headers[index].value
             guard !value.isEmpty else { continue }
-            if isFirst { writer.write(before) }
+            if isFirst { writer.write(prefix) }
             isFirst = false
             writer.write(value, of: base)
             writer.write(", ")
@@ -61,7 +69,7 @@ extension HeadParser {
         return !isFirst
     }
 
-    private func firstIndex(of known: KnownHeader) -> Int? {
-        (0..<headerCount).first { header($0).knownHeader == known }
+    private func firstIndex(of knownHeader: KnownHeader) -> Int? {
+        (0..<headerCount).first { header($0).knownHeader == knownHeader }
     }
 }

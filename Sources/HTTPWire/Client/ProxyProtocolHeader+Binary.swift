@@ -4,8 +4,8 @@ import Base
 extension ProxyProtocolHeader {
     private static let v2FixedHeaderLength = 16
 
-    static func parseBinary(_ bytes: UnsafeRawBufferPointer) -> ParseResult {
-        guard bytes.prefix(signature.count).elementsEqual(signature.prefix(bytes.count)) else {
+    static func parseV2Binary(_ bytes: UnsafeRawBufferPointer) -> ParseResult {
+        guard bytes.prefix(v2Signature.count).elementsEqual(v2Signature.prefix(bytes.count)) else {
             return .failed(.noHeader)
         }
         if bytes.count > 12, bytes[12] != 0x20, bytes[12] != 0x21 { return .failed(.unknownKind) }
@@ -16,7 +16,9 @@ extension ProxyProtocolHeader {
         let family = bytes[13] >> 4
         if !isLocal {
             guard family <= 3, bytes[13] & 0x0F <= 2 else { return .failed(.unknownKind) }
-            guard length - v2FixedHeaderLength >= addressesLength(family) else { return .failed(.tooShort) }
+            guard length - v2FixedHeaderLength >= addressBlockLength(forFamily: family) else {
+                return .failed(.tooShort)
+            }
         }
         guard bytes.count >= length else { return .incomplete }
         guard !isLocal else { return .complete(ProxyProtocolHeader(endpoints: nil), length: length) }
@@ -25,7 +27,9 @@ extension ProxyProtocolHeader {
             endpoints: isTCP ? parseAddressPair(bytes, addressLength: family == 1 ? 4 : 16) : nil
         )
         header.parseTLVs(
-            UnsafeRawBufferPointer(rebasing: bytes[(v2FixedHeaderLength + addressesLength(family))..<length])
+            UnsafeRawBufferPointer(
+                rebasing: bytes[(v2FixedHeaderLength + addressBlockLength(forFamily: family))..<length]
+            )
         )
         return .complete(header, length: length)
     }
@@ -41,7 +45,7 @@ extension ProxyProtocolHeader {
             case 0x01: applicationProtocol = Self.printableString(value)
             case 0x02: authority = Self.parseHost(value)
             // In the SSL TLV, the lowest flag bit (PP2_CLIENT_SSL) says that the client used TLS.
-            case 0x20: if let flags = value.first { isSecure = flags & 1 != 0 }
+            case 0x20: if let flags = value.first { clientUsedTLS = flags & 1 != 0 }
             default: break
             }
             start = end
@@ -52,7 +56,7 @@ extension ProxyProtocolHeader {
     private static func parseHost(_ value: Slice<UnsafeRawBufferPointer>) -> String? {
         let name = UnsafeRawBufferPointer(rebasing: value)
         guard let base = name.baseAddress, (1...255).contains(name.count),
-            HostAndPort.hostEnd(base, from: 0, to: name.count) == name.count
+            HostAndPortValidator.hostEnd(base, from: 0, to: name.count) == name.count
         else { return nil }
         return String(decoding: name, as: UTF8.self).lowercased()
     }
@@ -64,7 +68,7 @@ extension ProxyProtocolHeader {
     }
 
     /// The size of the address block for a family: unspecified, IPv4, IPv6 or Unix.
-    private static func addressesLength(_ family: UInt8) -> Int {
+    private static func addressBlockLength(forFamily family: UInt8) -> Int {
         switch family {
         case 1: 12
         case 2: 36

@@ -6,12 +6,12 @@ import Base
 extension ProxyProtocolHeader {
     private static let maxV1LineLength = 107
 
-    static func parseLine(_ bytes: UnsafeRawBufferPointer) -> ParseResult {
+    static func parseV1Line(_ bytes: UnsafeRawBufferPointer) -> ParseResult {
         let start = Array("PROXY ".utf8)
         guard bytes.prefix(start.count).elementsEqual(start.prefix(bytes.count)) else { return .failed(.noHeader) }
         let unknown = Array("PROXY UNKNOWN".utf8)
         if bytes.count > unknown.count, bytes.prefix(unknown.count).elementsEqual(unknown),
-            !ByteClass.isToken(bytes[unknown.count])
+            !ByteClass.isTokenByte(bytes[unknown.count])
         {
             return parseUnknownProtocolLine(bytes, from: unknown.count)
         }
@@ -27,7 +27,7 @@ extension ProxyProtocolHeader {
         return .complete(header, length: end + 1)
     }
 
-    /// Ignores everything from UNKNOWN up to the first CRLF.
+    /// Parses a `PROXY UNKNOWN` line, ignoring everything up to the first CRLF.
     private static func parseUnknownProtocolLine(_ bytes: UnsafeRawBufferPointer, from start: Int) -> ParseResult {
         for end in (start + 1)..<max(start + 1, min(bytes.count, maxV1LineLength))
         where bytes[end] == Octet.lineFeed && bytes[end - 1] == Octet.carriageReturn {

@@ -15,10 +15,10 @@ extension ProxyProtocolHeader {
     /// Serializes the header for a connection that Apus originates, such as a health check.
     ///
     /// Version 1 includes the connection's `addresses`, because some servers reject UNKNOWN.
-    package static func serializeLocal(_ version: Version, addresses: AddressPair? = nil) -> [UInt8] {
+    package static func serializeLocalCommand(_ version: Version, addresses: AddressPair? = nil) -> [UInt8] {
         switch version {
         case .v1: ProxyProtocolHeader(endpoints: addresses).serialized(.v1)
-        case .v2: signature + [0x20, 0x00, 0x00, 0x00]
+        case .v2: v2Signature + [0x20, 0x00, 0x00, 0x00]
         }
     }
 
@@ -33,11 +33,11 @@ extension ProxyProtocolHeader {
     }
 
     private var v2Bytes: [UInt8] {
-        guard let endpoints else { return Self.signature + [0x21, 0x00, 0x00, 0x00] }
+        guard let endpoints else { return Self.v2Signature + [0x21, 0x00, 0x00, 0x00] }
         let isV4 = endpoints.source.address.isIPv4 && endpoints.destination.address.isIPv4
         let addresses =
-            endpoints.source.address.bytes(mapped: !isV4) + endpoints.destination.address.bytes(mapped: !isV4)
+            endpoints.source.address.bytes(asIPv6: !isV4) + endpoints.destination.address.bytes(asIPv6: !isV4)
             + [endpoints.source.port, endpoints.destination.port].flatMap { [UInt8($0 >> 8), UInt8($0 & 0xFF)] }
-        return Self.signature + [0x21, isV4 ? 0x11 : 0x21, 0x00, UInt8(addresses.count)] + addresses
+        return Self.v2Signature + [0x21, isV4 ? 0x11 : 0x21, 0x00, UInt8(addresses.count)] + addresses
     }
 }

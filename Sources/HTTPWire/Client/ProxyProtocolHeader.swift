@@ -36,7 +36,7 @@ package struct ProxyProtocolHeader: Equatable, Sendable {
     /// Nil for LOCAL, UNKNOWN, UNSPEC, Unix socket and datagram clients. The socket's own addresses apply then.
     package var endpoints: AddressPair?
     /// Whether the client used TLS to the load balancer (PP2_TYPE_SSL); nil if absent.
-    package var isSecure: Bool?
+    package var clientUsedTLS: Bool?
     /// The requested host, lowercase and without a port (PP2_TYPE_AUTHORITY); nil if absent.
     package var authority: String?
     /// The protocol negotiated with the client (PP2_TYPE_ALPN); nil if absent.
@@ -54,7 +54,7 @@ package struct ProxyProtocolHeader: Equatable, Sendable {
         case malformedLine
         /// The version, command, family or protocol is unknown.
         case unknownKind
-        /// The length is too small for the family's addresses.
+        /// The PROXY v2 length field is too small for the addresses of the declared address family.
         case tooShort
         /// The version 1 line exceeds the maximum length.
         case tooLong
@@ -71,15 +71,15 @@ package struct ProxyProtocolHeader: Equatable, Sendable {
         case failed(ParseError)
     }
 
-    /// The maximum header size, bounded by version 2's length field.
+    /// The maximum size of a PROXY header in bytes, bounded by version 2's 16-bit length field.
     package static let maxLength = 16 + 65_535
 
     /// Reads a header at the start of `bytes`; call it again with the same bytes and more after `.incomplete`.
     package static func parse(_ bytes: UnsafeRawBufferPointer) -> ParseResult {
         guard let first = bytes.first else { return .incomplete }
-        return first == signature[0] ? parseBinary(bytes) : parseLine(bytes)
+        return first == v2Signature[0] ? parseV2Binary(bytes) : parseV1Line(bytes)
     }
 
     /// The version 2 signature, which no other protocol starts with.
-    static let signature: [UInt8] = [0x0D, 0x0A, 0x0D, 0x0A, 0x00, 0x0D, 0x0A, 0x51, 0x55, 0x49, 0x54, 0x0A]
+    static let v2Signature: [UInt8] = [0x0D, 0x0A, 0x0D, 0x0A, 0x00, 0x0D, 0x0A, 0x51, 0x55, 0x49, 0x54, 0x0A]
 }

@@ -4,7 +4,7 @@ package enum CookieEdit {
     case none
     /// Removes the named cookie, which belongs to the proxy.
     case remove(UnsafeRawBufferPointer)
-    /// Strips a leading sticky session tag from the named cookie's value.
+    /// Strips the prefix that identifies the sticky session's backend from the named cookie's value.
     case untag(UnsafeRawBufferPointer)
 
     var name: UnsafeRawBufferPointer {
@@ -27,9 +27,9 @@ extension HeadParser {
         removing internalCookie: UnsafeRawBufferPointer
     ) {
         let head = UnsafeRawBufferPointer(start: base, count: headLength)
-        for index in 0..<headerCount where results.pointee.headers[index].knownHeader == .cookie {
-            guard !isNamedByConnection(index, base) else { continue }
-            let header = results.pointee.headers[index]
+        for index in 0..<headerCount where lastParseResults.pointee.headers[index].knownHeader == .cookie {
+            guard !isListedInConnectionHeader(index, base) else { continue }
+            let header = lastParseResults.pointee.headers[index]
             var cookies = CookiePairs(header.value.slice(of: head))
             var isEmpty = true
             while let pair = cookies.next() {
@@ -45,7 +45,7 @@ extension HeadParser {
                 isEmpty = false
                 if isMatch, case .untag = edit {
                     writer.write(pair.nameAndSeparator)
-                    StickyCookieTag.withoutTag(pair.value) { writer.write($0) }
+                    StickyCookieBackendTag.withUntaggedCookieValue(pair.value) { writer.write($0) }
                 } else {
                     writer.write(pair.text)
                 }

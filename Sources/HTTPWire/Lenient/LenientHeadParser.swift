@@ -11,8 +11,8 @@ struct LenientHeadParser {
         case failed(HeadParseError)
     }
 
-    /// The maximum number of Connection options kept.
-    private static let maxConnectionOptions = HeaderSummary.maxConnectionOptions
+    /// The maximum number of Connection header options that the repaired head keeps.
+    private static let maxConnectionOptions = FramingHeaderSummary.maxConnectionOptions
 
     /// The repaired head; valid after `.complete`.
     private(set) var repairedHead: [UInt8] = []
@@ -29,7 +29,7 @@ struct LenientHeadParser {
         if lines.skipEmptyLines() { isFramingUnambiguous = false }
         guard let firstLine = lines.next(allowsFolding: false) else {
             let begun = available[lines.position...]
-            return StatusLine.mayBegin(with: begun) ? incomplete : .failed(.malformedStatusLine)
+            return StatusLine.isValidPrefix(begun) ? incomplete : .failed(.malformedStatusLine)
         }
         guard let status = StatusLine(firstLine) else { return .failed(.malformedStatusLine) }
         var headerCount = 0
@@ -41,8 +41,8 @@ struct LenientHeadParser {
             }
             headerCount += 1
             guard headerCount <= limits.headerCount else { return .failed(.tooManyHeaders) }
-            if let header = LenientHeader(line) {
-                guard add(header, of: line) else { return .failed(.transferCodingUnsupported) }
+            if let header = LenientlyParsedHeader(line) {
+                guard add(header, rawLine: line) else { return .failed(.transferCodingUnsupported) }
             } else {
                 isFramingUnambiguous = false
             }
@@ -53,18 +53,18 @@ struct LenientHeadParser {
     /// Adds a header.
     ///
     /// Returns false for an unsupported transfer coding.
-    private mutating func add(_ header: LenientHeader, of line: UnsafeRawBufferPointer) -> Bool {
+    private mutating func add(_ header: LenientlyParsedHeader, rawLine: UnsafeRawBufferPointer) -> Bool {
         switch KnownHeader(header.name) {
         case .contentLength:
-            if !header.isStrictlyValid(line) { isFramingUnambiguous = false }
+            if !header.isStrictlyValid(rawLine) { isFramingUnambiguous = false }
             header.write(to: &contentLengthLines)
         case .transferEncoding:
-            if isChunked || !header.isStrictlyValid(line) || !ASCII.equals(header.value, "chunked") {
+            if isChunked || !header.isStrictlyValid(rawLine) || !ASCII.equals(header.value, "chunked") {
                 isFramingUnambiguous = false
             }
             return addTransferCodings(header.value)
         case .connection:
-            let options = Self.members(of: header.value).filter { $0.allSatisfy(ByteClass.isToken) }
+            let options = Self.commaSeparatedItems(of: header.value).filter { $0.allSatisfy(ByteClass.isTokenByte) }
             repairedHead +=
                 Array("Connection: ".utf8)
                 + options.prefix(Self.maxConnectionOptions).joined(separator: Array(", ".utf8))
@@ -75,10 +75,13 @@ struct LenientHeadParser {
         return true
     }
 
-    /// Ignores `identity` (RFC 2616, section 3.6) and treats repeated `chunked` as one.
+    /// Records the codings of a Transfer-Encoding value, ignoring `identity` (RFC 2616, section 3.6) and repeats of
+    /// `chunked`.
     private mutating func addTransferCodings(_ value: UnsafeRawBufferPointer) -> Bool {
-        for member in Self.members(of: value) {
-            let name = LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: member.prefix { $0 != Octet.semicolon }))
+        for member in Self.commaSeparatedItems(of: value) {
+            let name = LenientlyParsedHeader.trimmed(
+                UnsafeRawBufferPointer(rebasing: member.prefix { $0 != Octet.semicolon })
+            )
             if ASCII.equals(name, "chunked") {
                 isChunked = true
             } else {
@@ -89,8 +92,8 @@ struct LenientHeadParser {
     }
 
     /// The non-empty members of a comma-separated list.
-    private static func members(of list: UnsafeRawBufferPointer) -> [UnsafeRawBufferPointer] {
-        list.split(separator: Octet.comma).map { LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: $0)) }
+    private static func commaSeparatedItems(of list: UnsafeRawBufferPointer) -> [UnsafeRawBufferPointer] {
+        list.split(separator: Octet.comma).map { LenientlyParsedHeader.trimmed(UnsafeRawBufferPointer(rebasing: $0)) }
             .filter { !$0.isEmpty }
     }
 
@@ -98,7 +101,7 @@ struct LenientHeadParser {
         if isChunked, status.isHTTP10 || !contentLengthLines.isEmpty { isFramingUnambiguous = false }
         var head = Array((status.isHTTP10 && !isChunked ? "HTTP/1.0 " : "HTTP/1.1 ").utf8) + status.code
         head.append(Octet.space)
-        LenientHeader.writeSanitized(status.reason, to: &head)
+        LenientlyParsedHeader.writeSanitized(status.reason, to: &head)
         head += [Octet.carriageReturn, Octet.lineFeed]
         head += repairedHead
         head += isChunked ? Array("Transfer-Encoding: chunked\r\n".utf8) : contentLengthLines
@@ -118,7 +121,7 @@ private struct StatusLine {
 
     /// Parses `HTTP/` DIGIT `.` DIGIT, whitespace, a three-digit status and an optional reason; nil if malformed.
     init?(_ line: UnsafeRawBufferPointer) {
-        guard line.count >= 12, Self.mayBegin(with: line[...]), ByteClass.isDigit(line[5]), line[6] == Octet.dot,
+        guard line.count >= 12, Self.isValidPrefix(line[...]), ByteClass.isDigit(line[5]), line[6] == Octet.dot,
             ByteClass.isDigit(line[7]), ByteClass.isSpaceOrTab(line[8])
         else { return nil }
         let rest = UnsafeRawBufferPointer(rebasing: line[8...].drop(while: ByteClass.isSpaceOrTab))
@@ -131,7 +134,7 @@ private struct StatusLine {
     }
 
     /// Whether the bytes are a valid prefix of a status line or of an empty line before it.
-    static func mayBegin(with bytes: Slice<UnsafeRawBufferPointer>) -> Bool {
+    static func isValidPrefix(_ bytes: Slice<UnsafeRawBufferPointer>) -> Bool {
         if bytes.count == 1, bytes.first == Octet.carriageReturn { return true }
         return zip(bytes, UnsafeRawBufferPointer(versionPrefix)).allSatisfy(==)
     }
@@ -140,8 +143,8 @@ private struct StatusLine {
 extension HeadParser {
     /// Leniently parses a response head that `parseResponse` rejected, as nginx and HAProxy would.
     ///
-    /// - Returns: The result, with the head's length in `bytes`. On `.complete`, also the repaired head, to which the
-    ///   ranges of `response` and the headers refer.
+    /// - Returns: The parse result, with the original head's length. On `.complete`, also the repaired head, which the
+    ///   ranges in `response` and the parsed headers refer to.
     package func parseLenientResponse(
         _ bytes: UnsafeRawBufferPointer,
         limits: HeadLimits,
@@ -153,14 +156,19 @@ extension HeadParser {
         case .failed(let error): return (.failed(error), [])
         case .complete(let length):
             let text = lenient.repairedHead
-            let room = HeadLimits(headerSize: text.count + 1, headerCount: limits.headerCount + 2)
-            let outcome = text.withUnsafeBytes { parseResponse($0, limits: room, requestMethod: requestMethod) }
+            let relaxedLimits = HeadLimits(headerSize: text.count + 1, headerCount: limits.headerCount + 2)
+            let outcome = text.withUnsafeBytes {
+                parseResponse($0, limits: relaxedLimits, requestMethod: requestMethod)
+            }
             if case .failed(let error) = outcome { return (.failed(error), []) }
             return (.complete(length: length), text)
         }
     }
 
-    /// Parses a response head strictly, then leniently, for callers that only need `response`.
+    /// Parses a response head strictly and, if that fails, leniently.
+    ///
+    /// The repaired head is discarded, so callers may use the parsed status and framing but not the headers' byte
+    /// ranges.
     package func parseResponseWithFallback(
         _ bytes: UnsafeRawBufferPointer,
         limits: HeadLimits,

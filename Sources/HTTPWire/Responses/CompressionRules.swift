@@ -1,11 +1,11 @@
 /// Decides which responses to compress and adjusts their headers.
 package struct CompressionRules: Sendable {
-    /// How to handle a response.
+    /// What compression does with a response's head and body.
     package enum Action {
         case passThrough
-        /// Replace the head and leave the body unchanged.
+        /// Send this response head instead of the original, without compressing the body.
         case replaceHead([UInt8])
-        /// Replace the head, compress the body and send it chunked.
+        /// Send this response head instead of the original, followed by the compressed body with chunked encoding.
         case encode([UInt8])
     }
 
@@ -41,12 +41,12 @@ package struct CompressionRules: Sendable {
     ///   - cachedETags: The request's If-None-Match value.
     /// - Returns: The action to take, with the new head.
     package func action(
-        on head: UnsafeRawBufferPointer,
+        forResponseHead head: UnsafeRawBufferPointer,
         coding: ContentCoding?,
         hasBody: Bool,
         cachedETags: @autoclosure () -> [UInt8]
     ) -> Action {
-        // The status follows `HTTP/1.1 `.
+        // The three-digit status code follows the nine bytes of `HTTP/1.1 `.
         let status = head.dropFirst(9).prefix(3)
         if status.elementsEqual("304".utf8) { return self.notModifiedAction(head, cachedETags: cachedETags()) }
         // Never compress a 206, whose byte ranges refer to the uncompressed representation, or a 204, which has no
@@ -54,26 +54,31 @@ package struct CompressionRules: Sendable {
         guard !status.elementsEqual("206".utf8), !status.elementsEqual("204".utf8) else { return .passThrough }
         let headers = CompressionHeaders(head)
         guard !headers.forbidsTransform, headers.contentLength.map({ $0 >= self.minSize }) ?? true,
-            let type = headers.contentType, self.isCompressible(type)
+            let type = headers.contentType, self.isCompressible(contentType: type)
         else { return .passThrough }
-        if let coding { return .encode(headers.compressedHead(in: coding, of: head, hasBody: hasBody)) }
-        // Other clients get this response compressed, so caches need Vary.
+        if let coding {
+            return .encode(headers.compressedResponseHead(coding: coding, originalHead: head, hasBody: hasBody))
+        }
+        // This response stays uncompressed, but other clients may get it compressed, so caches need a Vary header.
         return headers.variesByAcceptEncoding ? .passThrough : .replaceHead(headers.addingVary(head))
     }
 
     /// Whether a body of this media type and size is compressed for clients that accept it.
     package func applies(to mediaType: [UInt8], size: Int) -> Bool {
-        size >= self.minSize && mediaType.withUnsafeBytes { self.isCompressible($0) }
+        size >= self.minSize && mediaType.withUnsafeBytes { self.isCompressible(contentType: $0) }
     }
 
     /// Whether a media type is configured for compression, ignoring its parameters.
-    func isCompressible(_ value: UnsafeRawBufferPointer) -> Bool {
-        let type = LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: value.prefix { $0 != Octet.semicolon }))
+    func isCompressible(contentType value: UnsafeRawBufferPointer) -> Bool {
+        let type = LenientlyParsedHeader.trimmed(
+            UnsafeRawBufferPointer(rebasing: value.prefix { $0 != Octet.semicolon })
+        )
         func has(_ text: [UInt8], at offset: Int) -> Bool {
             let part = UnsafeRawBufferPointer(rebasing: type[offset..<(offset + text.count)])
             return text.withUnsafeBytes { ASCII.equals(part, lowercase: $0) }
         }
-        // gRPC compresses individual messages, and its clients do not decode a Content-Encoding.
+        // Never compress gRPC responses: gRPC compresses individual messages, and its clients do not decode a
+        // Content-Encoding.
         let withoutSuffix = UnsafeRawBufferPointer(rebasing: type.prefix { $0 != UInt8(ascii: "+") })
         guard !ASCII.equals(withoutSuffix, "application/grpc") else { return false }
         return self.mediaTypePatterns.contains { start, end in
@@ -83,7 +88,7 @@ package struct CompressionRules: Sendable {
     }
 
     /// Whether a trailer line holds a digest of the body, which compression invalidates.
-    package static func isDigest(trailer line: UnsafeRawBufferPointer) -> Bool {
+    package static func isBodyDigestTrailer(_ line: UnsafeRawBufferPointer) -> Bool {
         let name = UnsafeRawBufferPointer(rebasing: line.prefix { $0 != UInt8(ascii: ":") })
         let digests: [StaticString] = ["content-digest", "content-md5", "digest", "repr-digest"]
         return digests.contains { ASCII.equals(name, $0) }
@@ -94,7 +99,7 @@ package struct CompressionRules: Sendable {
     /// Its ETag must match the client's cached copy, which has a different ETag if it was compressed.
     private func notModifiedAction(_ head: UnsafeRawBufferPointer, cachedETags: [UInt8]) -> Action {
         guard let line = HeaderLines(head).first(where: { $0.isNamed("etag") }), line.value.first == Octet.quote,
-            let tag = CompressedETag.cachedVariant(line.value, among: cachedETags)
+            let tag = CompressedETag.compressedVariant(of: line.value, inIfNoneMatch: cachedETags)
         else { return .passThrough }
         return .replaceHead(
             head[..<line.range.lowerBound] + Array("ETag: ".utf8) + tag + head[(line.range.upperBound - 2)...]
@@ -127,9 +132,11 @@ private struct CompressionHeaders {
                 self.droppedLineRanges.append(line.range)
             case UInt8(ascii: "v") where line.isNamed("vary"):
                 self.variesByAcceptEncoding =
-                    self.variesByAcceptEncoding || Self.list(line.value, has: ["accept-encoding", "*"])
+                    self.variesByAcceptEncoding
+                    || Self.commaSeparatedList(line.value, containsAnyOf: ["accept-encoding", "*"])
             case UInt8(ascii: "t") where line.isNamed("transfer-encoding"): self.isChunked = true
-            // Compression would invalidate a digest of the body, and an announced trailer may be a checksum.
+            // Do not compress a response with a digest header, which would no longer match the body, or with a Trailer
+            // header, which may announce such a digest.
             case UInt8(ascii: "t") where line.isNamed("trailer"), UInt8(ascii: "d") where line.isNamed("digest"),
                 UInt8(ascii: "r") where line.isNamed("repr-digest"):
                 self.forbidsTransform = true
@@ -151,20 +158,23 @@ private struct CompressionHeaders {
                 self.droppedLineRanges.append(line.range)
             }
         } else if line.isNamed("cache-control") {
-            if Self.list(line.value, has: ["no-transform"]) { self.forbidsTransform = true }
+            if Self.commaSeparatedList(line.value, containsAnyOf: ["no-transform"]) { self.forbidsTransform = true }
         } else if line.isNamed("content-md5") || line.isNamed("content-digest") || line.isNamed("content-range") {
             self.forbidsTransform = true
         }
     }
 
-    private static func list(_ value: UnsafeRawBufferPointer, has names: [StaticString]) -> Bool {
+    private static func commaSeparatedList(_ value: UnsafeRawBufferPointer, containsAnyOf names: [StaticString]) -> Bool
+    {
         QualityValueList(value).contains { member in names.contains { ASCII.equals(member.name, $0) } }
     }
 
     /// Returns the head of the compressed response.
-    func compressedHead(in coding: ContentCoding, of head: UnsafeRawBufferPointer, hasBody: Bool) -> [UInt8] {
+    func compressedResponseHead(coding: ContentCoding, originalHead head: UnsafeRawBufferPointer, hasBody: Bool)
+        -> [UInt8]
+    {
         var output: [UInt8] = []
-        output.reserveCapacity(head.count + Self.maxHeadGrowth)
+        output.reserveCapacity(head.count + Self.maxAddedHeadBytes)
         var copied = 0
         for range in self.droppedLineRanges {
             output += UnsafeRawBufferPointer(rebasing: head[copied..<range.lowerBound])
@@ -173,7 +183,11 @@ private struct CompressionHeaders {
         if let tag = self.etag {
             // A weak ETag needs no suffix: it is valid for both the compressed and the uncompressed response.
             output += UnsafeRawBufferPointer("ETag: ")
-            if tag.first == Octet.quote { output += CompressedETag.make(of: tag, in: coding) } else { output += tag }
+            if tag.first == Octet.quote {
+                output += CompressedETag.make(from: tag, coding: coding)
+            } else {
+                output += tag
+            }
             output += UnsafeRawBufferPointer("\r\n")
         }
         output += UnsafeRawBufferPointer(rebasing: head[copied..<(head.count - 2)])
@@ -181,25 +195,25 @@ private struct CompressionHeaders {
         output += UnsafeRawBufferPointer(coding.name)
         output += UnsafeRawBufferPointer("\r\n")
         if hasBody, !self.isChunked { output += UnsafeRawBufferPointer("Transfer-Encoding: chunked\r\n") }
-        self.finishHead(&output)
+        self.appendVaryAndEmptyLine(to: &output)
         return output
     }
 
     /// Returns the head with `Vary: Accept-Encoding` added.
     func addingVary(_ head: UnsafeRawBufferPointer) -> [UInt8] {
         var output: [UInt8] = []
-        output.reserveCapacity(head.count + Self.maxHeadGrowth)
+        output.reserveCapacity(head.count + Self.maxAddedHeadBytes)
         output += UnsafeRawBufferPointer(rebasing: head[..<(head.count - 2)])
-        self.finishHead(&output)
+        self.appendVaryAndEmptyLine(to: &output)
         return output
     }
 
     /// Appends Vary if needed, then the final empty line.
-    private func finishHead(_ output: inout [UInt8]) {
+    private func appendVaryAndEmptyLine(to output: inout [UInt8]) {
         if !self.variesByAcceptEncoding { output += UnsafeRawBufferPointer("Vary: Accept-Encoding\r\n") }
         output += UnsafeRawBufferPointer("\r\n")
     }
 
-    /// The maximum number of bytes added to a head.
-    private static let maxHeadGrowth = 100
+    /// The maximum number of bytes that compression headers add to a response head.
+    private static let maxAddedHeadBytes = 100
 }

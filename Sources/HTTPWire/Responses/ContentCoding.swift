@@ -21,21 +21,21 @@ package enum ContentCoding: UInt8, Sendable, CaseIterable {
     ///   - accept: The Accept-Encoding value; empty means no compression.
     ///   - codings: The available codings, in order of preference.
     /// - Returns: Nil if none is acceptable or the client prefers `identity`.
-    package static func preferred(by accept: UnsafeRawBufferPointer, among codings: [Self]) -> Self? {
+    package static func negotiate(acceptEncoding accept: UnsafeRawBufferPointer, among codings: [Self]) -> Self? {
         guard !accept.isEmpty else { return nil }
         var best: (coding: Self, quality: Int)?
         for coding in codings {
-            let quality = coding.quality(in: accept)
+            let quality = coding.quality(inAcceptEncoding: accept)
             if quality > best?.quality ?? 0 { best = (coding, quality) }
         }
         return best?.coding
     }
 
     /// The client's q-value for this coding, or 0 if it prefers `identity`.
-    private func quality(in accept: UnsafeRawBufferPointer) -> Int {
+    private func quality(inAcceptEncoding headerValue: UnsafeRawBufferPointer) -> Int {
         var named: Int?
         var (others, plain) = (0, 0)
-        for member in QualityValueList(accept) {
+        for member in QualityValueList(headerValue) {
             if self.isNamed(member.name) {
                 named = max(named ?? 0, member.quality)
             } else if ASCII.equals(member.name, "*") {

@@ -4,7 +4,7 @@ package struct HeaderLines: Sequence, IteratorProtocol {
         /// The line's range in the head, including CRLF.
         package let range: Range<Int>
         package let name: UnsafeRawBufferPointer
-        /// The value, without the whitespace around it.
+        /// The header value, without surrounding whitespace.
         package let value: UnsafeRawBufferPointer
 
         /// Compares the header name with a lowercase name, ignoring case.
@@ -17,12 +17,15 @@ package struct HeaderLines: Sequence, IteratorProtocol {
     /// Creates an iterator over `head`, skipping its start line.
     package init(_ head: UnsafeRawBufferPointer) {
         self.head = head
-        self.position = Swift.min(HeaderSyntax.firstIndex(Octet.lineFeed, in: head, from: 0) + 1, head.count)
+        self.position = Swift.min(
+            HeaderSyntax.firstIndex(ofControlByte: Octet.lineFeed, in: head, from: 0) + 1,
+            head.count
+        )
     }
 
     /// Returns the next header, or nil at the empty line.
     package mutating func next() -> Line? {
-        let end = HeaderSyntax.firstIndex(Octet.lineFeed, in: self.head, from: self.position)
+        let end = HeaderSyntax.firstIndex(ofControlByte: Octet.lineFeed, in: self.head, from: self.position)
         guard end < self.head.count else { return nil }
         let line = self.head[self.position..<end]
         guard let colon = line.firstIndex(of: Octet.colon) else { return nil }
@@ -31,7 +34,7 @@ package struct HeaderLines: Sequence, IteratorProtocol {
         return Line(
             range: range,
             name: UnsafeRawBufferPointer(rebasing: line[..<colon]),
-            value: LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: line[(colon + 1)...]))
+            value: LenientlyParsedHeader.trimmed(UnsafeRawBufferPointer(rebasing: line[(colon + 1)...]))
         )
     }
 

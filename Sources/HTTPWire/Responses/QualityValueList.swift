@@ -7,38 +7,38 @@ struct QualityValueList: Sequence, IteratorProtocol {
         let quality: Int
     }
 
-    private var rest: UnsafeRawBufferPointer
+    private var unparsedBytes: UnsafeRawBufferPointer
 
-    init(_ list: UnsafeRawBufferPointer) { self.rest = list }
+    init(_ list: UnsafeRawBufferPointer) { self.unparsedBytes = list }
 
     mutating func next() -> Member? {
-        while !self.rest.isEmpty {
-            let member = UnsafeRawBufferPointer(rebasing: self.rest[..<self.memberEnd])
-            self.rest = UnsafeRawBufferPointer(rebasing: self.rest.dropFirst(member.count + 1))
+        while !self.unparsedBytes.isEmpty {
+            let member = UnsafeRawBufferPointer(rebasing: self.unparsedBytes[..<self.currentItemEnd])
+            self.unparsedBytes = UnsafeRawBufferPointer(rebasing: self.unparsedBytes.dropFirst(member.count + 1))
             let parts = member.split(separator: Octet.semicolon, omittingEmptySubsequences: false)
-            let name = LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: parts[0]))
+            let name = LenientlyParsedHeader.trimmed(UnsafeRawBufferPointer(rebasing: parts[0]))
             guard !name.isEmpty else { continue }
-            let qualities = parts.dropFirst().compactMap { Self.quality(UnsafeRawBufferPointer(rebasing: $0)) }
+            let qualities = parts.dropFirst().compactMap { Self.parseQValue(UnsafeRawBufferPointer(rebasing: $0)) }
             return Member(name: name, quality: qualities.first ?? 1_000)
         }
         return nil
     }
 
     /// The offset of the first unquoted comma, or the end of the list.
-    private var memberEnd: Int {
+    private var currentItemEnd: Int {
         var isQuoted = false
-        for (index, byte) in self.rest.enumerated() {
+        for (index, byte) in self.unparsedBytes.enumerated() {
             if byte == Octet.quote { isQuoted.toggle() }
             if byte == Octet.comma, !isQuoted { return index }
         }
-        return self.rest.count
+        return self.unparsedBytes.count
     }
 
     /// Parses a `q` parameter.
     ///
     /// Returns 0 if it is malformed and nil for any other parameter.
-    private static func quality(_ parameter: UnsafeRawBufferPointer) -> Int? {
-        let text = LenientHeader.trimmed(parameter)
+    private static func parseQValue(_ parameter: UnsafeRawBufferPointer) -> Int? {
+        let text = LenientlyParsedHeader.trimmed(parameter)
         guard text.count >= 2, ASCII.lowercased(text[0]) == UInt8(ascii: "q"), text[1] == Octet.equals else {
             return nil
         }

@@ -2,12 +2,13 @@
 ///
 /// Applies to Location, Content-Location, Refresh, and cookie domains and paths.
 package struct ResponseURLRewrite: Sendable {
-    /// The URIs to rewrite automatically, in addition to the configured replacements.
+    /// Which URLs in a backend's response headers are rewritten automatically, in addition to the configured
+    /// replacements.
     package enum Scope: Sendable {
         case nothing
-        /// URIs that contain the backend's internal host name, which clients cannot use.
+        /// Rewrites only URLs that contain the backend's internal host name, which clients cannot use.
         case hosts
-        /// All URIs, including relative ones.
+        /// Rewrites all URIs in response headers, including relative ones.
         case all
     }
 
@@ -19,14 +20,14 @@ package struct ResponseURLRewrite: Sendable {
     /// Describes how the request was rewritten on its way to the backend.
     package struct RequestContext {
         /// The route's request rewrites, if any.
-        package var changes: RequestChanges?
+        package var changes: UpstreamRequestChanges?
         /// The requested host and port; empty if unknown.
-        package var host: [UInt8] = []
+        package var requestedHost: [UInt8] = []
         /// Whether the client uses TLS.
-        package var isSecure = false
-        package var isBackendSecure = false
+        package var clientUsesTLS = false
+        package var backendUsesTLS = false
         /// The port the client connected to; nil if unknown.
-        package var port: Int?
+        package var listenerPort: Int?
         /// The backend's port, if it has one.
         package var backendPort: Int?
 
@@ -67,7 +68,7 @@ package struct ResponseURLRewrite: Sendable {
     }
 
     /// Returns the response head with its URLs rewritten, or nil if nothing changes.
-    package func rewriteHead(_ head: UnsafeRawBufferPointer, of context: RequestContext) -> [UInt8]? {
+    package func rewriteHead(_ head: UnsafeRawBufferPointer, for context: RequestContext) -> [UInt8]? {
         var output: [UInt8] = []
         var copied = 0
         for line in HeaderLines(head) {
@@ -86,7 +87,7 @@ package struct ResponseURLRewrite: Sendable {
         switch line.name.count {
         case 8 where line.isNamed("location"), 16 where line.isNamed("content-location"):
             self.rewriteLocation(line.value, context)
-        case 7 where line.isNamed("refresh"): self.rewriteRefresh(line.value, context)
+        case 7 where line.isNamed("refresh"): self.rewriteRefreshHeader(line.value, context)
         case 10 where line.isNamed("set-cookie"): self.rewriteSetCookie(line.value, context)
         default: nil
         }
@@ -95,7 +96,7 @@ package struct ResponseURLRewrite: Sendable {
     // MARK: URIs
 
     private func rewriteLocation(_ text: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
-        if let replaced = Self.replacePrefix(of: text, by: self.locationReplacements) { return replaced }
+        if let replaced = Self.replacePrefix(of: text, using: self.locationReplacements) { return replaced }
         guard self.scope != .nothing else { return nil }
         let uri = URIReference(text)
         return context.hasBackendSchemeOrPort(uri)
@@ -106,31 +107,35 @@ package struct ResponseURLRewrite: Sendable {
     /// Rewrites a URI on the requested host to use the client's scheme and port.
     private func rewriteSchemeAndPort(_ uri: URIReference, _ context: RequestContext) -> [UInt8]? {
         var path = uri.path.first == Octet.slash ? Array(uri.path) : [Octet.slash] + uri.path
-        if self.scope == .all, let changes = context.changes { path = self.clientPath(uri.path, changes) ?? path }
-        guard uri.isSecure, !context.isSecure else { return Self.relativeReference(path) }
-        return Array("https://".utf8) + context.host.withUnsafeBytes { Array(Self.withoutPort($0)) } + path
+        if self.scope == .all, let changes = context.changes {
+            path = self.clientPath(forBackendPath: uri.path, undoing: changes) ?? path
+        }
+        guard uri.isHTTPS, !context.clientUsesTLS else { return Self.relativeReference(path) }
+        return Array("https://".utf8) + context.requestedHost.withUnsafeBytes { Array(Self.withoutPort($0)) } + path
     }
 
     private func rewriteLocation(
         _ text: UnsafeRawBufferPointer,
         _ uri: URIReference,
-        _ changes: RequestChanges,
+        _ changes: UpstreamRequestChanges,
         _ context: RequestContext
     ) -> [UInt8]? {
-        let isBackendHost = !changes.host.isEmpty && uri.matchesHost(changes.host)
-        let isClientHost = uri.authority.isEmpty ? uri.path.first == Octet.slash : uri.matchesHost(context.host)
-        guard isBackendHost || (self.scope == .all && isClientHost), let path = self.clientPath(uri.path, changes)
+        let isBackendHost = !changes.replacementHost.isEmpty && uri.matchesHost(changes.replacementHost)
+        let isClientHost =
+            uri.authority.isEmpty ? uri.path.first == Octet.slash : uri.matchesHost(context.requestedHost)
+        guard isBackendHost || (self.scope == .all && isClientHost),
+            let path = self.clientPath(forBackendPath: uri.path, undoing: changes)
         else {
             return nil
         }
         guard isBackendHost else {
-            // The URI's host needs no change, or it has none.
+            // The URI does not name the backend's host, so rewrite only its path.
             let start = text[..<(text.count - uri.path.count)]
             return path.elementsEqual(uri.path) ? nil : start.isEmpty ? Self.relativeReference(path) : start + path
         }
         // If neither the client nor the backend uses TLS, an https URL is a deliberate redirect, so keep its scheme.
-        guard uri.isSecure, !context.isSecure, !context.isBackendSecure else { return Self.relativeReference(path) }
-        let host = context.host.withUnsafeBytes { Array(Self.withoutPort($0)) }
+        guard uri.isHTTPS, !context.clientUsesTLS, !context.backendUsesTLS else { return Self.relativeReference(path) }
+        let host = context.requestedHost.withUnsafeBytes { Array(Self.withoutPort($0)) }
         return host.isEmpty ? nil : Array("https://".utf8) + host + path
     }
 
@@ -140,11 +145,13 @@ package struct ResponseURLRewrite: Sendable {
     }
 
     /// Maps a backend path and query to the client's; nil if the path is not reachable through this route.
-    private func clientPath(_ path: UnsafeRawBufferPointer, _ changes: RequestChanges) -> [UInt8]? {
+    private func clientPath(forBackendPath path: UnsafeRawBufferPointer, undoing changes: UpstreamRequestChanges)
+        -> [UInt8]?
+    {
         let whole = path.first == Octet.slash ? Array(path) : [Octet.slash] + path
-        guard let change = changes.path else { return whole }
-        guard let own = change.prefix else { return nil }
-        // The backend may already use the client's path, learned from X-Forwarded-Prefix.
+        guard let change = changes.pathRewrite else { return whole }
+        guard let own = change.replacementPrefix else { return nil }
+        // Avoid adding the client's path prefix twice: the backend may already have added it from X-Forwarded-Prefix.
         let isKnown = Self.isPrefix(self.clientPathPrefix, of: whole)
         if isKnown, self.clientPathPrefix.count > own.count { return whole }
         if Self.isPrefix(own, of: whole) {
@@ -155,18 +162,21 @@ package struct ResponseURLRewrite: Sendable {
         return isKnown && !self.clientPathPrefix.isEmpty ? whole : nil
     }
 
-    /// Whether a path begins with these segments.
+    /// Whether `path` begins with the whole path segments of `prefix`.
     private static func isPrefix(_ prefix: [UInt8], of path: [UInt8]) -> Bool {
         guard path.starts(with: prefix) else { return false }
         guard path.count > prefix.count else { return true }
-        return [Octet.slash, Octet.question, UInt8(ascii: "#")].contains(path[prefix.count])
+        return [Octet.slash, Octet.questionMark, UInt8(ascii: "#")].contains(path[prefix.count])
     }
 
     /// Rewrites the URL in a Refresh value such as `5; url=/there`, parsed as browsers do.
-    private func rewriteRefresh(_ text: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
+    private func rewriteRefreshHeader(_ text: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
         guard let gap = text.firstIndex(where: { $0 == Octet.semicolon || $0 == Octet.comma }),
             let equals = text[gap...].firstIndex(of: Octet.equals),
-            ASCII.equals(LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: text[(gap + 1)..<equals])), "url")
+            ASCII.equals(
+                LenientlyParsedHeader.trimmed(UnsafeRawBufferPointer(rebasing: text[(gap + 1)..<equals])),
+                "url"
+            )
         else { return nil }
         var start = equals + 1
         while start < text.count, [Octet.space, Octet.quote, UInt8(ascii: "'")].contains(text[start]) { start += 1 }
@@ -186,7 +196,7 @@ package struct ResponseURLRewrite: Sendable {
             let attribute =
                 index > 0 ? self.rewriteCookieAttribute(UnsafeRawBufferPointer(rebasing: part), context) : nil
             if attribute != nil { isChanged = true }
-            // Without Domain, the cookie applies to the requested host.
+            // An empty result removes the Domain attribute, so that the cookie applies only to the requested host.
             if let attribute, attribute.isEmpty { continue }
             if index > 0 { output.append(Octet.semicolon) }
             output += attribute ?? Array(part)
@@ -197,8 +207,8 @@ package struct ResponseURLRewrite: Sendable {
     /// Returns the rewritten cookie attribute: empty to remove it, nil to keep it.
     private func rewriteCookieAttribute(_ text: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
         guard let equals = text.firstIndex(of: Octet.equals) else { return nil }
-        let name = LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: text[..<equals]))
-        let value = LenientHeader.trimmed(UnsafeRawBufferPointer(rebasing: text[(equals + 1)...]))
+        let name = LenientlyParsedHeader.trimmed(UnsafeRawBufferPointer(rebasing: text[..<equals]))
+        let value = LenientlyParsedHeader.trimmed(UnsafeRawBufferPointer(rebasing: text[(equals + 1)...]))
         if ASCII.equals(name, "path") {
             return self.rewriteCookiePath(value, context).map { Array(" Path=".utf8) + $0 }
         }
@@ -206,11 +216,12 @@ package struct ResponseURLRewrite: Sendable {
     }
 
     private func rewriteCookiePath(_ value: UnsafeRawBufferPointer, _ context: RequestContext) -> [UInt8]? {
-        if let replaced = Self.replacePrefix(of: value, by: self.cookiePathReplacements) { return replaced }
+        if let replaced = Self.replacePrefix(of: value, using: self.cookiePathReplacements) { return replaced }
         guard self.scope == .all, let changes = context.changes, value.first == Octet.slash,
-            var path = self.clientPath(value, changes)
+            var path = self.clientPath(forBackendPath: value, undoing: changes)
         else { return nil }
-        // A cookie path of `/shop/` would not match `/shop` itself.
+        // If the route strips a prefix such as `/shop`, map the cookie path `/` to `/shop`. With `/shop/`, browsers
+        // would not send the cookie for `/shop` itself.
         if value.count == 1, path.count > 1 { path.removeLast() }
         return path.elementsEqual(value) ? nil : path
     }
@@ -223,10 +234,12 @@ package struct ResponseURLRewrite: Sendable {
             }
             if isMatch { return to.isEmpty ? [] : Array(" Domain=".utf8) + to }
         }
-        guard self.scope != .nothing, let host = context.changes?.host, !host.isEmpty else { return nil }
-        // Browsers reject a cookie whose domain does not match the request.
+        guard self.scope != .nothing, let host = context.changes?.replacementHost, !host.isEmpty else { return nil }
+        // Remove a Domain that names only the backend's host, since browsers reject a cookie for another domain.
         let isBackendHost = host.withUnsafeBytes { ASCII.equalsIgnoringCase(Self.withoutPort($0), domain) }
-        let isClientHost = context.host.withUnsafeBytes { ASCII.equalsIgnoringCase(Self.withoutPort($0), domain) }
+        let isClientHost = context.requestedHost.withUnsafeBytes {
+            ASCII.equalsIgnoringCase(Self.withoutPort($0), domain)
+        }
         return isBackendHost && !isClientHost ? [] : nil
     }
 
@@ -234,9 +247,9 @@ package struct ResponseURLRewrite: Sendable {
 
     private static func replacePrefix(
         of text: UnsafeRawBufferPointer,
-        by list: [(from: [UInt8], to: [UInt8])]
+        using replacements: [(from: [UInt8], to: [UInt8])]
     ) -> [UInt8]? {
-        list.first { text.starts(with: $0.from) }.map { $0.to + text.dropFirst($0.from.count) }
+        replacements.first { text.starts(with: $0.from) }.map { $0.to + text.dropFirst($0.from.count) }
     }
 
     fileprivate static func withoutPort(_ host: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
@@ -251,20 +264,21 @@ extension ResponseURLRewrite.RequestContext {
     /// This happens when a backend is unaware of TLS termination or writes its own port. Any other port may belong to a
     /// different service on the same host.
     fileprivate func hasBackendSchemeOrPort(_ uri: URIReference) -> Bool {
-        guard !uri.authority.isEmpty, !self.host.isEmpty, let port = uri.port,
-            self.host.withUnsafeBytes({ host in
+        guard !uri.authority.isEmpty, !self.requestedHost.isEmpty, let port = uri.port,
+            self.requestedHost.withUnsafeBytes({ host in
                 ASCII.equalsIgnoringCase(
                     ResponseURLRewrite.withoutPort(host),
                     ResponseURLRewrite.withoutPort(uri.authority)
                 )
             })
         else { return false }
-        let own = self.port ?? (self.isSecure ? 443 : 80)
-        if uri.isSecure == self.isSecure {
-            return port != own && (port == self.backendPort || (self.isSecure && port == 80))
+        let own = self.listenerPort ?? (self.clientUsesTLS ? 443 : 80)
+        if uri.isHTTPS == self.clientUsesTLS {
+            return port != own && (port == self.backendPort || (self.clientUsesTLS && port == 80))
         }
-        // Redirecting a plaintext client to HTTPS may be intentional.
-        if uri.isSecure { return port == own || (port == self.backendPort && !self.isBackendSecure) }
+        // An https URL sent to a plain HTTP client may be a deliberate redirect to TLS. Rewrite it only if it names a
+        // listener or backend port that does not use TLS.
+        if uri.isHTTPS { return port == own || (port == self.backendPort && !self.backendUsesTLS) }
         return [80, 443, own, self.backendPort].contains(port)
     }
 }
@@ -275,15 +289,15 @@ struct URIReference {
     let authority: UnsafeRawBufferPointer
     /// The path, query and fragment.
     let path: UnsafeRawBufferPointer
-    let isSecure: Bool
+    let isHTTPS: Bool
 
     init(_ text: UnsafeRawBufferPointer) {
         func begins(with scheme: StaticString) -> Bool {
             ASCII.equals(UnsafeRawBufferPointer(rebasing: text.prefix(scheme.utf8CodeUnitCount)), scheme)
         }
-        self.isSecure = begins(with: "https://")
-        let start = self.isSecure ? 8 : begins(with: "http://") ? 7 : begins(with: "//") ? 2 : 0
-        let ends = [Octet.slash, Octet.question, UInt8(ascii: "#"), Octet.backslash]
+        self.isHTTPS = begins(with: "https://")
+        let start = self.isHTTPS ? 8 : begins(with: "http://") ? 7 : begins(with: "//") ? 2 : 0
+        let ends = [Octet.slash, Octet.questionMark, UInt8(ascii: "#"), Octet.backslash]
         let end = start == 0 ? 0 : text[start...].firstIndex { ends.contains($0) } ?? text.count
         self.authority = UnsafeRawBufferPointer(rebasing: text[start..<max(start, end)])
         self.path = UnsafeRawBufferPointer(rebasing: text[max(start, end)...])
@@ -291,13 +305,13 @@ struct URIReference {
 
     fileprivate var port: Int? {
         let host = ResponseURLRewrite.withoutPort(self.authority)
-        guard host.count < self.authority.count else { return self.isSecure ? 443 : 80 }
+        guard host.count < self.authority.count else { return self.isHTTPS ? 443 : 80 }
         return Int(String(decoding: self.authority[(host.count + 1)...], as: UTF8.self))
     }
 
     /// Whether the authority equals `host`, ignoring the scheme's default port.
     func matchesHost(_ host: [UInt8]) -> Bool {
-        let port: StaticString = self.isSecure ? ":443" : ":80"
+        let port: StaticString = self.isHTTPS ? ":443" : ":80"
         func withoutDefaultPort(_ text: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
             let end = UnsafeRawBufferPointer(rebasing: text.suffix(port.utf8CodeUnitCount))
             return ASCII.equals(end, port) ? UnsafeRawBufferPointer(rebasing: text.dropLast(end.count)) : text

@@ -41,21 +41,22 @@ package struct CertificateKeyTypes: OptionSet, Sendable, Hashable {
     ///   - algorithms: The `signature_algorithms` extension (RFC 8446 section 4.2.3), if present.
     ///   - suites: The cipher suites, which in TLS 1.2 also imply a key type.
     ///   - supportsTLS13: Whether the client offers TLS 1.3.
-    init(algorithms: TLSCursor?, suites: TLSCursor, supportsTLS13: Bool) {
+    init(algorithms: TLSMessageReader?, suites: TLSMessageReader, supportsTLS13: Bool) {
         var kinds: Self = algorithms == nil ? .all : []
         for algorithm in algorithms?.uint16Values ?? [] {
-            kinds.formUnion(Self.keyTypesSigned(by: algorithm, supportsTLS13))
+            kinds.formUnion(Self.keyTypes(forSignatureAlgorithm: algorithm, supportsTLS13: supportsTLS13))
         }
         if !supportsTLS13 {
             var named: Self = []
-            for suite in suites.uint16Values { named.formUnion(Self.keyTypesImplied(by: suite)) }
+            for suite in suites.uint16Values { named.formUnion(Self.keyTypes(forCipherSuite: suite)) }
             kinds.formIntersection(named)
         }
-        // A client that supports no known key type gets the default certificate, and then a TLS alert.
+        // If the client supports no known key type, allow all. It then gets the default certificate, and the handshake
+        // fails with a TLS alert.
         self = kinds.isEmpty ? .all : kinds
     }
 
-    private static func keyTypesSigned(by algorithm: Int, _ supportsTLS13: Bool) -> Self {
+    private static func keyTypes(forSignatureAlgorithm algorithm: Int, supportsTLS13: Bool) -> Self {
         switch algorithm {
         case 0x0804, 0x0805, 0x0806: .rsa
         case 0x0201, 0x0401, 0x0501, 0x0601: supportsTLS13 ? [] : .rsa
@@ -68,8 +69,8 @@ package struct CertificateKeyTypes: OptionSet, Sendable, Hashable {
         }
     }
 
-    /// The key types implied by one of the server's cipher suites (``TLSCiphers``).
-    private static func keyTypesImplied(by suite: Int) -> Self {
+    /// Returns the certificate key types that a cipher suite from ``TLSCiphers`` can use; empty for other suites.
+    private static func keyTypes(forCipherSuite suite: Int) -> Self {
         switch suite {
         case 0xC009, 0xC00A, 0xC02B, 0xC02C, 0xCCA9: [.ecdsa, .ed25519]
         case 0xC013, 0xC014, 0xC02F, 0xC030, 0xCCA8, 0x002F, 0x0035, 0x009C, 0x009D: .rsa
@@ -78,7 +79,7 @@ package struct CertificateKeyTypes: OptionSet, Sendable, Hashable {
     }
 }
 
-extension TLSCursor {
+extension TLSMessageReader {
     /// The remaining bytes as 16-bit integers, ignoring an odd trailing byte.
     fileprivate var uint16Values: [Int] {
         var rest = self

@@ -7,7 +7,7 @@ package struct ClientHello: Equatable, Sendable {
     /// The offered ALPN protocols, in the client's order (RFC 7301).
     package var alpnProtocols: [String]
     /// The key types for which the client supports a signature algorithm.
-    package var keyTypes = CertificateKeyTypes.all
+    package var supportedKeyTypes = CertificateKeyTypes.all
     /// Whether the client offers TLS 1.3.
     package var supportsTLS13 = false
 
@@ -27,7 +27,7 @@ package struct ClientHello: Equatable, Sendable {
     ///
     /// Duplicate extensions are rejected (RFC 8446 section 4.2), because the server might read a different copy.
     init?(body: UnsafeRawBufferPointer) {
-        var cursor = TLSCursor(body)
+        var cursor = TLSMessageReader(body)
         guard cursor.skip(34), cursor.readVector(lengthBytes: 1) != nil, let suites = cursor.readVector(lengthBytes: 2),
             cursor.readVector(lengthBytes: 1) != nil
         else { return nil }
@@ -36,7 +36,7 @@ package struct ClientHello: Equatable, Sendable {
         if cursor.isEmpty { return }
         guard var extensions = cursor.readVector(lengthBytes: 2), cursor.isEmpty else { return nil }
         var seen: (name: Bool, protocols: Bool) = (false, false)
-        var algorithms: TLSCursor?
+        var algorithms: TLSMessageReader?
         while !extensions.isEmpty {
             guard let kind = extensions.readInteger(bytes: 2), let data = extensions.readVector(lengthBytes: 2) else {
                 return nil
@@ -62,11 +62,11 @@ package struct ClientHello: Equatable, Sendable {
                 break
             }
         }
-        keyTypes = CertificateKeyTypes(algorithms: algorithms, suites: suites, supportsTLS13: supportsTLS13)
+        supportedKeyTypes = CertificateKeyTypes(algorithms: algorithms, suites: suites, supportsTLS13: supportsTLS13)
     }
 
     /// Parses the SNI extension, which must hold exactly one name; nil if malformed.
-    private static func parseServerName(_ data: TLSCursor) -> String? {
+    private static func parseServerName(_ data: TLSMessageReader) -> String? {
         var data = data
         guard var list = data.readVector(lengthBytes: 2), data.isEmpty, list.readInteger(bytes: 1) == 0,
             let name = list.readVector(lengthBytes: 2)?.bytes, list.isEmpty, !name.isEmpty, name.count <= 255,
@@ -77,7 +77,7 @@ package struct ClientHello: Equatable, Sendable {
         return String(decoding: name[..<end].map(ASCII.lowercased), as: UTF8.self)
     }
 
-    private static func alpnProtocols(_ data: TLSCursor) -> [String]? {
+    private static func alpnProtocols(_ data: TLSMessageReader) -> [String]? {
         var data = data
         guard var list = data.readVector(lengthBytes: 2), data.isEmpty, !list.isEmpty else { return nil }
         var names: [String] = []

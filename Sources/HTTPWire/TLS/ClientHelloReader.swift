@@ -14,12 +14,13 @@ package struct ClientHelloReader: Sendable {
     ///
     /// BoringSSL, which serves much of the web, has the same limit.
     package static let maxClientHelloLength = 16_384
-    /// The maximum input size, which stops an endless stream of tiny records.
+    /// The maximum number of bytes read while waiting for a ClientHello, which stops an endless stream of tiny TLS
+    /// records.
     package static let maxInputBytes = 2 * maxClientHelloLength
 
     /// The header sizes of a TLS record and of a handshake message, in bytes.
     private static let recordHeaderLength = 5
-    private static let messageHeaderLength = 4
+    private static let handshakeHeaderLength = 4
 
     /// The input offset of the next TLS record.
     private var position = 0
@@ -50,13 +51,13 @@ package struct ClientHelloReader: Sendable {
     /// Parses the buffered message; nil while it is incomplete.
     private func parseBufferedMessage() -> Outcome? {
         guard message.first == 1 else { return .absent }
-        guard message.count >= Self.messageHeaderLength else { return nil }
+        guard message.count >= Self.handshakeHeaderLength else { return nil }
         let length = Int(message[1]) << 16 | Int(message[2]) << 8 | Int(message[3])
         guard length <= Self.maxClientHelloLength else { return .absent }
-        let end = Self.messageHeaderLength + length
+        let end = Self.handshakeHeaderLength + length
         guard message.count >= end else { return nil }
         let hello = message.withUnsafeBytes {
-            ClientHello(body: UnsafeRawBufferPointer(rebasing: $0[Self.messageHeaderLength..<end]))
+            ClientHello(body: UnsafeRawBufferPointer(rebasing: $0[Self.handshakeHeaderLength..<end]))
         }
         return hello.map(Outcome.complete) ?? .absent
     }

@@ -1,9 +1,9 @@
 import ApusConfiguration
 
 extension ConditionExpression {
-    /// The expression without terms that are always true.
+    /// The condition without terms that are always true.
     ///
-    /// Terms that depend on the listener are kept.
+    /// Tests of the listener's port or use of TLS are not evaluated.
     var simplified: Self {
         switch self {
         case .all(let parts):

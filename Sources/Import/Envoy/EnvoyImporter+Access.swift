@@ -3,23 +3,31 @@ import ApusConfiguration
 // Imports authentication and authorization filters.
 
 extension EnvoyImporter {
-    /// Imports an authentication filter.
+    /// Imports an Envoy authentication filter.
     ///
-    /// A listener supports one method, so a second filter denies all requests.
+    /// An Apus listener supports only one authentication method, so a second filter is imported as a rule that denies
+    /// all requests.
     func readAuthFilter(
         _ name: String,
         _ filter: YAMLDocument,
         _ config: YAMLDocument?,
         _ listener: inout ImportedConfig.Listener
-    ) -> [RoutingStep] {
-        let hasAuth = jwtConfig != nil || ImportSanitizer.authSettingNames.contains { listener.settings[$0] != nil }
+    ) -> [RoutingTreeNode] {
+        let hasAuth =
+            jwtConfig != nil || InvalidSettingRemover.authSettingNames.contains { listener.settings[$0] != nil }
         guard !hasAuth else {
-            return denyAll(filter, "a listener supports one authentication method: move this filter to the backend")
+            return denyAllSteps(
+                replacing: filter,
+                advice: "a listener supports one authentication method: move this filter to the backend"
+            )
         }
         switch name {
         case "jwt_authn":
             guard let config, config["filter_state_rules"] == nil else {
-                return denyAll(filter, "set jwt on the routes that require a token")
+                return denyAllSteps(
+                    replacing: filter,
+                    advice: "unsupported JWT filter: set 'jwt' on the routes that require a token"
+                )
             }
             jwtConfig = config
             return []
@@ -28,20 +36,28 @@ extension EnvoyImporter {
         }
     }
 
-    /// Steps that deny clients whose certificates the listener accepts but this filter chain would reject.
-    func clientCertificateChecks(
-        _ chain: YAMLDocument,
+    /// Returns routing steps that deny clients whose certificates the Apus listener accepts but this Envoy filter chain would not.
+    func clientCertificateDenySteps(
+        for chain: YAMLDocument,
         among chains: [YAMLDocument],
         _ listener: inout ImportedConfig.Listener
-    ) -> [RoutingStep] {
+    ) -> [RoutingTreeNode] {
         func clientValidationContext(_ chain: YAMLDocument) -> YAMLDocument? {
             chain.tlsContext?["common_tls_context"].flatMap(validationContext)
         }
         func requiresClientCertificate(_ chain: YAMLDocument) -> Bool {
             chain.tlsContext?["require_client_certificate"]?.isTrue ?? false
         }
-        func denySteps(_ text: String, _ line: Int, _ advice: String) -> [RoutingStep] {
-            [.route(.constant(true), .status(403, comments: [remarks.add(.denied, text, at: position(line), advice)]))]
+        func denySteps(_ text: String, _ line: Int, _ advice: String) -> [RoutingTreeNode] {
+            [
+                .route(
+                    .constant(true),
+                    .responding(
+                        withStatus: 403,
+                        comments: [diagnostics.add(.denied, text, at: filePosition(ofLine: line), advice)]
+                    )
+                )
+            ]
         }
         guard let own = clientValidationContext(chain) else { return [] }
         let common = chain.tlsContext?["common_tls_context"]
@@ -55,20 +71,22 @@ extension EnvoyImporter {
                 "Apus accepts any client certificate from the CA: check its identity in the backend"
             )
         }
-        let authorities = chains.compactMap { clientValidationContext($0)?["trusted_ca", "filename"]?.text }
-        if let last = authorities.last, own["trusted_ca", "filename"]?.text != last {
+        let caFiles = chains.compactMap { clientValidationContext($0)?["trusted_ca", "filename"]?.text }
+        if let last = caFiles.last, own["trusted_ca", "filename"]?.text != last {
             return denySteps(
                 "trusted_ca",
                 own.line,
-                "a listener has one client CA: give this chain a separate address"
+                "an Apus listener has one client CA: give this filter chain a separate address"
             )
         }
-        guard requiresClientCertificate(chain), !chains.allSatisfy(requiresClientCertificate), !authorities.isEmpty
+        guard requiresClientCertificate(chain), !chains.allSatisfy(requiresClientCertificate), !caFiles.isEmpty
         else { return [] }
         listener.settings["tls.client_certificates.mode"] = "optional"
-        let advice = "Apus denies clients without a certificate after the handshake; a TCP route denies all clients"
-        remarks.add(.changed, "require_client_certificate", at: position(chain.line), advice)
-        return [generatedMaps.requireClientCertificate(status: 403)]
+        let advice =
+            "Apus denies clients without a certificate after the handshake; "
+            + "TCP routes cannot check for a certificate, so a tcp_proxy in this filter chain denies all clients"
+        diagnostics.add(.changed, "require_client_certificate", at: filePosition(ofLine: chain.line), advice)
+        return [generatedMaps.requireClientCertificateStep(status: 403)]
     }
 
     /// Imports `basic_auth`, whose users are in a file or inline.
@@ -76,7 +94,7 @@ extension EnvoyImporter {
         _ filter: YAMLDocument,
         _ config: YAMLDocument?,
         _ listener: inout ImportedConfig.Listener
-    ) -> [RoutingStep] {
+    ) -> [RoutingTreeNode] {
         let users = config?["users"]
         if let file = users?["filename"]?.text {
             listener.settings["basic_auth.users_file"] = .text(file)
@@ -85,30 +103,38 @@ extension EnvoyImporter {
         let lines = (users?["inline_string"]?.text ?? "").split(whereSeparator: \.isWhitespace)
         let pairs = lines.map { $0.split(separator: ":", maxSplits: 1).map(String.init) }
         guard !pairs.isEmpty, pairs.allSatisfy({ $0.count == 2 }) else {
-            return denyAll(filter, "set basic_auth with its users")
+            return denyAllSteps(
+                replacing: filter,
+                advice: "the users could not be imported: configure 'basic_auth' manually"
+            )
         }
         for pair in pairs { listener.settings[["basic_auth", "users", pair[0]]] = .text(pair[1]) }
         return []
     }
 
-    /// Imports `ext_authz` for known services that also have a `forward_auth` endpoint; otherwise denies all requests.
+    /// Imports Envoy's `ext_authz` as `forward_auth` for Authelia and authentik; with any other service, denies all requests.
     ///
-    /// An unknown service may rely on the method and path of the auth request, which are fixed in Apus.
+    /// Envoy sends the client's method and path as those of the auth request, whereas Apus sends them in headers that
+    /// an unknown service may ignore.
     private func readExtAuthz(
         _ filter: YAMLDocument,
         _ config: YAMLDocument?,
         _ listener: inout ImportedConfig.Listener
-    ) -> [RoutingStep] {
+    ) -> [RoutingTreeNode] {
         let service = config?["http_service"]
-        let path = MatchBuilder.withoutTrailingSlash(service?["path_prefix"]?.text ?? "/")
-        guard let known = Self.knownAuthServices[path], let cluster = service?["server_uri", "cluster"]?.text else {
-            return denyAll(filter, "set forward_auth if the service checks X-Forwarded-Method and -Uri")
+        let path = RouteMatchBuilder.withoutTrailingSlash(service?["path_prefix"]?.text ?? "/")
+        guard let known = Self.knownAuthServicesByPath[path], let cluster = service?["server_uri", "cluster"]?.text
+        else {
+            return denyAllSteps(
+                replacing: filter,
+                advice: "unknown auth service: set forward_auth if it reads X-Forwarded-Method and X-Forwarded-Uri"
+            )
         }
         if let allows = config?["failure_mode_allow"], allows.isTrue {
-            remarks.add(
+            diagnostics.add(
                 .changed,
                 "failure_mode_allow",
-                at: position(allows.line),
+                at: filePosition(ofLine: allows.line),
                 "all requests are denied while the auth service is failing"
             )
         }
@@ -125,8 +151,8 @@ extension EnvoyImporter {
 
     private static let credentialHeaders: Set = ["authorization", "proxy-authorization", "set-cookie", "cookie"]
 
-    /// Known auth services by `ext_authz` path, with their Traefik-style endpoint and identity headers.
-    private static let knownAuthServices: [String: (path: String, fields: [String])] = [
+    /// Maps the `ext_authz` paths of Authelia and authentik to their `forward_auth` paths and the headers that identify the user.
+    private static let knownAuthServicesByPath: [String: (path: String, fields: [String])] = [
         "/api/authz/ext-authz": (
             "/api/authz/forward-auth", ["Remote-User", "Remote-Groups", "Remote-Name", "Remote-Email"]
         ),
@@ -137,21 +163,26 @@ extension EnvoyImporter {
     ]
 
     /// Whether a virtual host or route disables the listener's authentication.
-    func isAuthDisabled(_ levels: [YAMLDocument], _ listener: ImportedConfig.Listener) -> Bool {
+    func isAuthDisabled(_ routeAndAncestors: [YAMLDocument], _ listener: ImportedConfig.Listener) -> Bool {
         let guards = [("basic_auth", "basic_auth"), ("forward_auth", "ext_authz")]
         return guards.contains { key, filter in
             listener.settings[key] != nil
-                && levels.contains { $0["typed_per_filter_config"]?.filterConfig(filter)?["disabled"]?.isTrue ?? false }
+                && routeAndAncestors.contains {
+                    $0["typed_per_filter_config"]?.filterConfig(filter)?["disabled"]?.isTrue ?? false
+                }
         }
     }
 
     /// Replaces an unsupported filter with a step that denies all requests.
-    func denyAll(_ filter: YAMLDocument, _ advice: String) -> [RoutingStep] {
-        let text = filter["name"]?.text ?? "filter"
+    func denyAllSteps(replacing unsupportedFilter: YAMLDocument, advice: String) -> [RoutingTreeNode] {
+        let text = unsupportedFilter["name"]?.text ?? "filter"
         return [
             .route(
                 .constant(true),
-                .status(403, comments: [remarks.add(.denied, text, at: position(filter.line), advice)])
+                .responding(
+                    withStatus: 403,
+                    comments: [diagnostics.add(.denied, text, at: filePosition(ofLine: unsupportedFilter.line), advice)]
+                )
             )
         ]
     }

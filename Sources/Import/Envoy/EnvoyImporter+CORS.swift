@@ -3,17 +3,17 @@ import ApusConfiguration
 // Imports CORS policies.
 
 extension EnvoyImporter {
-    /// The `cors` setting for a policy, or nil if none of its origins can be expressed.
+    /// Converts an Envoy CORS policy to the `cors` setting, or nil if Apus can express none of its origins.
     func corsSetting(_ policy: YAMLDocument) -> Setting? {
         var origins: [String] = []
         for match in (policy["allow_origin_string_match"] ?? policy["allow_origin"])?.elements ?? [] {
-            let found = self.origins(of: match)
+            let found = self.corsOrigins(of: match)
             if found.isEmpty {
-                remarks.add(
+                diagnostics.add(
                     .notImported,
                     "cors",
-                    at: position(match.line),
-                    "these origins are denied: set cors.origins"
+                    at: filePosition(ofLine: match.line),
+                    "unsupported origin matcher, so these origins are denied: set cors.origins"
                 )
             }
             for origin in found where !origins.contains(origin) { origins.append(origin) }
@@ -21,7 +21,8 @@ extension EnvoyImporter {
         guard !origins.isEmpty else { return nil }
         var settings = Settings()
         settings["origins"] = origins.contains("*") ? ["*"] : .list(origins.map { .text($0) })
-        // If a CORS list is omitted, Apus allows any value, but Envoy allows only the CORS-safelisted ones.
+        // Write explicit defaults for omitted lists of CORS methods and headers: Apus would allow any value, but Envoy
+        // allows only the CORS-safelisted ones.
         let lists = [
             ("allow_methods", "methods", "GET, HEAD, POST"), ("allow_headers", "headers", "accept"),
             ("expose_headers", "expose_headers", ""),
@@ -40,7 +41,7 @@ extension EnvoyImporter {
     /// Converts an Envoy origin matcher to `cors.origins` entries.
     ///
     /// Empty if they would allow additional origins.
-    private func origins(of match: YAMLDocument) -> [String] {
+    private func corsOrigins(of match: YAMLDocument) -> [String] {
         if let exact = (match["exact"] ?? match).text { return [exact] }
         if let prefix = match["prefix"]?.text {
             // Envoy allows all origins if the matcher matches the string `*`.
@@ -53,7 +54,12 @@ extension EnvoyImporter {
         guard let regex = match["safe_regex", "regex"]?.text else { return [] }
         let origins = CORSOriginRegex.origins(of: regex)
         if !origins.isEmpty, regex.contains(#/[^\\]\.[^*+]/#) {
-            remarks.add(.changed, "cors", at: position(match.line), "a dot in an origin matches only a literal dot")
+            diagnostics.add(
+                .changed,
+                "cors",
+                at: filePosition(ofLine: match.line),
+                "in Apus, a dot in an origin matches only a literal dot"
+            )
         }
         return origins
     }
@@ -61,7 +67,7 @@ extension EnvoyImporter {
 
 /// Expands a simple regex into the CORS origins that it matches.
 enum CORSOriginRegex {
-    private static let maxOrigins = 64
+    private static let maxExpandedOrigins = 64
 
     /// The origins, with `*` for any subdomain or port.
     ///
@@ -79,7 +85,7 @@ enum CORSOriginRegex {
         return origins.map { String($0.map { "@#".contains($0) ? "*" : $0 }) }
     }
 
-    /// Expands the alternatives up to the end of the current group.
+    /// Expands a regex alternation, up to the end of the current group, into the strings that it matches.
     private static func expandAlternatives(_ rest: inout Substring) -> [String]? {
         var done: [String] = []
         var texts = [""]
@@ -95,12 +101,12 @@ enum CORSOriginRegex {
                 endings.append("")
             }
             texts = texts.flatMap { text in endings.map { text + $0 } }
-            if done.count + texts.count > maxOrigins { return nil }
+            if done.count + texts.count > maxExpandedOrigins { return nil }
         }
         return done + texts
     }
 
-    /// Expands one character, wildcard or group.
+    /// Expands the next regex character, wildcard or group into the strings that it matches.
     private static func expandAtom(_ rest: inout Substring) -> [String]? {
         if let wildcard = rest.prefixMatch(of: #/\.[*+]|(?:\\d|\[0-9\])[*+]/#)?.output {
             rest = rest[wildcard.endIndex...]

@@ -7,7 +7,7 @@ extension EnvoyImporter {
     func readCluster(_ cluster: YAMLDocument) {
         let index = importedConfig.findOrAddPool(named: NameSanitizer.sanitize(cluster["name"]?.text ?? "web"))
         var pool = importedConfig.pools[index]
-        pool.comments = reportUnsupportedFields(cluster, "cluster")
+        pool.comments = reportUnsupportedFields(in: cluster, messageType: "cluster")
         let algorithms = [
             "LEAST_REQUEST": "least_connections", "RANDOM": "random", "RING_HASH": "consistent_hash",
             "MAGLEV": "maglev",
@@ -18,69 +18,74 @@ extension EnvoyImporter {
         let factor = cluster["common_lb_config", "consistent_hashing_lb_config", "hash_balance_factor"]
         pool.setHashBalanceFactor((factor?["value"] ?? factor)?.text)
         if usesHTTP2(cluster) { pool.settings["protocol"] = "h2" }
-        let backends = backends(cluster)
+        let backends = backendSettings(cluster)
         if !backends.isEmpty { pool.settings["backends"] = .list(backends) }
         let checks = cluster["health_checks"]?.elements ?? []
-        pool.settings["health_check"] = checks.first.map { healthCheck($0, of: cluster) }
+        pool.settings["health_check"] = checks.first.map { healthCheckSetting($0, of: cluster) }
         if checks.count > 1 {
             pool.comments.append(
-                remarks.add(
+                diagnostics.add(
                     .changed,
                     "health_checks",
-                    at: position(checks[1].line),
-                    "a pool has one health_check; only the first is imported"
+                    at: filePosition(ofLine: checks[1].line),
+                    "an Apus pool has one health_check; only the first is imported"
                 )
             )
         }
         if let ejection = cluster["outlier_detection"] {
-            pool.settings["passive_health"] = Self.passiveHealth(ejection)
+            pool.settings["passive_health"] = Self.passiveHealthSetting(ejection)
         }
         // Envoy's default connect timeout is 5 seconds.
-        let connect = cluster["connect_timeout"]?.duration
+        let connect = cluster["connect_timeout"]?.durationSetting
         if let connect { pool.settings["timeouts.connect"] = connect }
         let protocols = [cluster] + (cluster["typed_extension_protocol_options"]?.entries.map(\.document) ?? [])
         pool.settings["timeouts.keepalive"] =
             protocols.lazy.compactMap {
-                $0["common_http_protocol_options", "idle_timeout"]?.duration
+                $0["common_http_protocol_options", "idle_timeout"]?.durationSetting
             }.first
         for limit in cluster["circuit_breakers", "thresholds"]?.elements.prefix(1) ?? [] {
             pool.settings["max_connections"] = limit["max_requests"]?.text.map { .text($0) }
             pool.settings["queue.limit"] = limit["max_pending_requests"]?.text.map { .text($0) }
         }
-        // Envoy's threshold is the percentage of healthy hosts, 50 by default.
+        // Envoy's panic threshold is a percentage of healthy hosts, 50 by default.
         let healthy = cluster["common_lb_config", "healthy_panic_threshold", "value"]?.text.flatMap(Double.init)
-        if let healthy {
+        if let healthy, !(0.0...100.0).contains(healthy) {
+            let position = filePosition(ofLine: cluster.line)
+            pool.comments.append(
+                diagnostics.add(.notImported, "healthy_panic_threshold", at: position, "must be from 0 to 100")
+            )
+        } else if let healthy {
             pool.settings["panic_threshold"] = healthy == 0 ? "off" : .text("\(100 - min(max(Int(healthy), 1), 99))")
         } else if pool.settings["health_check"] != nil {
-            importedConfig.addDefaults(["panic_threshold": "50"], to: &pool.settings)
+            importedConfig.addSourceProxyDefaults(["panic_threshold": "50"], to: &pool.settings)
         }
-        if let window = cluster["slow_start_config", "slow_start_window"]?.duration,
+        if let window = cluster["slow_start_config", "slow_start_window"]?.durationSetting,
             pool.settings["health_check"] != nil
         {
             pool.settings["slow_start.window"] = window
         }
-        readTLS(cluster, &pool)
-        readResolver(of: cluster)
-        importedConfig.addDefaults(["timeouts.connect": "5s", "passive_health": "off"], to: &pool.settings)
+        readUpstreamTLS(cluster, &pool)
+        readDNSResolver(from: cluster)
+        importedConfig.addSourceProxyDefaults(["timeouts.connect": "5s", "passive_health": "off"], to: &pool.settings)
         importedConfig.pools[index] = pool
     }
 
     /// Imports the DNS servers and refresh interval.
     ///
     /// A node has one resolver for all pools.
-    func readResolver(of level: YAMLDocument) {
+    func readDNSResolver(from document: YAMLDocument) {
         let resolvers =
-            level["typed_dns_resolver_config", "typed_config", "resolvers"]
-            ?? level["dns_resolution_config", "resolvers"] ?? level["dns_resolvers"]
-        let servers = (resolvers?.elements ?? []).compactMap { Self.address($0).map { Setting.text($0.text) } }
+            document["typed_dns_resolver_config", "typed_config", "resolvers"]
+            ?? document["dns_resolution_config", "resolvers"] ?? document["dns_resolvers"]
+        let servers = (resolvers?.elements ?? []).compactMap { Self.parseAddress($0).map { Setting.text($0.text) } }
         let values = [
             ("resolver.servers", servers.isEmpty ? nil : Setting.list(Array(servers.prefix(8)))),
-            ("resolver.interval", level["dns_refresh_rate"]?.duration),
+            ("resolver.interval", document["dns_refresh_rate"]?.durationSetting),
         ]
         for case (let key, let value?) in values {
             if importedConfig.settings[key] == nil { importedConfig.settings[key] = value }
             let advice = "\(key) applies to all pools; the first value in the file is used"
-            remarks.add(.changed, "name servers", at: position(level.line), advice)
+            diagnostics.add(.changed, "name servers", at: filePosition(ofLine: document.line), advice)
         }
     }
 
@@ -90,12 +95,12 @@ extension EnvoyImporter {
         return options.contains { $0["explicit_http_config", "http2_protocol_options"] != nil }
     }
 
-    private func backends(_ cluster: YAMLDocument) -> [Setting] {
+    private func backendSettings(_ cluster: YAMLDocument) -> [Setting] {
         let isLogicalDNS = cluster["type"]?.text?.uppercased() == "LOGICAL_DNS"
         var backends: [Setting] = []
         for group in cluster["load_assignment", "endpoints"]?.elements ?? [] {
             for endpoint in group["lb_endpoints"]?.elements ?? [] {
-                guard let address = Self.address(endpoint["endpoint", "address"]) else { continue }
+                guard let address = Self.parseAddress(endpoint["endpoint", "address"]) else { continue }
                 var settings = Settings(entries: [.init(key: "address", value: .text(address.text))])
                 settings["weight"] = endpoint["load_balancing_weight"]?.text.flatMap(Int.init).map {
                     .text("\(min($0, 256))")
@@ -110,12 +115,12 @@ extension EnvoyImporter {
                 backends.append(settings.entries.count == 1 ? .text(address.text) : .mapping(settings))
             }
         }
-        return backends + (cluster["hosts"]?.elements ?? []).compactMap { Self.address($0).map { .text($0.text) } }
+        return backends + (cluster["hosts"]?.elements ?? []).compactMap { Self.parseAddress($0).map { .text($0.text) } }
     }
 
     // MARK: Health
 
-    private func healthCheck(_ check: YAMLDocument, of cluster: YAMLDocument) -> Setting {
+    private func healthCheckSetting(_ check: YAMLDocument, of cluster: YAMLDocument) -> Setting {
         var settings = Settings()
         if let http = check["http_health_check"] {
             settings["method"] = http["method"]?.text.flatMap { $0 == "GET" ? nil : .text($0) }
@@ -128,6 +133,7 @@ extension EnvoyImporter {
                 else {
                     return status.text.map { .text($0) }
                 }
+                guard start >= 0, end >= 0 else { return .text("\(start)-\(end)") }
                 return end - start == 1 ? .text("\(start)") : .text("\(start)-\(end - 1)")
             }
             if !statuses.isEmpty { settings["expected_statuses"] = statuses.count == 1 ? statuses[0] : .list(statuses) }
@@ -141,35 +147,35 @@ extension EnvoyImporter {
                 settings["expect.hex"] = .text(response)
             }
         }
-        settings["interval"] = check["interval"]?.duration
-        settings["timeout"] = check["timeout"]?.duration
+        settings["interval"] = check["interval"]?.durationSetting
+        settings["timeout"] = check["timeout"]?.durationSetting
         settings["healthy_threshold"] = check["healthy_threshold"]?.text.map { .text($0) }
         settings["unhealthy_threshold"] = check["unhealthy_threshold"]?.text.map { .text($0) }
         return .mapping(settings)
     }
 
-    private static func passiveHealth(_ detection: YAMLDocument) -> Setting? {
+    private static func passiveHealthSetting(_ detection: YAMLDocument) -> Setting? {
         var settings = Settings()
         let failures = detection["consecutive_5xx"] ?? detection["consecutive_gateway_failure"]
         settings["consecutive_failures"] = failures?.text.map { .text($0) }
         if detection["consecutive_5xx"] != nil { settings["statuses"] = "500-599" }
-        settings["base_ejection"] = detection["base_ejection_time"]?.duration
-        settings["max_ejection"] = detection["max_ejection_time"]?.duration
+        settings["base_ejection"] = detection["base_ejection_time"]?.durationSetting
+        settings["max_ejection"] = detection["max_ejection_time"]?.durationSetting
         settings["max_ejected_percent"] = detection["max_ejection_percent"]?.text.map { .text($0) }
         return settings.isEmpty ? nil : .mapping(settings)
     }
 
     // MARK: TLS
 
-    private func readTLS(_ cluster: YAMLDocument, _ pool: inout ImportedConfig.Pool) {
+    private func readUpstreamTLS(_ cluster: YAMLDocument, _ pool: inout ImportedConfig.Pool) {
         guard let context = cluster.tlsContext else { return }
         let common = context["common_tls_context"]
         var tls = Settings()
         let checks = common.flatMap(validationContext)
         // Envoy verifies no certificate unless a CA is configured.
-        if let authorities = checks?["trusted_ca"] {
+        if let trustedCA = checks?["trusted_ca"] {
             // If the CA is not given as a file, use a placeholder path, so that the pool does not trust other CAs.
-            let file = authorities["filename"]?.text ?? "/etc/apus/\(pool.name)-ca.pem"
+            let file = trustedCA["filename"]?.text ?? "/etc/apus/\(pool.name)-ca.pem"
             tls["verify_depth"] = checks?["max_verify_depth"]?.text.map { .text($0) }
             tls["ca"] = file.hasPrefix("/etc/ssl/certs/ca-") && tls["verify_depth"] == nil ? nil : .text(file)
         } else {
@@ -177,7 +183,7 @@ extension EnvoyImporter {
         }
         for entry in checks?.entries ?? [] where !["trusted_ca", "max_verify_depth"].contains(entry.key) {
             let advice = "Apus verifies backend certificates only against tls.ca and tls.server_name"
-            pool.comments.append(remarks.add(.notImported, entry.key, at: position(entry.line), advice))
+            pool.comments.append(diagnostics.add(.notImported, entry.key, at: filePosition(ofLine: entry.line), advice))
         }
         tls["server_name"] = context["sni"]?.text.map { .text($0) }
         let pair = common?["tls_certificates"]?.elements.first

@@ -4,60 +4,37 @@ import ApusConfiguration
 
 extension EnvoyImporter {
     func readListener(_ document: YAMLDocument) {
-        guard let address = Self.address(document["address"]) else {
-            remarks.add(.notImported, "listener", at: position(document.line), "no supported listen address")
+        guard let address = Self.parseAddress(document["address"]) else {
+            diagnostics.add(
+                .notImported,
+                "listener",
+                at: filePosition(ofLine: document.line),
+                "no supported listen address"
+            )
             return
         }
-        var comments = reportUnsupportedFields(document, "listener")
+        var comments = reportUnsupportedFields(in: document, messageType: "listener")
         let isUDP = document["address", "socket_address", "protocol"]?.text?.uppercased() == "UDP"
         if isUDP {
             let advice = "skipped: add a listener with protocol: udp, or set http3: true on the TLS listener"
-            comments.append(remarks.add(.notImported, "listener for UDP", at: position(document.line), advice))
+            comments.append(
+                diagnostics.add(.notImported, "listener for UDP", at: filePosition(ofLine: document.line), advice)
+            )
         }
         guard !isUDP, document["bind_to_port"]?.text != "false" else {
-            importedConfig.sourceDefinesListeners = true
+            importedConfig.sourceConfigDefinesListeners = true
             return importedConfig.comments += comments
         }
         let name = document["name"]?.text ?? "http-\(address.port.map { "\($0)" } ?? "unix")"
-        var listener = ImportedConfig.Listener(
-            name: NameSanitizer.uniqueName(name, taken: importedConfig.listeners.map(\.name)),
-            address: address.text
-        )
+        let uniqueName = NameSanitizer.uniqueName(name, taken: importedConfig.listeners.map(\.name))
+        var listener = ImportedConfig.Listener(name: uniqueName, address: address.text)
         let chains = (document["filter_chains"]?.elements ?? []) + (document["default_filter_chain"].map { [$0] } ?? [])
-        var steps: [RoutingStep] = []
+        var steps: [RoutingTreeNode] = []
         var isSecure = false
         for chain in chains {
-            comments += reportUnsupportedFields(chain, "filter_chain")
-            if readTLS(chain, &listener) { isSecure = true }
-            let names = chain["filter_chain_match", "server_names"]?.elements.compactMap(\.text) ?? []
-            let others = self.nonSNIConditions(chain["filter_chain_match"])
-            let guards = clientCertificateChecks(chain, among: chains, &listener)
-            for filter in chain["filters"]?.elements ?? [] {
-                let config = filter["typed_config"] ?? filter["config"] ?? filter
-                switch filter["name"]?.text?.split(separator: ".").last {
-                case "http_connection_manager":
-                    let inner = guards + readConnectionManager(config, &listener)
-                    steps.append(.group(.all([Self.hostnameCondition(names, .host), others]).simplified, inner))
-                case "tcp_proxy":
-                    listener.kind = .tcp
-                    comments += reportUnsupportedFields(config, "tcp_proxy")
-                    listener.settings["timeouts.idle"] = config["idle_timeout"]?.duration ?? "1h"
-                    if let clusters = tcpCluster(of: config) {
-                        let when = ConditionExpression.all([Self.hostnameCondition(names, .serverName), others])
-                            .simplified
-                        // TCP routes cannot match on a client certificate.
-                        steps.append(
-                            .route(when, guards.isEmpty ? .pool(NameSanitizer.sanitize(clusters)) : .status(403))
-                        )
-                    }
-                case "rbac", "ext_authz", "client_ssl_auth", "wasm":
-                    steps += denyAll(filter, "add routes with match.client for the clients that may connect")
-                default:
-                    let text = filter["name"]?.text ?? "filter"
-                    comments.append(remarks.add(.notImported, text, at: position(filter.line), "has no equivalent"))
-                    if steps.isEmpty { listener.kind = .tcp }
-                }
-            }
+            comments += reportUnsupportedFields(in: chain, messageType: "filter_chain")
+            if readDownstreamTLSIfPresent(chain, into: &listener) { isSecure = true }
+            readNetworkFilters(of: chain, among: chains, into: &listener, steps: &steps, comments: &comments)
         }
         if Self.expectsProxyHeader(document, chains) {
             let privateNetworks: Setting = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8", "fc00::/7"]
@@ -67,18 +44,71 @@ extension EnvoyImporter {
         if !isSecure, ["0.0.0.0:80", "[::]:80"].contains(address.text) { listener.settings["socket"] = "http" }
         listener.comments = comments
         listener.acceptsIPv4 = document["address", "socket_address", "ipv4_compat"]?.isTrue ?? false
-        let info = ConditionExpression.ListenerInfo(isSecure: isSecure, port: address.port)
-        let assembler = RouteAssembler(listenerInfo: info, listenerProtocol: listener.kind, remarks: remarks)
+        let info = ConditionExpression.ListenerInfo(usesTLS: isSecure, port: address.port)
+        let assembler = RoutingTreeFlattener(
+            listenerInfo: info,
+            listenerProtocol: listener.kind,
+            diagnostics: diagnostics
+        )
         listener.routes = assembler.routes(of: steps)
         importedConfig.listeners.append(listener)
     }
 
+    /// Translates a filter chain's network filters into routing steps and listener settings.
+    private func readNetworkFilters(
+        of chain: YAMLDocument,
+        among chains: [YAMLDocument],
+        into listener: inout ImportedConfig.Listener,
+        steps: inout [RoutingTreeNode],
+        comments: inout [String]
+    ) {
+        let names = chain["filter_chain_match", "server_names"]?.elements.compactMap(\.text) ?? []
+        let others = self.nonSNIConditions(chain["filter_chain_match"])
+        let guards = clientCertificateDenySteps(for: chain, among: chains, &listener)
+        for filter in chain["filters"]?.elements ?? [] {
+            let config = filter["typed_config"] ?? filter["config"] ?? filter
+            switch filter["name"]?.text?.split(separator: ".").last {
+            case "http_connection_manager":
+                let inner = guards + readConnectionManager(config, &listener)
+                steps.append(.group(.all([Self.hostnameCondition(names, .host), others]).simplified, inner))
+            case "tcp_proxy":
+                listener.kind = .tcp
+                comments += reportUnsupportedFields(in: config, messageType: "tcp_proxy")
+                listener.settings["timeouts.idle"] = config["idle_timeout"]?.durationSetting ?? "1h"
+                if let clusters = tcpProxyClusterName(of: config) {
+                    let when = ConditionExpression.all([Self.hostnameCondition(names, .serverName), others])
+                        .simplified
+                    // TCP routes cannot match on a client certificate, so deny the connection if the filter chain
+                    // needs such a check.
+                    steps.append(
+                        .route(
+                            when,
+                            guards.isEmpty
+                                ? .proxying(toPool: NameSanitizer.sanitize(clusters)) : .responding(withStatus: 403)
+                        )
+                    )
+                }
+            case "rbac", "ext_authz", "client_ssl_auth", "wasm":
+                steps += denyAllSteps(
+                    replacing: filter,
+                    advice: "add routes with match.client for the clients that may connect"
+                )
+            default:
+                let text = filter["name"]?.text ?? "filter"
+                comments.append(
+                    diagnostics.add(.notImported, text, at: filePosition(ofLine: filter.line), "has no equivalent")
+                )
+                if steps.isEmpty { listener.kind = .tcp }
+            }
+        }
+    }
+
     /// The cluster that a `tcp_proxy` filter sends connections to.
-    private func tcpCluster(of config: YAMLDocument) -> String? {
+    private func tcpProxyClusterName(of config: YAMLDocument) -> String? {
         let shares = config["weighted_clusters", "clusters"]?.elements ?? []
         if shares.count > 1 {
-            let advice = "Apus sends all connections to the first cluster"
-            remarks.add(.changed, "weighted_clusters", at: position(config.line), advice)
+            let advice = "Apus sends all connections to the first cluster and ignores the weights"
+            diagnostics.add(.changed, "weighted_clusters", at: filePosition(ofLine: config.line), advice)
         }
         return config["cluster"]?.text ?? shares.first?["name"]?.text
     }
@@ -101,13 +131,13 @@ extension EnvoyImporter {
                 let networks = entry.document.elements.compactMap { range in
                     range["address_prefix"]?.text.map { "\($0)/\(range["prefix_len"]?.text ?? "32")" }
                 }
-                return .condition(.client, networks.map { .exact(CIDRNotation.normalized($0)) })
+                return .condition(.client, networks.map { .exact(CIDRNotation.clearingHostBits($0)) })
             default:
-                remarks.add(
+                diagnostics.add(
                     .returns501,
                     entry.key,
-                    at: position(entry.line),
-                    "unsupported match: add a separate listener"
+                    at: filePosition(ofLine: entry.line),
+                    "unsupported filter chain match: add a separate listener"
                 )
                 return .unknown(entry.key)
             }
@@ -115,32 +145,37 @@ extension EnvoyImporter {
         return .all(parts)
     }
 
-    private static func hostnameCondition(_ names: [String], _ subject: Condition.Subject) -> ConditionExpression {
+    private static func hostnameCondition(_ names: [String], _ subject: RequestCondition.Subject) -> ConditionExpression
+    {
         names.isEmpty ? .constant(true) : .condition(subject, names.map(domainPattern))
     }
 
-    /// The pattern for a domain, which may begin with `*`.
-    static func domainPattern(_ text: String) -> Pattern {
-        if text.hasPrefix("*") { return Pattern(kind: .suffix, text: String(text.dropFirst())) }
-        return text.hasSuffix("*") ? Pattern(kind: .prefix, text: String(text.dropLast())) : .exact(text)
+    /// Converts an Envoy domain, which may start or end with `*`, to a suffix, prefix or exact pattern.
+    static func domainPattern(_ text: String) -> StringMatchPattern {
+        if text.hasPrefix("*") { return StringMatchPattern(kind: .suffix, text: String(text.dropFirst())) }
+        return text.hasSuffix("*") ? StringMatchPattern(kind: .prefix, text: String(text.dropLast())) : .exact(text)
     }
 
     /// Imports the certificates of a filter chain.
     ///
     /// Returns whether the chain uses TLS.
-    private func readTLS(_ chain: YAMLDocument, _ listener: inout ImportedConfig.Listener) -> Bool {
-        guard let context = chain.tlsContext else { return false }
+    private func readDownstreamTLSIfPresent(_ filterChain: YAMLDocument, into listener: inout ImportedConfig.Listener)
+        -> Bool
+    {
+        guard let context = filterChain.tlsContext else { return false }
         let common = context["common_tls_context"]
         listener.settings["tls.certificates"] = listener.settings["tls.certificates"] ?? []
         let named = (common?["tls_certificate_sds_secret_configs"]?.elements ?? []).map { secret in
-            secrets[secret["name"]?.text ?? ""]?["tls_certificate"] ?? secret
+            secretsByName[secret["name"]?.text ?? ""]?["tls_certificate"] ?? secret
         }
         for pair in (common?["tls_certificates"]?.elements ?? []) + named {
             guard let certificate = pair["certificate_chain", "filename"]?.text,
                 let key = pair["private_key", "filename"]?.text
             else {
-                let advice = "save the certificate and key to files and set their paths here"
-                listener.comments.append(remarks.add(.notImported, "tls_certificates", at: position(pair.line), advice))
+                let advice = "save the certificate and key to files and list them in tls.certificates"
+                listener.comments.append(
+                    diagnostics.add(.notImported, "tls_certificates", at: filePosition(ofLine: pair.line), advice)
+                )
                 listener.settings.append(
                     [["certificate": "/etc/apus/\(listener.name).pem"]],
                     to: ["tls", "certificates"]
@@ -154,8 +189,8 @@ extension EnvoyImporter {
         }
         let validation = common.flatMap(validationContext)
         let isRequired = context["require_client_certificate"]?.isTrue ?? false
-        if let authorities = validation?["trusted_ca", "filename"]?.text {
-            listener.settings["tls.client_certificates.ca"] = .text(authorities)
+        if let trustedCA = validation?["trusted_ca", "filename"]?.text {
+            listener.settings["tls.client_certificates.ca"] = .text(trustedCA)
             if let lists = validation?["crl", "filename"]?.text {
                 listener.settings["tls.client_certificates.crl"] = .text(lists)
             }
@@ -174,34 +209,39 @@ extension EnvoyImporter {
     }
 
     /// The certificate validation context, inline or from a named SDS secret.
-    func validationContext(_ common: YAMLDocument) -> YAMLDocument? {
-        let combined = common["combined_validation_context"]
-        let secret = common["validation_context_sds_secret_config"] ?? combined?["validation_context_sds_secret_config"]
-        return common["validation_context"] ?? secret?["name"]?.text.flatMap { secrets[$0]?["validation_context"] }
+    func validationContext(in commonTLSContext: YAMLDocument) -> YAMLDocument? {
+        let combined = commonTLSContext["combined_validation_context"]
+        let secret =
+            commonTLSContext["validation_context_sds_secret_config"]
+            ?? combined?["validation_context_sds_secret_config"]
+        return commonTLSContext["validation_context"] ?? secret?["name"]?.text.flatMap {
+            secretsByName[$0]?["validation_context"]
+        }
             ?? combined?["default_validation_context"]
     }
 
     // MARK: Requests
 
     private func readConnectionManager(_ manager: YAMLDocument, _ listener: inout ImportedConfig.Listener)
-        -> [RoutingStep]
+        -> [RoutingTreeNode]
     {
-        listener.comments += reportUnsupportedFields(manager, "http_connection_manager")
+        listener.comments += reportUnsupportedFields(in: manager, messageType: "http_connection_manager")
         let options = manager["common_http_protocol_options"]
-        listener.settings["timeouts.idle"] = (options?["idle_timeout"] ?? manager["idle_timeout"])?.duration
-        listener.settings["limits.connection_age"] = options?["max_connection_duration"]?.duration
-        // In Envoy, 0 means unlimited.
+        listener.settings["timeouts.idle"] = (options?["idle_timeout"] ?? manager["idle_timeout"])?.durationSetting
+        listener.settings["limits.connection_age"] = options?["max_connection_duration"]?.durationSetting
+        // In Envoy, a `max_requests_per_connection` of 0 means unlimited.
         if let count = options?["max_requests_per_connection"]?.text, count != "0" {
-            listener.settings["limits.requests_per_connection"] = ValueConversion.requestsPerConnection.convert([count])
+            listener.settings["limits.requests_per_connection"] = DirectiveValueConverter.requestsPerConnection.convert(
+                [count])
         }
-        listener.settings["timeouts.head"] = manager["request_headers_timeout"]?.duration
+        listener.settings["timeouts.head"] = manager["request_headers_timeout"]?.durationSetting
         let size = manager["max_request_headers_kb"]?.text.flatMap(Int.init)
         listener.settings["limits.header_size"] = size.map { .text("\(min($0, 1_024))KiB") }
-        importedConfig.addDefaults(["limits.header_size": "60KiB"], to: &listener.settings)
-        listener.settings["upgrades"] = Self.allowedUpgrades(manager)
-        importedConfig.addDefaults(["upgrades": "off"], to: &listener.settings)
+        importedConfig.addSourceProxyDefaults(["limits.header_size": "60KiB"], to: &listener.settings)
+        listener.settings["upgrades"] = Self.allowedUpgrades(in: manager)
+        importedConfig.addSourceProxyDefaults(["upgrades": "off"], to: &listener.settings)
         if manager["generate_request_id"]?.text != "false" {
-            importedConfig.addDefaults(["request_id": "true"], to: &listener.settings)
+            importedConfig.addSourceProxyDefaults(["request_id": "true"], to: &listener.settings)
         }
         // By default Envoy passes the client's forwarding headers through.
         if !(manager["use_remote_address"]?.isTrue ?? false) { importedConfig.passesForwardedHeaders = true }
@@ -209,10 +249,10 @@ extension EnvoyImporter {
             let config = log["typed_config"] ?? log["config"]
             let path = config?["path"]?.text
             if let format = ["log_format", "format", "json_format"].lazy.compactMap({ config?[$0] }).first {
-                remarks.add(
+                diagnostics.add(
                     .notImported,
                     "log_format",
-                    at: position(format.line),
+                    at: filePosition(ofLine: format.line),
                     "set log.access.format; the json format includes every log field"
                 )
             }
@@ -221,43 +261,49 @@ extension EnvoyImporter {
                 isOut ? "stdout" : .text("/var/log/apus/\(path?.split(separator: "/").last ?? "access.log")")
         }
         if let hops = manager["xff_num_trusted_hops"], hops.text != "0" {
-            remarks.add(
+            diagnostics.add(
                 .notImported,
                 "xff_num_trusted_hops",
-                at: position(hops.line),
-                "list the downstream proxies in trusted_proxies"
+                at: filePosition(ofLine: hops.line),
+                "Apus does not count hops: list the downstream proxies in trusted_proxies"
             )
         }
         if manager["server_header_transformation"]?.text ?? "OVERWRITE" == "OVERWRITE" {
             listener.settings["response_rules"] = [["headers": ["remove": "server"]]]
         }
-        var steps: [RoutingStep] = []
+        var steps: [RoutingTreeNode] = []
         (jwtConfig, hasCORSFilter) = (nil, false)
         for filter in manager["http_filters"]?.elements ?? [] { steps += self.readHTTPFilter(filter, &listener) }
         guard let routes = manager["route_config"] else { return steps }
-        listener.comments += reportUnsupportedFields(routes, "route_config")
-        streamIdleTimeout = manager["stream_idle_timeout"]?.duration
+        listener.comments += reportUnsupportedFields(in: routes, messageType: "route_config")
+        streamIdleTimeout = manager["stream_idle_timeout"]?.durationSetting
         return steps + virtualHostSteps(routes, listener)
     }
 
     /// The allowed upgrade protocols, or nil if none are configured.
-    static func allowedUpgrades(_ level: YAMLDocument) -> Setting? {
-        guard let all = level["upgrade_configs"]?.elements else { return nil }
+    static func allowedUpgrades(in document: YAMLDocument) -> Setting? {
+        guard let all = document["upgrade_configs"]?.elements else { return nil }
         let names = all.filter { $0["enabled"]?.text != "false" }.compactMap { $0["upgrade_type"]?.text?.lowercased() }
         return names.isEmpty ? "off" : .list(names.map { .text($0) })
     }
 
-    private func readHTTPFilter(_ filter: YAMLDocument, _ listener: inout ImportedConfig.Listener) -> [RoutingStep] {
+    private func readHTTPFilter(_ filter: YAMLDocument, _ listener: inout ImportedConfig.Listener) -> [RoutingTreeNode]
+    {
         let text = filter["name"]?.text ?? "filter"
         let name = text.split(separator: ".").last.map(String.init) ?? text
         let config = filter["typed_config"] ?? filter["config"]
         switch EnvoyFieldTable.httpFilterRules[name] {
         case .handled, .mappedKey:
-            if let config, EnvoyFieldTable.supportedNestedFields[name] != nil {
-                listener.comments += reportUnsupportedFields(config, name)
+            if let config, EnvoyFieldTable.supportedFieldsByParentField[name] != nil {
+                listener.comments += reportUnsupportedFields(in: config, messageType: name)
             }
             if let passes = config?["pass_through_mode"], passes.isTrue {
-                remarks.add(.changed, "pass_through_mode", at: position(passes.line), "Apus responds with 200 itself")
+                diagnostics.add(
+                    .changed,
+                    "pass_through_mode",
+                    at: filePosition(ofLine: passes.line),
+                    "Apus responds with 200 itself"
+                )
             }
             if name == "buffer", let size = config?["max_request_bytes"]?.text.flatMap(Int.init) {
                 listener.settings["limits.body_size"] = .text(UnitConverter.formatted(bytes: size))
@@ -266,9 +312,9 @@ extension EnvoyImporter {
                 let tokens = bucket["tokens_per_fill"]?.text ?? bucket["max_tokens"]?.text
             {
                 let advice = "the limit applies to all requests, regardless of filter_enabled and filter_enforced"
-                remarks.add(.changed, "token_bucket", at: position(bucket.line), advice)
+                diagnostics.add(.changed, "token_bucket", at: filePosition(ofLine: bucket.line), advice)
                 listener.settings["rate_limit.requests"] = .text(tokens)
-                listener.settings["rate_limit.per"] = bucket["fill_interval"]?.duration
+                listener.settings["rate_limit.per"] = bucket["fill_interval"]?.durationSetting
                 listener.settings["rate_limit.burst"] = bucket["max_tokens"]?.text.map { .text($0) }
             }
             if ["jwt_authn", "basic_auth", "ext_authz"].contains(name) {
@@ -280,25 +326,28 @@ extension EnvoyImporter {
                 let path = config?["headers"]?.elements.first.flatMap(Self.matcherPatterns)?.first,
                 path.kind == .exact
             {
-                return [.route(.condition(.path, [path]), .status(200))]
+                return [.route(.condition(.path, [path]), .responding(withStatus: 200))]
             }
             return []
         case .unneeded(let why):
-            remarks.add(.unneeded, text, at: position(filter.line), why)
+            diagnostics.add(.unneeded, text, at: filePosition(ofLine: filter.line), why)
             return []
         case .byArguments, .changed, .returns501: return []
         case .denied(let advice):
             return [
                 .route(
                     .constant(true),
-                    .status(403, comments: [remarks.add(.denied, text, at: position(filter.line), advice)])
+                    .responding(
+                        withStatus: 403,
+                        comments: [diagnostics.add(.denied, text, at: filePosition(ofLine: filter.line), advice)]
+                    )
                 )
             ]
         case .notImported(let advice):
-            listener.comments.append(remarks.add(.notImported, text, at: position(filter.line), advice))
+            listener.comments.append(diagnostics.add(.notImported, text, at: filePosition(ofLine: filter.line), advice))
         case nil:
             listener.comments.append(
-                remarks.add(.notImported, text, at: position(filter.line), "has no known equivalent")
+                diagnostics.add(.notImported, text, at: filePosition(ofLine: filter.line), "has no known equivalent")
             )
         }
         return []

@@ -4,7 +4,7 @@ import ApusConfiguration
 
 extension EnvoyImporter {
     /// The routing steps for all virtual hosts, most specific domain first.
-    func virtualHostSteps(_ config: YAMLDocument, _ listener: ImportedConfig.Listener) -> [RoutingStep] {
+    func virtualHostSteps(_ config: YAMLDocument, _ listener: ImportedConfig.Listener) -> [RoutingTreeNode] {
         let hosts = config["virtual_hosts"]?.elements ?? []
         func domainMatchOrder(_ host: YAMLDocument) -> Int {
             let domains = host["domains"]?.elements.compactMap(\.text) ?? []
@@ -16,96 +16,108 @@ extension EnvoyImporter {
             \.element
         )
         return ordered.map { host in
-            let comments = reportUnsupportedFields(host, "virtual_host")
+            let comments = reportUnsupportedFields(in: host, messageType: "virtual_host")
             let domains = host["domains"]?.elements.compactMap(\.text) ?? []
             let isAny = domains.isEmpty || domains.contains("*")
-            var steps: [RoutingStep] = []
+            var steps: [RoutingTreeNode] = []
             if let required = host["require_tls"], required.text != "NONE" {
                 if required.text != "ALL" {
-                    remarks.add(
+                    diagnostics.add(
                         .changed,
                         "require_tls",
-                        at: position(required.line),
+                        at: filePosition(ofLine: required.line),
                         "Apus also requires TLS for internal clients"
                     )
                 }
-                var route = ImportedRoute(target: Settings())
-                route.target["redirect.scheme"] = "https"
+                var route = ImportedRoute(actionSettings: Settings())
+                route.actionSettings["redirect.scheme"] = "https"
                 steps.append(.route(.not(.secure), route))
             }
-            for route in host["routes"]?.elements ?? [] { steps.append(routingStep(route, host, config, listener)) }
+            for route in host["routes"]?.elements ?? [] {
+                steps.append(routingStep(forRoute: route, virtualHost: host, routeConfig: config, listener: listener))
+            }
             // Respond with 404 if no route of the virtual host matches, instead of falling through to other hosts.
-            if !isAny { steps.append(.route(.constant(true), .status(404))) }
+            if !isAny { steps.append(.route(.constant(true), .responding(withStatus: 404))) }
             return .group(
-                isAny ? .constant(true) : .condition(.host, Pattern.forHostHeader(domains.map(Self.domainPattern))),
-                NginxImporter.addingComments(steps, comments)
+                isAny
+                    ? .constant(true)
+                    : .condition(
+                        .host,
+                        StringMatchPattern.hostMatchPatterns(fromHostHeaderPatterns: domains.map(Self.domainPattern))
+                    ),
+                NginxImporter.addingComments(to: steps, comments: comments)
             )
         }
     }
 
     private func routingStep(
-        _ document: YAMLDocument,
-        _ host: YAMLDocument,
-        _ config: YAMLDocument,
-        _ listener: ImportedConfig.Listener
-    ) -> RoutingStep {
-        for level in [config, host, document] { reportPerFilterConfig(of: level) }
+        forRoute document: YAMLDocument,
+        virtualHost: YAMLDocument,
+        routeConfig: YAMLDocument,
+        listener: ImportedConfig.Listener
+    ) -> RoutingTreeNode {
+        for level in [routeConfig, virtualHost, document] { reportPerFilterConfig(of: level) }
         let comments =
-            reportUnsupportedFields(document, "route")
-            + (document["match"].map { reportUnsupportedFields($0, "match") } ?? [])
-        var route = ImportedRoute(target: Settings())
+            reportUnsupportedFields(in: document, messageType: "route")
+            + (document["match"].map { reportUnsupportedFields(in: $0, messageType: "match") } ?? [])
+        var route = ImportedRoute(actionSettings: Settings())
         if let response = document["direct_response"] {
-            route = .status(response["status"]?.text.flatMap(Int.init) ?? 200)
-            route.target["respond.body"] = (response["body", "inline_string"] ?? response["body", "inline_bytes"])?.text
+            route = .responding(withStatus: response["status"]?.text.flatMap(Int.init) ?? 200)
+            route.actionSettings["respond.body"] =
+                (response["body", "inline_string"] ?? response["body", "inline_bytes"])?.text
                 .map { .text($0) }
-            if route.target["respond.body"] != nil { route.target["respond.headers.content-type"] = "text/plain" }
+            if route.actionSettings["respond.body"] != nil {
+                route.actionSettings["respond.headers.content-type"] = "text/plain"
+            }
         } else if let redirect = document["redirect"] {
-            route.target["redirect"] = Self.redirectSetting(redirect)
-            route.comments = reportUnsupportedFields(redirect, "redirect")
+            route.actionSettings["redirect"] = Self.redirectSetting(redirect)
+            route.comments = reportUnsupportedFields(in: redirect, messageType: "redirect")
         } else if let action = document["route"] {
-            route = self.readRouteAction(action, of: host, document["match"], &route)
+            route = self.readRouteAction(action, virtualHost: virtualHost, match: document["match"], into: &route)
         } else {
-            route = .status(501)
+            route = .responding(withStatus: 501)
         }
         // The last header mutation wins. By default Envoy applies those of the route configuration last.
-        let isInnerLast = config["most_specific_header_mutations_wins"]?.isTrue ?? false
-        for level in isInnerLast ? [config, host, document] : [document, host, config] {
-            readHeaders(level, route.isProxied, &route.settings)
+        let isInnerLast = routeConfig["most_specific_header_mutations_wins"]?.isTrue ?? false
+        for level in isInnerLast ? [routeConfig, virtualHost, document] : [document, virtualHost, routeConfig] {
+            readHeaderMutations(from: level, isProxied: route.isProxied, into: &route.settings)
         }
         // A configured Content-Type header overrides Envoy's default.
         let named = ["set", "add"].flatMap { route.settings[["response_headers", $0]]?.settings.entries ?? [] }
-        if named.contains(where: { $0.key.lowercased() == "content-type" }), route.target["respond.body"] != nil {
-            route.target["respond.headers"] = nil
+        if named.contains(where: { $0.key.lowercased() == "content-type" }), route.actionSettings["respond.body"] != nil
+        {
+            route.actionSettings["respond.headers"] = nil
         }
-        if isAuthDisabled([document, host], listener) { route.settings["basic_auth"] = "off" }
+        if isAuthDisabled([document, virtualHost], listener) { route.settings["basic_auth"] = "off" }
         if route.isProxied, hasCORSFilter {
             let ofAction = document["route", "cors"]
-            let policy = [document, host].lazy.compactMap { $0["typed_per_filter_config"]?.filterConfig("cors") }.first
-            route.settings["cors"] = (policy ?? ofAction ?? host["cors"]).flatMap(corsSetting)
+            let policy = [document, virtualHost].lazy.compactMap { $0["typed_per_filter_config"]?.filterConfig("cors") }
+                .first
+            route.settings["cors"] = (policy ?? ofAction ?? virtualHost["cors"]).flatMap(corsSetting)
         }
         route.comments = comments + route.comments
-        route.origin = ImportedRoute.Origin(directive: "route", position: position(document.line))
-        // If the rest of the path is captured, the prefix may end mid-segment, as in Envoy.
-        let when = condition(document["match"], allowsPartialSegment: route.captures.captureRegex != nil)
+        route.origin = ImportedRoute.SourceDirective(directive: "route", position: filePosition(ofLine: document.line))
+        // If the route captures the rest of the path with a regex, keep Envoy's prefix matching, in which `/a` also matches `/ab`.
+        let when = routeCondition(document["match"], allowsPartialSegment: route.pathCaptures.captureRegex != nil)
         if when.hasUnknownCondition, !route.deniesRequests {
             let advice = "the match has no equivalent in Apus: add the route manually"
-            let comment = remarks.add(.returns501, "match", at: position(document.line), advice)
+            let comment = diagnostics.add(.returns501, "match", at: filePosition(ofLine: document.line), advice)
             return .route(when, .notImplemented(comment))
         }
-        return requiringJWT(route, when: when, levels: [document, host, config])
+        return routingStepWithJWTRules(for: route, when: when, routeAndAncestors: [document, virtualHost, routeConfig])
     }
 
     /// Reports unsupported `typed_per_filter_config`: everything except CORS, JWT and disabled authentication.
-    private func reportPerFilterConfig(of level: YAMLDocument) {
-        for entry in level["typed_per_filter_config"]?.entries ?? [] {
+    private func reportPerFilterConfig(of document: YAMLDocument) {
+        for entry in document["typed_per_filter_config"]?.entries ?? [] {
             let name = entry.key.split(separator: ".").last ?? ""
             let isOff =
                 ["basic_auth", "ext_authz"].contains(name) && entry.document["disabled"]?.isTrue == true
             guard name != "cors", name != "jwt_authn", !isOff else { continue }
-            remarks.add(
+            diagnostics.add(
                 .notImported,
                 entry.key,
-                at: position(entry.line),
+                at: filePosition(ofLine: entry.line),
                 "per-route filter overrides are ignored: the listener's settings apply"
             )
         }
@@ -113,20 +125,20 @@ extension EnvoyImporter {
 
     // MARK: Conditions
 
-    /// Translates a route's `match`.
+    /// Translates an Envoy route's `match` into a condition.
     ///
-    /// With `allowsPartialSegment`, a prefix may end mid-segment.
-    func condition(_ match: YAMLDocument?, allowsPartialSegment: Bool) -> ConditionExpression {
+    /// With `allowsPartialSegment`, the path prefix `/a` also matches `/ab`.
+    func routeCondition(_ match: YAMLDocument?, allowsPartialSegment: Bool) -> ConditionExpression {
         guard let match else { return .constant(true) }
         let ignoresCase = match["case_sensitive"]?.text == "false"
         var parts: [ConditionExpression] = []
-        func addPathCondition(_ kind: Pattern.Kind, _ text: String?) {
+        func addPathCondition(_ kind: StringMatchPattern.Kind, _ text: String?) {
             guard let text, !(kind == .prefix && text == "/") else { return }
-            parts.append(.condition(.path, [Pattern(kind: kind, text: text, ignoresCase: ignoresCase)]))
+            parts.append(.condition(.path, [StringMatchPattern(kind: kind, text: text, ignoresCase: ignoresCase)]))
         }
         let prefix = match["prefix"]?.text
         if allowsPartialSegment {
-            addPathCondition(.whole, prefix.map { Pattern.escaped($0) + "(.*)" })
+            addPathCondition(.whole, prefix.map { StringMatchPattern.escaped($0) + "(.*)" })
         } else {
             addPathCondition(.prefix, prefix)
         }
@@ -134,20 +146,22 @@ extension EnvoyImporter {
         addPathCondition(.exact, match["path"]?.text)
         addPathCondition(.whole, (match["safe_regex", "regex"] ?? match["regex"])?.text)
         if match["grpc"] != nil {
-            parts.append(.condition(.header("content-type"), [Pattern(kind: .prefix, text: "application/grpc")]))
+            parts.append(
+                .condition(.header("content-type"), [StringMatchPattern(kind: .prefix, text: "application/grpc")])
+            )
         }
         for header in match["headers"]?.elements ?? [] {
             guard let patterns = Self.matcherPatterns(header), let name = header["name"]?.text else {
-                remarks.add(
+                diagnostics.add(
                     .notImported,
                     "headers",
-                    at: position(header.line),
-                    "unsupported matcher: set match.headers"
+                    at: filePosition(ofLine: header.line),
+                    "unsupported header matcher: set match.headers"
                 )
                 parts.append(.unknown("headers"))
                 continue
             }
-            let subjects: [String: Condition.Subject] = [
+            let subjects: [String: RequestCondition.Subject] = [
                 ":authority": .host, "host": .host, ":method": .method, ":path": .path,
             ]
             var part = ConditionExpression.condition(subjects[name.lowercased()] ?? .header(name), patterns)
@@ -163,19 +177,21 @@ extension EnvoyImporter {
     }
 
     /// The patterns of a header or query parameter matcher, or nil if the match type is unsupported.
-    static func matcherPatterns(_ matcher: YAMLDocument) -> [Pattern]? {
+    static func matcherPatterns(_ matcher: YAMLDocument) -> [StringMatchPattern]? {
         let text = matcher["string_match"] ?? matcher
         let ignoresCase = text["ignore_case"]?.isTrue ?? false
-        let kinds: [(String, Pattern.Kind)] = [
+        let kinds: [(String, StringMatchPattern.Kind)] = [
             ("exact", .exact), ("exact_match", .exact), ("value", .exact), ("prefix", .prefix),
             ("prefix_match", .prefix),
             ("suffix", .suffix), ("suffix_match", .suffix), ("contains", .substring), ("contains_match", .substring),
         ]
         for (key, kind) in kinds {
-            if let value = text[key]?.text { return [Pattern(kind: kind, text: value, ignoresCase: ignoresCase)] }
+            if let value = text[key]?.text {
+                return [StringMatchPattern(kind: kind, text: value, ignoresCase: ignoresCase)]
+            }
         }
         if let expression = (text["safe_regex", "regex"] ?? text["safe_regex_match", "regex"])?.text {
-            return [Pattern(kind: .whole, text: expression, ignoresCase: ignoresCase)]
+            return [StringMatchPattern(kind: .whole, text: expression, ignoresCase: ignoresCase)]
         }
         let keys = matcher.entries.map(\.key).filter { $0 != "name" && $0 != "invert_match" }
         return keys.isEmpty || keys == ["present_match"] ? [.anything] : nil
@@ -185,37 +201,39 @@ extension EnvoyImporter {
 
     private func readRouteAction(
         _ action: YAMLDocument,
-        of host: YAMLDocument,
-        _ match: YAMLDocument?,
-        _ route: inout ImportedRoute
+        virtualHost: YAMLDocument,
+        match: YAMLDocument?,
+        into route: inout ImportedRoute
     )
         -> ImportedRoute
     {
-        route.comments = reportUnsupportedFields(action, "action")
-        if let cluster = action["cluster"]?.text { route.target["pool"] = .text(NameSanitizer.sanitize(cluster)) }
+        route.comments = reportUnsupportedFields(in: action, messageType: "action")
+        if let cluster = action["cluster"]?.text {
+            route.actionSettings["pool"] = .text(NameSanitizer.sanitize(cluster))
+        }
         let shares = (action["weighted_clusters", "clusters"]?.elements ?? []).compactMap { share -> Setting? in
             guard let name = share["name"]?.text else { return nil }
             if let other = share.entries.first(where: { !["name", "weight"].contains($0.key) }) {
-                remarks.add(
+                diagnostics.add(
                     .notImported,
                     other.key,
-                    at: position(other.line),
-                    "add a route for each weighted cluster, or handle this in the backend"
+                    at: filePosition(ofLine: other.line),
+                    "only a weighted cluster's name and weight are imported: add a route for each cluster"
                 )
             }
             return ["pool": .text(NameSanitizer.sanitize(name)), "weight": .text(share["weight"]?.text ?? "1")]
         }
-        if !shares.isEmpty { route.target["pools"] = .list(shares) }
-        guard !route.target.isEmpty else { return .status(501, comments: route.comments) }
+        if !shares.isEmpty { route.actionSettings["pools"] = .list(shares) }
+        guard !route.actionSettings.isEmpty else { return .responding(withStatus: 501, comments: route.comments) }
         // Envoy's default route timeout is 15 seconds, and 0 disables it.
         let time = action["timeout"]
-        route.settings["timeouts.response"] = time.map { $0.duration ?? "24h" } ?? "15s"
-        route.settings["timeouts.idle"] = action["idle_timeout"]?.duration
+        route.settings["timeouts.response"] = time.map { $0.durationSetting ?? "24h" } ?? "15s"
+        route.settings["timeouts.idle"] = action["idle_timeout"]?.durationSetting
         if let prefix = action["prefix_rewrite"]?.text {
             if let whole = match?["path"]?.text, !whole.isEmpty {
                 route.settings["rewrite.path"] = .text(prefix)
             } else {
-                route.replacePrefix((match?["prefix"] ?? match?["path_separated_prefix"])?.text ?? "/", with: prefix)
+                route.rewritePathPrefix((match?["prefix"] ?? match?["path_separated_prefix"])?.text ?? "/", to: prefix)
             }
         }
         if let rewrite = action["regex_rewrite"], let expression = rewrite["pattern", "regex"]?.text,
@@ -227,23 +245,23 @@ extension EnvoyImporter {
         if let name = (action["host_rewrite_literal"] ?? action["host_rewrite"])?.text {
             route.settings["rewrite.host"] = .text(name)
         }
-        if action["auto_host_rewrite"]?.isTrue ?? false, let pool = route.pools.first,
+        if action["auto_host_rewrite"]?.isTrue ?? false, let pool = route.poolNames.first,
             let backend = importedConfig.pools.first(where: { $0.name == pool })?.settings["backends"]?.elements.first
         {
             let address = backend.text ?? backend.settings["address"]?.text
             route.settings["rewrite.host"] = address.map { .text(String($0.prefix { $0 != ":" })) }
         }
-        route.settings["upgrades"] = Self.allowedUpgrades(action)
-        if let policy = action["retry_policy"] ?? host["retry_policy"] {
+        route.settings["upgrades"] = Self.allowedUpgrades(in: action)
+        if let policy = action["retry_policy"] ?? virtualHost["retry_policy"] {
             route.settings["retries"] = retrySetting(policy)
         }
         if route.settings["timeouts.idle"] == nil { route.settings["timeouts.idle"] = streamIdleTimeout }
-        importedConfig.addDefaults(["retries": "off", "timeouts.idle": "5m"], to: &route.settings)
+        importedConfig.addSourceProxyDefaults(["retries": "off", "timeouts.idle": "5m"], to: &route.settings)
         if let mirror = action["request_mirror_policies"]?.elements.first, let cluster = mirror["cluster"]?.text {
             route.settings["mirror.pool"] = .text(NameSanitizer.sanitize(cluster))
             route.settings["mirror.percent"] = mirror["runtime_fraction", "default_value"].flatMap(Self.wholePercentage)
         }
-        readHashKey(action, route)
+        readHashPolicy(action, route)
         return route
     }
 
@@ -251,37 +269,43 @@ extension EnvoyImporter {
     private func regexRewriteMapName(replacing expression: String, with target: String, line: Int) -> String {
         let isAtStart = expression.hasPrefix("^")
         if !isAtStart, !expression.contains(#/(\$|\.[*+]\)?)$/#) {
-            remarks.add(.changed, "regex_rewrite", at: position(line), "only the first match in a path is replaced")
+            diagnostics.add(
+                .changed,
+                "regex_rewrite",
+                at: filePosition(ofLine: line),
+                "Apus replaces only the first match in a path"
+            )
         }
-        // Group 1 captures the text before the match.
+        // An unanchored regex gets an extra first group for the text before the match, which shifts the other group
+        // numbers.
         let shift = isAtStart ? 0 : 1
         let text = target.replacing(#/\\(\d)/#) { "${\((Int($0.output.1) ?? 0) + shift)}" }
         let rest = "${\(RegexCaptureGroups.count(in: expression) + shift + 1)}"
         let start = isAtStart ? expression : "^(.*?)(?:\(expression))"
         let value = (isAtStart ? "" : "${1}") + text + rest
         return generatedMaps.registerMap(
-            of: "${path}",
+            key: "${path}",
             matching: start + "(.*)$",
-            value,
-            else: "${path}",
-            as: "rewritten"
+            value: value,
+            default: "${path}",
+            preferredName: "rewritten"
         )
     }
 
-    private func readHashKey(_ action: YAMLDocument, _ route: ImportedRoute) {
-        guard let policy = action["hash_policy"]?.elements.first, let pool = route.pools.first else { return }
+    private func readHashPolicy(_ action: YAMLDocument, _ route: ImportedRoute) {
+        guard let policy = action["hash_policy"]?.elements.first, let pool = route.poolNames.first else { return }
         if let name = policy["header", "header_name"]?.text { hashKeysByPool[pool] = ["header": .text(name)] }
         if let name = policy["cookie", "name"]?.text { hashKeysByPool[pool] = ["cookie": .text(name)] }
         if let name = policy["query_parameter", "name"]?.text { hashKeysByPool[pool] = .text("${query:\(name)}") }
     }
 
     /// Converts a fractional percent to a whole percentage of at least 1.
-    private static func wholePercentage(_ share: YAMLDocument) -> Setting? {
+    private static func wholePercentage(_ fractionalPercent: YAMLDocument) -> Setting? {
         let units = ["HUNDRED": 1.0, "TEN_THOUSAND": 100, "MILLION": 10_000]
-        guard let unit = units[share["denominator"]?.text ?? "HUNDRED"],
-            let count = share["numerator"]?.text.flatMap(Double.init), count < 100 * unit
+        guard let unit = units[fractionalPercent["denominator"]?.text ?? "HUNDRED"],
+            let count = fractionalPercent["numerator"]?.text.flatMap(Double.init), count < 100 * unit
         else { return nil }
-        return .text("\(max(1, Int(count / unit)))")
+        return .text("\(Int(max(1, count / unit)))")
     }
 
     private func retrySetting(_ policy: YAMLDocument) -> Setting {
@@ -296,10 +320,10 @@ extension EnvoyImporter {
             case "retriable-status-codes":
                 reasons += (policy["retriable_status_codes"]?.elements ?? []).compactMap { $0.text.map { .text($0) } }
             default:
-                remarks.add(
+                diagnostics.add(
                     .notImported,
                     "retry_on: \(reason)",
-                    at: position(policy.line),
+                    at: filePosition(ofLine: policy.line),
                     "unsupported retry condition"
                 )
             }
@@ -308,12 +332,12 @@ extension EnvoyImporter {
         let unique = reasons.reduce(into: [Setting]()) { if !$0.contains($1) { $0.append($1) } }
         if !unique.isEmpty { settings["on"] = .list(unique) }
         let count = policy["num_retries"]?.text.flatMap(Int.init) ?? 1
-        settings["attempts"] = .text("\(min(count + 1, ValueConversion.maxAttempts))")
-        if count >= ValueConversion.maxAttempts {
-            let advice = ValueConversion.maxAttemptsAdvice
-            remarks.add(.changed, "num_retries: \(count)", at: position(policy.line), advice)
+        settings["attempts"] = .text("\(min(count, DirectiveValueConverter.maxAttemptsPerRequest - 1) + 1)")
+        if count >= DirectiveValueConverter.maxAttemptsPerRequest {
+            let advice = DirectiveValueConverter.maxAttemptsAdvice
+            diagnostics.add(.changed, "num_retries: \(count)", at: filePosition(ofLine: policy.line), advice)
         }
-        settings["per_try_timeout"] = policy["per_try_timeout"]?.duration
+        settings["per_try_timeout"] = policy["per_try_timeout"]?.durationSetting
         return .mapping(settings)
     }
 
@@ -324,7 +348,9 @@ extension EnvoyImporter {
         settings["host"] = redirect["host_redirect"]?.text.map { .text($0) }
         settings["port"] = redirect["port_redirect"]?.text.map { .text($0) }
         settings["path"] = redirect["path_redirect"]?.text.map { .text($0) }
-        settings["path_prefix"] = redirect["prefix_rewrite"]?.text.map { .text(MatchBuilder.withoutTrailingSlash($0)) }
+        settings["path_prefix"] = redirect["prefix_rewrite"]?.text.map {
+            .text(RouteMatchBuilder.withoutTrailingSlash($0))
+        }
         let statuses = ["FOUND": "302", "SEE_OTHER": "303", "TEMPORARY_REDIRECT": "307", "PERMANENT_REDIRECT": "308"]
         settings["status"] = redirect["response_code"]?.text.flatMap { statuses[$0] }.map { .text($0) }
         if redirect["strip_query"]?.isTrue ?? false { settings["strip_query"] = "true" }

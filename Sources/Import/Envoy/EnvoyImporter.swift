@@ -23,7 +23,7 @@ extension YAMLDocument {
     /// The cluster with stray health check keys moved under `health_checks`.
     ///
     /// YAML copied from a web page may have lost its indentation.
-    fileprivate var withReindentedHealthCheck: YAMLDocument {
+    fileprivate var withHealthCheckIndentationFixed: YAMLDocument {
         guard let checks = self["health_checks"], case .mapping(let own)? = checks.elements.first?.value,
             self["interval"] != nil
         else {
@@ -41,29 +41,29 @@ extension YAMLDocument {
         return cluster
     }
     /// Parses an Envoy duration such as `0.25s` or `{seconds: 1}` into milliseconds.
-    var milliseconds: Int? {
-        if let text { return UnitConverter.parseDuration(text, unit: 1_000) }
+    var durationInMilliseconds: Int? {
+        if let text { return UnitConverter.parseMilliseconds(text, defaultUnitMilliseconds: 1_000) }
         let parts = [
-            self["seconds"]?.text.flatMap(Int.init).map { $0 * 1_000 },
+            self["seconds"]?.text.flatMap(Int.init).map { Int(Int32(clamping: $0)) * 1_000 },
             self["nanos"]?.text.flatMap(Int.init).map { $0 / 1_000_000 },
         ]
         return parts.compactMap { $0 }.isEmpty ? nil : parts.reduce(0) { $0 + ($1 ?? 0) }
     }
     /// The duration in Apus syntax, or nil if it is zero or invalid.
-    var duration: Setting? { milliseconds.flatMap(UnitConverter.formatted) }
+    var durationSetting: Setting? { durationInMilliseconds.flatMap(UnitConverter.timeoutSetting) }
 }
 
 /// Imports Envoy configuration files.
 final class EnvoyImporter {
-    let remarks: RemarkCollector
+    let diagnostics: ImportDiagnosticCollector
     /// The configuration imported so far.
     var importedConfig = ImportedConfig()
     /// The file that is being read.
     private var currentFile = ""
-    /// Maps generated for use in templates.
-    let generatedMaps = GeneratedMaps()
+    /// The Apus `maps` entries that are generated to compute values in imported templates.
+    let generatedMaps = GeneratedVariableMaps()
     /// Static secrets (certificates and CAs) by name.
-    private(set) var secrets: [String: YAMLDocument] = [:]
+    private(set) var secretsByName: [String: YAMLDocument] = [:]
     /// The default idle timeout for routes that set none.
     var streamIdleTimeout: Setting?
     /// The settings of `jwt_authn` for the routes that are being read; nil without that filter.
@@ -75,7 +75,7 @@ final class EnvoyImporter {
     /// The `hash_key` from the routes' hash policy, by pool name.
     var hashKeysByPool: [String: Setting] = [:]
 
-    init(remarks: RemarkCollector) { self.remarks = remarks }
+    init(diagnostics: ImportDiagnosticCollector) { self.diagnostics = diagnostics }
 
     func importConfig(of files: [SourceFile]) throws(Importer.Failure) -> ImportedConfig {
         for source in files {
@@ -87,7 +87,7 @@ final class EnvoyImporter {
             }
         }
         importedConfig.add(maps: generatedMaps.mapsByName)
-        importedConfig.noteMatchDifferences(of: "Envoy")
+        importedConfig.addMatchDifferenceComments(sourceProxyName: "Envoy")
         if importedConfig.listeners.contains(where: { $0.kind == .http }) {
             importedConfig.comments += [
                 "No x-envoy-* headers are sent to backends or clients.",
@@ -104,42 +104,48 @@ final class EnvoyImporter {
 
     private func read(_ document: YAMLDocument) {
         if case .list(let elements) = document.value { return elements.forEach(read) }
-        // An xDS response stored in a file.
+        // A document with `resources` is a saved xDS response, so import each resource.
         if let resources = document["resources"] { return resources.elements.forEach(read) }
         // The document may be a snippet: a listener, a cluster, or part of one.
         if document["filter_chains"] != nil { return readListener(document) }
         let parts = ["load_assignment", "health_checks", "lb_policy", "outlier_detection", "circuit_breakers", "hosts"]
         if document["static_resources"] == nil, parts.contains(where: { document[$0] != nil }) {
-            return readCluster(document.withReindentedHealthCheck)
+            return readCluster(document.withHealthCheckIndentationFixed)
         }
-        importedConfig.comments += reportUnsupportedFields(document, "bootstrap")
-        readResolver(of: document)
+        importedConfig.comments += reportUnsupportedFields(in: document, messageType: "bootstrap")
+        readDNSResolver(from: document)
         let resources = document["static_resources"] ?? document
-        for secret in resources["secrets"]?.elements ?? [] { secrets[secret["name"]?.text ?? ""] = secret }
+        for secret in resources["secrets"]?.elements ?? [] { secretsByName[secret["name"]?.text ?? ""] = secret }
         for cluster in resources["clusters"]?.elements ?? [] { readCluster(cluster) }
         for listener in resources["listeners"]?.elements ?? [] { readListener(listener) }
     }
 
     /// The position of a line in the current file.
-    func position(_ line: Int) -> FilePosition { FilePosition(file: currentFile, line: line) }
+    func filePosition(ofLine line: Int) -> FilePosition { FilePosition(file: currentFile, line: line) }
 
     /// Recursively reports the fields of an Envoy protobuf message that are not imported exactly.
     ///
     /// Returns comments for the generated configuration.
-    func reportUnsupportedFields(_ document: YAMLDocument, _ message: String) -> [String] {
+    func reportUnsupportedFields(in document: YAMLDocument, messageType: String) -> [String] {
         document.entries.filter { $0.key != "@type" }.flatMap { entry in
-            let rule = EnvoyFieldTable.rule(for: entry.key, of: message)
-            if let remark = DirectiveRule.remark(rule, entry.key, [entry.document.text ?? ""], at: position(entry.line))
-            {
-                return remarks.add([remark])
+            let rule = EnvoyFieldTable.rule(for: entry.key, inMessageType: messageType)
+            if let diagnostic = DirectiveImportRule.diagnostic(
+                for: rule,
+                directive: entry.key,
+                arguments: [entry.document.text ?? ""],
+                at: filePosition(ofLine: entry.line)
+            ) {
+                return diagnostics.recordAndMakeYAMLComments(for: [diagnostic])
             }
-            guard let part = EnvoyFieldTable.nestedMessage(entry.key, of: message) else { return [] }
-            return entry.document.elements.flatMap { reportUnsupportedFields($0, part) }
+            guard let part = EnvoyFieldTable.nestedMessageKey(forField: entry.key, inMessageType: messageType) else {
+                return []
+            }
+            return entry.document.elements.flatMap { reportUnsupportedFields(in: $0, messageType: part) }
         }
     }
 
     /// Converts an Envoy `Address` message to an Apus address string and its port.
-    static func address(_ document: YAMLDocument?) -> (text: String, port: Int?)? {
+    static func parseAddress(_ document: YAMLDocument?) -> (text: String, port: Int?)? {
         let socket = document?["socket_address"] ?? document?["address", "socket_address"]
         if let pipe = (document?["pipe"] ?? document?["address", "pipe"])?["path"]?.text {
             return ("unix:" + pipe, nil)

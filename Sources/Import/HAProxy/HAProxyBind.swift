@@ -6,36 +6,42 @@ struct HAProxyBind {
     var port: Int?
     private(set) var options: [String: [String]] = [:]
     /// The `bind` options that take no value, such as `ssl`.
-    private(set) var flags: Set<String> = []
+    private(set) var valuelessOptions: Set<String> = []
 
     /// Options that are not imported.
-    private(set) var unsupportedOptions: [(option: String, rule: DirectiveRule?)] = []
+    private(set) var unsupportedOptions: [(option: String, rule: DirectiveImportRule?)] = []
 
     /// The addresses of a `bind` line, or of the words after a section's name.
     static func parseAll(_ words: [String]) -> [Self] {
         guard let addressList = words.first else { return [] }
         var options: [String: [String]] = [:]
-        var flags: Set<String> = []
+        var valuelessOptions: Set<String> = []
         var rest = words.dropFirst()
-        var unsupportedOptions: [(String, DirectiveRule?)] = []
+        var unsupportedOptions: [(String, DirectiveImportRule?)] = []
         while let word = rest.popFirst() {
-            let option = HAProxyKeywordTable.bindOptions[word]
+            let option = HAProxyKeywordTable.bindOptionRules[word]
             if option?.takesValue ?? false, let value = rest.popFirst() {
                 options[word, default: []].append(value)
             } else {
-                flags.insert(word)
+                valuelessOptions.insert(word)
             }
-            switch option?.rule.resolved(for: options[word]?.suffix(1).map { $0 } ?? []) {
+            switch option?.rule.resolved(forArguments: options[word]?.suffix(1).map { $0 } ?? []) {
             case .handled, .unneeded: break
             case let rule: unsupportedOptions.append((word, rule))
             }
         }
-        return addressList.split(separator: ",").flatMap { Self.addresses(String($0)) }.map { address, port in
-            Self(address: address, port: port, options: options, flags: flags, unsupportedOptions: unsupportedOptions)
+        return addressList.split(separator: ",").flatMap { Self.parseAddresses(String($0)) }.map { address, port in
+            Self(
+                address: address,
+                port: port,
+                options: options,
+                valuelessOptions: valuelessOptions,
+                unsupportedOptions: unsupportedOptions
+            )
         }
     }
 
-    private static func addresses(_ text: String) -> [(String, Int?)] {
+    private static func parseAddresses(_ text: String) -> [(String, Int?)] {
         var text = text
         if text.hasPrefix("quic") { return [] }
         text.replace(#/^(?:ipv|tcp|mptcp)6@\*?:(?!:)/#, with: "[::]:")
@@ -47,7 +53,7 @@ struct HAProxyBind {
         var host = String(text[..<colon])
         let ports = text[text.index(after: colon)...]
         if ports.hasSuffix("}"), let open = text.firstRange(of: "${env:") {
-            // A variable such as `${env:PORT}` contains a colon, too.
+            // The port is a variable such as `${env:PORT}`, which contains a colon itself, so split the host off before the variable.
             host = String(text[..<open.lowerBound].dropLast())
             return [("\(normalizedHost(host)):\(text[open.lowerBound...].dropLast())|8080}", 8080)]
         }
@@ -67,5 +73,5 @@ struct HAProxyBind {
     }
 
     /// Whether the bind uses TLS.
-    var usesTLS: Bool { flags.contains("ssl") }
+    var usesTLS: Bool { valuelessOptions.contains("ssl") }
 }

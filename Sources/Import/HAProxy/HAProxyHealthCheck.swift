@@ -5,38 +5,42 @@ struct HAProxyHealthCheck {
     /// The `health_check` settings, or nil if no server is checked.
     private(set) var settings: Settings?
 
-    init(_ section: HAProxySection, servers: [HAProxyServer], remarks: RemarkCollector) {
+    init(_ section: HAProxySection, servers: [HAProxyServer], diagnostics: ImportDiagnosticCollector) {
         guard let server = servers.first(where: \.hasHealthCheck) else { return }
-        let http = section.lastLine("option httpchk")
+        let http = section.lastLine(withKeyword: "option httpchk")
         var settings =
             http.map { Self.httpCheckSettings($0, section) } ?? Settings(entries: [.init(key: "type", value: "tcp")])
-        if http == nil, section.lastLine("option redis-check") != nil {
+        if http == nil, section.lastLine(withKeyword: "option redis-check") != nil {
             (settings["send"], settings["expect"]) = ("PING\r\n", "+PONG")
         }
-        if http == nil, section.lastLine("option tcp-check") != nil { Self.readTCPCheck(section, &settings, remarks) }
-        if http != nil { Self.readExpectRules(section, &settings, remarks) }
-        let time = { (name: String) in server.options[name].flatMap { ValueConversion.milliseconds.convert([$0]) } }
-        settings["interval"] = time("inter")
-        settings["timeout"] = section.lastLine("timeout check").flatMap {
-            ValueConversion.milliseconds.convert($0.arguments)
+        if http == nil, section.lastLine(withKeyword: "option tcp-check") != nil {
+            Self.readTCPCheck(section, &settings, diagnostics)
         }
-        // The timeout defaults to the check interval.
+        if http != nil { Self.readExpectRules(section, &settings, diagnostics) }
+        let time = { (name: String) in
+            server.options[name].flatMap { DirectiveValueConverter.haproxyDuration.convert([$0]) }
+        }
+        settings["interval"] = time("inter")
+        settings["timeout"] = section.lastLine(withKeyword: "timeout check").flatMap {
+            DirectiveValueConverter.haproxyDuration.convert($0.arguments)
+        }
+        // The health check timeout defaults to the check interval.
         if settings["timeout"] == nil { settings["timeout"] = settings["interval"] }
         settings["healthy_threshold"] = server.options["rise"].map { .text($0) }
         settings["unhealthy_threshold"] = server.options["fall"].map { .text($0) }
-        readCheckAddressAndTLS(server, &settings, remarks)
+        readCheckAddressAndTLS(server, &settings, diagnostics)
         for option in ["fastinter", "downinter"] where server.options[option] != nil {
             let text = "\(option) of server \(server.name)"
-            remarks.add(
+            diagnostics.add(
                 .changed,
                 text,
                 at: server.line.position,
-                "unhealthy backends are checked at the normal interval"
+                "Apus checks unhealthy backends at the normal interval"
             )
         }
-        for other in servers where other.hasHealthCheck && other.checkOptions != server.checkOptions {
+        for other in servers where other.hasHealthCheck && other.healthCheckOptions != server.healthCheckOptions {
             let text = "check of server \(other.name)"
-            remarks.add(
+            diagnostics.add(
                 .changed,
                 text,
                 at: other.line.position,
@@ -47,25 +51,34 @@ struct HAProxyHealthCheck {
     }
 
     /// Imports the check's address, port and TLS options.
-    private func readCheckAddressAndTLS(_ server: HAProxyServer, _ settings: inout Settings, _ remarks: RemarkCollector)
-    {
+    private func readCheckAddressAndTLS(
+        _ server: HAProxyServer,
+        _ settings: inout Settings,
+        _ diagnostics: ImportDiagnosticCollector
+    ) {
         if let host = server.options["addr"] {
-            let advice = "health checks use the backend's address"
-            remarks.add(.changed, "addr \(host) of server \(server.name)", at: server.line.position, advice)
+            let advice = "Apus health checks use the backend's address"
+            diagnostics.add(.changed, "addr \(host) of server \(server.name)", at: server.line.position, advice)
         }
         let serverPort = server.address.split(separator: ":").last.map(String.init)
         guard let port = server.options["port"], port != serverPort else {
-            guard server.flags.contains("check-ssl"), !server.flags.contains("ssl") else { return }
-            return fallBackToTCPCheck(server, &settings, remarks)
+            guard server.valuelessOptions.contains("check-ssl"), !server.valuelessOptions.contains("ssl") else {
+                return
+            }
+            return fallBackToTCPCheck(server, &settings, diagnostics)
         }
         settings["port"] = .text(port)
-        // Checks on a different port do not use TLS.
-        if server.flags.contains("check-ssl") { fallBackToTCPCheck(server, &settings, remarks) }
+        // Apus does not use TLS for health checks on a separate port, so reduce `check-ssl` to a TCP connect check.
+        if server.valuelessOptions.contains("check-ssl") { fallBackToTCPCheck(server, &settings, diagnostics) }
     }
 
-    private func fallBackToTCPCheck(_ server: HAProxyServer, _ settings: inout Settings, _ remarks: RemarkCollector) {
-        let advice = "Apus health checks only open a connection, because the pool does not use TLS"
-        remarks.add(.changed, "check-ssl of server \(server.name)", at: server.line.position, advice)
+    private func fallBackToTCPCheck(
+        _ server: HAProxyServer,
+        _ settings: inout Settings,
+        _ diagnostics: ImportDiagnosticCollector
+    ) {
+        let advice = "Apus cannot use TLS for this health check, so it only tests that a TCP connection opens"
+        diagnostics.add(.changed, "check-ssl of server \(server.name)", at: server.line.position, advice)
         for key in ["method", "path", "host", "headers", "expected_statuses", "send", "expect"] { settings[key] = nil }
         settings["type"] = "tcp"
     }
@@ -82,7 +95,7 @@ struct HAProxyHealthCheck {
             let parts = header.split(separator: ":", maxSplits: 1).map { String($0.drop { $0 == " " }) }
             if parts.count == 2 { headers.append((parts[0], parts[1])) }
         }
-        for send in section.allLines("http-check send") {
+        for send in section.allLines(withKeyword: "http-check send") {
             var words = send.arguments[...]
             while let word = words.popFirst() {
                 switch word {
@@ -110,19 +123,19 @@ struct HAProxyHealthCheck {
     private static func readExpectRules(
         _ section: HAProxySection,
         _ settings: inout Settings,
-        _ remarks: RemarkCollector
+        _ diagnostics: ImportDiagnosticCollector
     ) {
         settings["expected_statuses"] = "200-399"
-        for line in section.allLines("http-check expect") {
+        for line in section.allLines(withKeyword: "http-check expect") {
             let words = line.arguments.filter { !["comment", "!"].contains($0) }
             let value = words.dropFirst().joined(separator: " ")
             switch words.first {
             case _ where line.arguments.contains("!"):
-                remarks.add(
+                diagnostics.add(
                     .notImported,
                     line.text,
                     at: line.position,
-                    "set health_check.expect to the required content"
+                    "unsupported expect rule: set health_check.expect to the required content"
                 )
             case "status":
                 let statuses = value.split(separator: ",").map { Setting.text(String($0)) }
@@ -132,36 +145,48 @@ struct HAProxyHealthCheck {
             case "rstatus":
                 let digit = value.drop { !$0.isNumber }.prefix(1)
                 settings["expected_statuses"] = .text("\(digit)00-\(digit)99")
-            default: remarks.add(.notImported, line.text, at: line.position, "set health_check.expect")
+            default: diagnostics.add(.notImported, line.text, at: line.position, "set health_check.expect")
             }
         }
     }
 
     /// Imports `tcp-check send` and the last `tcp-check expect`.
-    private static func readTCPCheck(_ section: HAProxySection, _ settings: inout Settings, _ remarks: RemarkCollector)
-    {
-        let expected = section.allLines("tcp-check expect")
+    private static func readTCPCheck(
+        _ section: HAProxySection,
+        _ settings: inout Settings,
+        _ diagnostics: ImportDiagnosticCollector
+    ) {
+        let expected = section.allLines(withKeyword: "tcp-check expect")
         guard let last = expected.last else { return }
-        guard let response = decodePayload(last.arguments.dropFirst(), as: last.arguments.first ?? "") else {
-            remarks.add(.changed, last.text, at: last.position, "Apus health checks only open a connection")
+        guard let response = decodeTCPCheckPayload(last.arguments.dropFirst(), format: last.arguments.first ?? "")
+        else {
+            diagnostics.add(.changed, last.text, at: last.position, "Apus health checks only open a connection")
             return
         }
         let sent = section.lines.filter { $0.keyword.hasPrefix("tcp-check send") }.compactMap { line in
-            decodePayload(line.arguments.prefix(1), as: line.keyword == "tcp-check send" ? "string" : "binary")
+            decodeTCPCheckPayload(
+                line.arguments.prefix(1),
+                format: line.keyword == "tcp-check send" ? "string" : "binary"
+            )
         }.flatMap { $0 }
-        if !sent.isEmpty { setPayload(sent, to: "send", &settings) }
-        setPayload(response, to: "expect", &settings)
+        if !sent.isEmpty { setPayload(sent, forKey: "send", in: &settings) }
+        setPayload(response, forKey: "expect", in: &settings)
         for other in expected.dropLast() {
-            remarks.add(.changed, other.text, at: other.position, "only the last expect rule is used")
+            diagnostics.add(
+                .changed,
+                other.text,
+                at: other.position,
+                "only the last 'tcp-check expect' rule is imported"
+            )
         }
     }
 
     /// Decodes the payload of a `tcp-check` line.
     ///
     /// Returns nil for a regex.
-    private static func decodePayload(_ words: ArraySlice<String>, as kind: String) -> [UInt8]? {
+    private static func decodeTCPCheckPayload(_ words: ArraySlice<String>, format: String) -> [UInt8]? {
         let text = words.joined(separator: " ")
-        switch kind {
+        switch format {
         case "string":
             return Array(
                 text.replacing("\\r", with: "\r").replacing("\\n", with: "\n").replacing("\\0", with: "\0").utf8
@@ -173,7 +198,7 @@ struct HAProxyHealthCheck {
         }
     }
 
-    private static func setPayload(_ bytes: [UInt8], to key: String, _ settings: inout Settings) {
+    private static func setPayload(_ bytes: [UInt8], forKey key: String, in settings: inout Settings) {
         let isText = bytes.allSatisfy { 0x20...0x7E ~= $0 || [0x0A, 0x0D].contains($0) }
         let digits = bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
         settings[key] = isText ? .text(String(decoding: bytes, as: UTF8.self)) : ["hex": .text(digits)]

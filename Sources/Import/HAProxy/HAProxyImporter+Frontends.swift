@@ -5,14 +5,14 @@ import ApusConfiguration
 extension HAProxyImporter {
     /// Imports a frontend's bind addresses and routing rules.
     func readFrontend(_ section: HAProxySection) {
-        var binds = section.allLines("bind").flatMap { HAProxyBind.parseAll($0.arguments) }
+        var binds = section.allLines(withKeyword: "bind").flatMap { HAProxyBind.parseAll($0.arguments) }
         // Legacy HAProxy syntax puts the bind address after the section name.
         if binds.isEmpty {
             binds = HAProxyBind.parseAll(Array(section.arguments.dropFirst().filter { $0.contains(":") }))
         }
         let comments = reportUnsupportedDirectives(section)
         let hasBackend = ["use_backend", "default_backend", "server", "server-template"].contains {
-            section.lastLine($0) != nil
+            section.lastLine(withKeyword: $0) != nil
         }
         if !hasBackend,
             let stats = section.lines.first(where: {
@@ -21,21 +21,21 @@ extension HAProxyImporter {
         {
             let advice = "no listener is created; use apus top, apus pools or the admin API"
             importedConfig.comments.append(
-                remarks.add(.notImported, "\(section.kind) \(section.name): \(stats.text)", at: stats.position, advice)
+                diagnostics.add(
+                    .notImported,
+                    "\(section.kind) \(section.name): \(stats.text)",
+                    at: stats.position,
+                    advice
+                )
             )
-            importedConfig.sourceDefinesListeners = true
+            importedConfig.sourceConfigDefinesListeners = true
             return
         }
-        importedConfig.sourceDefinesListeners = true
-        for line in section.allLines("bind") where HAProxyBind.parseAll(line.arguments).isEmpty {
-            let isQUIC = line.arguments.first?.hasPrefix("quic") ?? false
-            let advice =
-                isQUIC ? ValueConversion.http3Advice : "the address must have a port or be a Unix socket"
-            remarks.add(isQUIC ? .changed : .notImported, line.text, at: line.position, advice)
-        }
+        importedConfig.sourceConfigDefinesListeners = true
+        reportUnsupportedBinds(of: section)
         let kind = section.listenerKind
         let steps = routingSteps(of: section)
-        reportDependentRules(of: section)
+        reportOrderDependentRules(of: section)
         for (index, bind) in binds.enumerated() {
             let port = bind.port.map { "\($0)" } ?? "unix"
             let name = NameSanitizer.uniqueName(
@@ -51,19 +51,20 @@ extension HAProxyImporter {
             if kind == .http, !bind.usesTLS, ["0.0.0.0:80", "[::]:80"].contains(bind.address) {
                 listener.settings["socket"] = "http"
             }
-            listener.acceptsIPv4 = !bind.flags.contains("v6only")
-            readSettings(of: &listener, section, bind)
-            let info = ConditionExpression.ListenerInfo(isSecure: bind.usesTLS, port: bind.port)
-            listener.routes = RouteAssembler(listenerInfo: info, listenerProtocol: kind, remarks: remarks).routes(
-                of: steps
-            )
-            if kind == .tcp { listener.hoistLimits(of: steps) }
+            listener.acceptsIPv4 = !bind.valuelessOptions.contains("v6only")
+            readListenerSettings(of: &listener, section, bind)
+            let info = ConditionExpression.ListenerInfo(usesTLS: bind.usesTLS, port: bind.port)
+            listener.routes = RoutingTreeFlattener(listenerInfo: info, listenerProtocol: kind, diagnostics: diagnostics)
+                .routes(
+                    of: steps
+                )
+            if kind == .tcp { listener.hoistConnectionLimits(of: steps) }
             listener.substituteListenPort(bind.port)
             for (option, rule) in bind.unsupportedOptions { reportBindOption(option, rule, section, &listener) }
             importedConfig.listeners.append(listener)
         }
         if binds.isEmpty {
-            remarks.add(
+            diagnostics.add(
                 .notImported,
                 "\(section.kind) \(section.name)",
                 at: section.position,
@@ -72,83 +73,96 @@ extension HAProxyImporter {
         }
     }
 
+    private func reportUnsupportedBinds(of section: HAProxySection) {
+        for line in section.allLines(withKeyword: "bind") where HAProxyBind.parseAll(line.arguments).isEmpty {
+            let isQUIC = line.arguments.first?.hasPrefix("quic") ?? false
+            let advice =
+                isQUIC ? DirectiveValueConverter.http3Advice : "the address must have a port or be a Unix socket"
+            diagnostics.add(isQUIC ? .changed : .notImported, line.text, at: line.position, advice)
+        }
+    }
+
     /// Reports an unsupported `bind` option.
     ///
     /// If ignoring it would admit more clients, the listener denies all.
     private func reportBindOption(
         _ option: String,
-        _ rule: DirectiveRule?,
+        _ rule: DirectiveImportRule?,
         _ section: HAProxySection,
         _ listener: inout ImportedConfig.Listener
     ) {
         let text = "\(option) of bind \(listener.address)"
         guard
-            let remark = DirectiveRule.remark(
-                rule,
-                text,
-                [],
-                at: section.allLines("bind").first?.position ?? section.position
+            let diagnostic = DirectiveImportRule.diagnostic(
+                for: rule,
+                directive: text,
+                arguments: [],
+                at: section.allLines(withKeyword: "bind").first?.position ?? section.position
             )
         else {
             return
         }
-        listener.comments += remarks.add([remark])
-        if remark.kind == .denied { listener.routes = listener.kind == .http ? [.status(403)] : [] }
+        listener.comments += diagnostics.recordAndMakeYAMLComments(for: [diagnostic])
+        if diagnostic.severity == .denied {
+            listener.routes = listener.kind == .http ? [.responding(withStatus: 403)] : []
+        }
     }
 
     // MARK: Rules
 
-    private func rules(_ section: HAProxySection) -> HAProxyRules {
-        let conditions = HAProxyConditions(section, remarks: remarks, maps: maps) { [unowned self] in readLines(of: $0)
+    private func ruleTranslator(_ section: HAProxySection) -> HAProxyRuleTranslator {
+        let conditions = HAProxyConditionParser(section, diagnostics: diagnostics, maps: mapTranslator) {
+            [unowned self] in
+            readLines(of: $0)
         }
-        return HAProxyRules(
+        return HAProxyRuleTranslator(
             section: section,
-            conditions: conditions,
-            remarks: remarks,
-            ratePeriodsByTable: ratePeriodsByTable,
-            userlists: userlists,
-            maps: maps
+            conditionParser: conditions,
+            diagnostics: diagnostics,
+            ratePeriodsByStickTable: ratePeriodsByStickTable,
+            userlistsByName: userlistsByName,
+            mapTranslator: mapTranslator
         )
     }
 
     /// The steps for requests that match no `use_backend`.
-    private func defaultBackendSteps(_ section: HAProxySection) -> [RoutingStep] {
-        if let line = section.lastLine("default_backend"), let name = line.arguments.first {
+    private func defaultBackendSteps(_ section: HAProxySection) -> [RoutingTreeNode] {
+        if let line = section.lastLine(withKeyword: "default_backend"), let name = line.arguments.first {
             return routingSteps(toBackend: name, line)
         }
         guard section.hasServers else {
             // Without a default backend, unmatched HTTP requests get a 503.
-            return section.listenerKind == .http ? [.route(.constant(true), .status(503))] : []
+            return section.listenerKind == .http ? [.route(.constant(true), .responding(withStatus: 503))] : []
         }
-        var route = ImportedRoute.pool(Self.poolName(section.name))
-        route.origin = ImportedRoute.Origin(directive: "listen \(section.name)", position: section.position)
+        var route = ImportedRoute.proxying(toPool: Self.poolName(forSection: section.name))
+        route.origin = ImportedRoute.SourceDirective(directive: "listen \(section.name)", position: section.position)
         return [.route(.constant(true), route)]
     }
 
-    private func routingSteps(of section: HAProxySection) -> [RoutingStep] {
-        let rules = rules(section)
+    private func routingSteps(of section: HAProxySection) -> [RoutingTreeNode] {
+        let rules = ruleTranslator(section)
         let others = defaultBackendSteps(section)
-        var routing: [RoutingStep] = []
-        for line in section.allLines("use_backend") {
-            let when = rules.conditions.condition(of: line)
+        var routing: [RoutingTreeNode] = []
+        for line in section.allLines(withKeyword: "use_backend") {
+            let when = rules.conditionParser.condition(of: line)
             guard !when.hasUnknownCondition else {
-                // The condition cannot be translated, and requests that match it must not reach another backend.
+                // The `use_backend` condition cannot be translated, so respond with 501 rather than send its requests to the wrong backend.
                 let advice = "the condition has no equivalent in Apus: add a 'match' to the route"
                 routing.append(
-                    .route(when, .notImplemented(remarks.add(.returns501, line.text, at: line.position, advice)))
+                    .route(when, .notImplemented(diagnostics.add(.returns501, line.text, at: line.position, advice)))
                 )
                 continue
             }
-            routing += candidateBackends(line, fallback: others).map { .group(.all([when, $0]), $1) }
+            routing += selectableBackends(for: line, fallbackSteps: others).map { .group(.all([when, $0]), $1) }
         }
         routing += others
-        var steps = rules.steps(before: statsPageSteps(of: section) + routing)
-        if let monitor = section.lastLine("monitor-net"), let network = monitor.arguments.first {
-            let client = ConditionExpression.condition(.client, [.exact(CIDRNotation.normalized(network))])
-            steps.insert(.route(client, .status(200)), at: 0)
+        var steps = rules.routingSteps(followedBy: statsPageSteps(of: section) + routing)
+        if let monitor = section.lastLine(withKeyword: "monitor-net"), let network = monitor.arguments.first {
+            let client = ConditionExpression.condition(.client, [.exact(CIDRNotation.clearingHostBits(network))])
+            steps.insert(.route(client, .responding(withStatus: 200)), at: 0)
         }
-        if let monitor = section.lastLine("monitor-uri"), let path = monitor.arguments.first {
-            steps.insert(.route(.condition(.path, [.exact(path)]), .status(200)), at: 0)
+        if let monitor = section.lastLine(withKeyword: "monitor-uri"), let path = monitor.arguments.first {
+            steps.insert(.route(.condition(.path, [.exact(path)]), .responding(withStatus: 200)), at: 0)
         }
         return steps
     }
@@ -156,46 +170,50 @@ extension HAProxyImporter {
     /// The routing steps that replace HAProxy's stats page.
     ///
     /// They match by prefix, so that stats requests are never proxied.
-    private func statsPageSteps(of section: HAProxySection) -> [RoutingStep] {
+    private func statsPageSteps(of section: HAProxySection) -> [RoutingTreeNode] {
         guard section.listenerKind == .http, let path = section.statsPath,
-            let line = section.lastLine("stats uri") ?? section.statsPageLine
+            let line = section.lastLine(withKeyword: "stats uri") ?? section.statsPageLine
         else { return [] }
-        remarks.add(.returns501, line.text, at: line.position, "use apus top, apus pools or the admin API")
-        var when = ConditionExpression.condition(.path, [Pattern(kind: .prefix, text: path)])
+        diagnostics.add(.returns501, line.text, at: line.position, "use apus top, apus pools or the admin API")
+        var when = ConditionExpression.condition(.path, [StringMatchPattern(kind: .prefix, text: path)])
         // Match on the query parameter too, or the stats URI `/?stats` would match every request.
         if path == "/", let name = line.text.firstMatch(of: #/\?(\w+)/#)?.output.1 {
             when = .all([.condition(.path, [.exact(path)]), .condition(.query(String(name)), [.anything])])
         }
-        return [.route(when, .status(501))]
+        return [.route(when, .responding(withStatus: 501))]
     }
 
-    func routingSteps(toBackend name: String, _ line: HAProxyLine) -> [RoutingStep] {
-        var route = ImportedRoute.pool(Self.poolName(name))
+    func routingSteps(toBackend name: String, _ line: HAProxyLine) -> [RoutingTreeNode] {
+        var route = ImportedRoute.proxying(toPool: Self.poolName(forSection: name))
         route.origin = line.origin
-        guard let backend = backendSections[name] else { return [.route(.constant(true), route)] }
-        let rules = rules(backend)
+        guard let backend = backendSectionsByName[name] else { return [.route(.constant(true), route)] }
+        let rules = ruleTranslator(backend)
         guard backend.hasServers else {
-            // Respond as HAProxy does for a backend without servers.
-            return rules.steps(
-                before: statsPageSteps(of: backend) + [.route(.constant(true), noServerResponse(without: backend))]
+            // Send the response that HAProxy would send for a backend without servers.
+            return rules.routingSteps(
+                followedBy: statsPageSteps(of: backend) + [
+                    .route(.constant(true), routeForBackendWithoutServers(backend))
+                ]
             )
         }
         route.settings = responseSettings(backend.nonInheritedLines ?? [])
-        route.settings[["response_headers", "add", "Set-Cookie"]] = staticCookie(of: backend).map { .text($0) }
-        let chosen = backend.allLines("use-server").compactMap { line -> RoutingStep? in
-            guard let pool = makePool(ofServer: line, in: backend) else { return nil }
-            var one = route
-            (one.target, one.origin) = (ImportedRoute.pool(pool).target, line.origin)
-            return .route(rules.conditions.condition(of: line), one)
+        route.settings[["response_headers", "add", "Set-Cookie"]] = singleServerPersistenceCookie(of: backend).map {
+            .text($0)
         }
-        return rules.steps(before: statsPageSteps(of: backend) + chosen + [.route(.constant(true), route)])
+        let chosen = backend.allLines(withKeyword: "use-server").compactMap { line -> RoutingTreeNode? in
+            guard let pool = makeSingleServerPool(ofServer: line, in: backend) else { return nil }
+            var one = route
+            (one.actionSettings, one.origin) = (ImportedRoute.proxying(toPool: pool).actionSettings, line.origin)
+            return .route(rules.conditionParser.condition(of: line), one)
+        }
+        return rules.routingSteps(followedBy: statsPageSteps(of: backend) + chosen + [.route(.constant(true), route)])
     }
 
     /// Creates a single-server pool for `use-server` and returns its name, or nil if the server is unknown.
-    private func makePool(ofServer line: HAProxyLine, in backend: HAProxySection) -> String? {
+    private func makeSingleServerPool(ofServer line: HAProxyLine, in backend: HAProxySection) -> String? {
         guard let name = line.arguments.first,
-            let server = backend.allLines("server").first(where: { $0.arguments.first == name }),
-            var pool = importedConfig.pools.first(where: { $0.name == Self.poolName(backend.name) })
+            let server = backend.allLines(withKeyword: "server").first(where: { $0.arguments.first == name }),
+            var pool = importedConfig.pools.first(where: { $0.name == Self.poolName(forSection: backend.name) })
         else { return nil }
         let address = HAProxyServer(server, common: []).address
         pool.name = NameSanitizer.sanitize("\(pool.name)-\(name)")
@@ -209,36 +227,36 @@ extension HAProxyImporter {
 
     /// Imports `http-request set-src`, which takes the client IP from a downstream proxy.
     private func readTrustedProxies(of listener: inout ImportedConfig.Listener, _ section: HAProxySection) {
-        for line in section.allLines("option forwardfor") where line.arguments.contains("if-none") {
+        for line in section.allLines(withKeyword: "option forwardfor") where line.arguments.contains("if-none") {
             importedConfig.passesForwardedHeaders = true
         }
-        guard let line = section.lastLine("http-request set-src") else { return }
-        let field = HAProxyFetch(line.arguments.first ?? "").conditionSubject
+        guard let line = section.lastLine(withKeyword: "http-request set-src") else { return }
+        let field = HAProxySampleFetch(line.arguments.first ?? "").requestAttribute
         guard [.header("x-forwarded-for"), .header("x-real-ip")].contains(field) else {
-            remarks.add(
+            diagnostics.add(
                 .notImported,
                 line.text,
                 at: line.position,
-                "the client IP is taken from X-Forwarded-For: set trusted_proxies"
+                "Apus takes the client IP from X-Forwarded-For: set trusted_proxies"
             )
             return
         }
         listener.settings["trusted_proxies"] = ImportedConfig.privateNetworks
-        if case .condition(let front) = rules(section).conditions.condition(of: line).simplified,
-            front.subject == .client,
-            !front.isNegated
+        if case .condition(let condition) = ruleTranslator(section).conditionParser.condition(of: line).simplified,
+            condition.subject == .client,
+            !condition.isNegated
         {
-            listener.settings["trusted_proxies"] = .list(front.patterns.map { .text($0.text) })
+            listener.settings["trusted_proxies"] = .list(condition.patterns.map { .text($0.text) })
         }
         if field == .header("x-real-ip") { listener.settings["trusted_headers"] = "x-real-ip" }
     }
 
-    private func readSettings(
+    private func readListenerSettings(
         of listener: inout ImportedConfig.Listener,
         _ section: HAProxySection,
         _ bind: HAProxyBind
     ) {
-        listener.settings.addMissingEntries(from: mappedSettings(of: .listener, in: section))
+        listener.settings.addMissingEntries(from: directlyMappedSettings(for: .listener, in: section))
         readClientTimeouts(section, &listener)
         if listener.kind == .http {
             readTrustedProxies(of: &listener, section)
@@ -247,19 +265,22 @@ extension HAProxyImporter {
         if let limit = bind.options["maxconn"]?.first, Int(limit) ?? 0 > 0 {
             listener.settings["max_connections"] = .text(limit)
         }
-        let header = section.allLines("tcp-request connection").first { $0.arguments.first == "expect-proxy" }
-        if let header, case .condition(let front) = rules(section).conditions.condition(of: header).simplified,
-            front.subject == .client, !front.isNegated
+        let header = section.allLines(withKeyword: "tcp-request connection").first {
+            $0.arguments.first == "expect-proxy"
+        }
+        if let header,
+            case .condition(let condition) = ruleTranslator(section).conditionParser.condition(of: header).simplified,
+            condition.subject == .client, !condition.isNegated
         {
-            listener.settings["accept_proxy"] = .list(front.patterns.map { .text($0.text) })
-        } else if bind.flags.contains("accept-proxy") || header != nil {
+            listener.settings["accept_proxy"] = .list(condition.patterns.map { .text($0.text) })
+        } else if bind.valuelessOptions.contains("accept-proxy") || header != nil {
             listener.settings["accept_proxy"] = ImportedConfig.privateNetworks
             listener.comments.append("accept_proxy: list the proxies that may send a PROXY header.")
         }
         guard bind.usesTLS else { return }
         var certificates: [Setting] = []
         for certificate in (bind.options["default-crt"] ?? []) + (bind.options["crt"] ?? []) {
-            let file = resolvePath(certificate, "crt-base")
+            let file = resolvePath(certificate, baseDirectoryKeyword: "crt-base")
             // If `crt` is a directory, HAProxy loads all certificates in it.
             let inDirectory = environment.paths(matching: file + "/*.pem")
             certificates += (inDirectory.isEmpty ? [file] : inDirectory).map { .text($0) }
@@ -267,13 +288,14 @@ extension HAProxyImporter {
         for list in bind.options["crt-list"] ?? [] {
             for line in readLines(of: list) ?? [] {
                 certificates += line.split(whereSeparator: \.isWhitespace).prefix(1).map {
-                    .text(resolvePath(String($0), "crt-base"))
+                    .text(resolvePath(String($0), baseDirectoryKeyword: "crt-base"))
                 }
             }
         }
         listener.settings["tls.certificates"] = .list(certificates)
-        if bind.flags.contains("strict-sni") { listener.settings["tls.strict_sni"] = "true" }
-        let words = (globalSection.lastLine("ssl-default-bind-options")?.arguments ?? []) + bind.flags
+        if bind.valuelessOptions.contains("strict-sni") { listener.settings["tls.strict_sni"] = "true" }
+        let words =
+            (globalSection.lastLine(withKeyword: "ssl-default-bind-options")?.arguments ?? []) + bind.valuelessOptions
         let requiresTLS13 =
             (bind.options["ssl-min-ver"]?.last ?? words.drop { $0 != "ssl-min-ver" }.dropFirst().first) == "TLSv1.3"
             || !Set(words).isDisjoint(with: ["force-tlsv13", "no-tlsv12"])
@@ -281,11 +303,15 @@ extension HAProxyImporter {
         if listener.kind == .tcp, let names = bind.options["alpn"]?.last {
             listener.settings["tls.alpn"] = .list(names.split(separator: ",").map { .text(String($0)) })
         }
-        let authorities = bind.options["ca-file"] ?? bind.options["ca-verify-file"]
-        if let authority = authorities?.first, let mode = bind.options["verify"]?.first, mode != "none" {
-            listener.settings["tls.client_certificates.ca"] = .text(resolvePath(authority, "ca-base"))
+        let caFiles = bind.options["ca-file"] ?? bind.options["ca-verify-file"]
+        if let caFile = caFiles?.first, let mode = bind.options["verify"]?.first, mode != "none" {
+            listener.settings["tls.client_certificates.ca"] = .text(
+                resolvePath(caFile, baseDirectoryKeyword: "ca-base")
+            )
             if let lists = bind.options["crl-file"]?.first {
-                listener.settings["tls.client_certificates.crl"] = .text(resolvePath(lists, "ca-base"))
+                listener.settings["tls.client_certificates.crl"] = .text(
+                    resolvePath(lists, baseDirectoryKeyword: "ca-base")
+                )
             }
             if mode == "optional" { listener.settings["tls.client_certificates.mode"] = "optional" }
         }

@@ -2,40 +2,45 @@
 
 extension HAProxyImporter {
     /// Reports the rules of a frontend and its backends that depend on a change made by an earlier rule.
-    func reportDependentRules(of frontend: HAProxySection) {
+    func reportOrderDependentRules(of frontend: HAProxySection) {
         let own = frontend.lines.inEvaluationOrder.filter(\.isRequestRule)
-        reportDependentRules(own + frontend.allLines("use_backend"), of: frontend, after: [])
-        for line in frontend.allLines("use_backend") + frontend.allLines("default_backend") {
-            guard let backend = line.arguments.first.flatMap({ backendSections[$0] }) else { continue }
+        reportOrderDependentRules(own + frontend.allLines(withKeyword: "use_backend"), of: frontend, after: [])
+        for line in frontend.allLines(withKeyword: "use_backend") + frontend.allLines(withKeyword: "default_backend") {
+            guard let backend = line.arguments.first.flatMap({ backendSectionsByName[$0] }) else { continue }
             let rules = backend.lines.inEvaluationOrder.filter(\.isRequestRule)
-            reportDependentRules(rules + backend.allLines("use-server"), of: backend, after: own)
+            reportOrderDependentRules(rules + backend.allLines(withKeyword: "use-server"), of: backend, after: own)
             for rule in rules where rule.keyword == "http-request add-header" {
-                guard own.contains(where: { $0.changedPart == rule.changedPart }) else { continue }
-                remarks.add(
+                guard own.contains(where: { $0.modifiedRequestAttribute == rule.modifiedRequestAttribute }) else {
+                    continue
+                }
+                diagnostics.add(
                     .changed,
                     rule.text,
                     at: rule.position,
-                    "the frontend's rules for this header are applied last"
+                    "Apus applies the frontend's rules for this header last"
                 )
             }
         }
     }
 
-    private func reportDependentRules(_ rules: [HAProxyLine], of section: HAProxySection, after earlier: [HAProxyLine])
-    {
-        var changes = earlier.compactMap(\.changedPart)
+    private func reportOrderDependentRules(
+        _ rules: [HAProxyLine],
+        of section: HAProxySection,
+        after earlierRules: [HAProxyLine]
+    ) {
+        var changes = earlierRules.compactMap(\.modifiedRequestAttribute)
         for rule in rules {
             if let part = changes.first(where: { rule.reads($0, in: section) }) {
-                let advice = "the rule sees the original \(part.name), not the one that an earlier rule has changed"
-                remarks.add(.changed, rule.text, at: rule.position, advice)
+                let advice = "in Apus, the rule sees the original \(part.name), not the one an earlier rule changed"
+                diagnostics.add(.changed, rule.text, at: rule.position, advice)
             }
-            if let part = rule.changedPart, !changes.contains(part) { changes.append(part) }
+            if let part = rule.modifiedRequestAttribute, !changes.contains(part) { changes.append(part) }
         }
     }
 }
 
 /// A part of a request that a rule can change.
-private enum RequestPart: Equatable {
+private enum HAProxyRequestAttribute: Equatable {
     case path, query, uri
     case header(String)
 
@@ -52,7 +57,7 @@ private enum RequestPart: Equatable {
 extension HAProxyLine {
     fileprivate var isRequestRule: Bool { ["http-request", "redirect"].contains(words.first) }
 
-    fileprivate var changedPart: RequestPart? {
+    fileprivate var modifiedRequestAttribute: HAProxyRequestAttribute? {
         switch keyword.trimmingPrefix("http-request ") {
         case "set-path", "replace-path": .path
         case "set-query": .query
@@ -63,20 +68,22 @@ extension HAProxyLine {
         }
     }
 
-    /// The rule followed by the tests of the named ACLs that it uses.
-    fileprivate func appendingACLs(of section: HAProxySection) -> String {
+    /// The text of the HAProxy rule, followed by the definitions of the named ACLs that it uses.
+    func textWithACLDefinitions(of section: HAProxySection) -> String {
         let names = words.drop { $0 != "if" && $0 != "unless" }.map { String($0.trimmingPrefix("!")) }
-        let acls = section.allLines("acl").filter { $0.arguments.first.map(names.contains) ?? false }
+        let acls = section.allLines(withKeyword: "acl").filter { $0.arguments.first.map(names.contains) ?? false }
         return ([text] + acls.map { "{ " + $0.arguments.dropFirst().joined(separator: " ") }).joined(separator: " ")
     }
 
-    /// Whether the rule reads the part, other than in path conditions and chained rewrites, which are translated.
-    fileprivate func reads(_ part: RequestPart, in section: HAProxySection) -> Bool {
-        let text = appendingACLs(of: section).lowercased()
+    /// Whether this HAProxy rule reads the given part of the request, and so depends on earlier rules that change it.
+    ///
+    /// Path conditions and further path rewrites do not count, because the importer adjusts them for earlier rewrites.
+    fileprivate func reads(_ part: HAProxyRequestAttribute, in section: HAProxySection) -> Bool {
+        let text = textWithACLDefinitions(of: section).lowercased()
         let keepsURI = keyword.hasSuffix("redirect") && !arguments.contains("location")
         switch part {
         case .path:
-            let isRewrite = changedPart == .path || changedPart == .uri
+            let isRewrite = modifiedRequestAttribute == .path || modifiedRequestAttribute == .uri
             return keepsURI || text.contains(#/\{ (url(_(sub|reg|end|dir))? |pathq|path,)/#)
                 || !isRewrite && text.contains(#/%\[(path|url\W)|%h[pu]/#)
         case .query: return keepsURI || text.contains(#/(\{ |%\[)(url|query|pathq)|%h[qu]/#)
@@ -84,7 +91,7 @@ extension HAProxyLine {
         case .header(let name):
             return text.contains("(\(name))") || text.contains("(\(name),")
                 || name == "cookie" && text.contains("cook(")
-                || keyword.contains("replace-") && changedPart == part
+                || keyword.contains("replace-") && modifiedRequestAttribute == part
         }
     }
 }

@@ -3,11 +3,11 @@ import ApusConfiguration
 /// Imports HAProxy configuration files.
 final class HAProxyImporter {
     let environment: any ConfigurationEnvironment
-    let remarks: RemarkCollector
+    let diagnostics: ImportDiagnosticCollector
     /// The configuration imported so far.
     var importedConfig = ImportedConfig()
     /// The `backend` sections, and `listen` sections with servers, by name.
-    var backendSections: [String: HAProxySection] = [:]
+    var backendSectionsByName: [String: HAProxySection] = [:]
     var globalSection = HAProxySection(
         kind: "global",
         name: "",
@@ -15,47 +15,53 @@ final class HAProxyImporter {
         position: FilePosition(file: "", line: 1)
     )
     /// The period for which each stick table measures rates, by the name of its section.
-    var ratePeriodsByTable: [String: String] = [:]
+    var ratePeriodsByStickTable: [String: String] = [:]
     /// The users of each `userlist`, by its name.
-    var userlists: [String: HAProxyUsers] = [:]
-    /// The text of all conditions that test cookies.
-    private(set) var cookieACLText = ""
-    /// Maps generated for templates and conditions.
-    private(set) lazy var maps = HAProxyMaps(
+    var userlistsByName: [String: HAProxyUserlist] = [:]
+    /// The text of all HAProxy ACL conditions that test cookies.
+    private(set) var textOfLinesTestingCookies = ""
+    /// The Apus `maps` entries that are generated for HAProxy format strings and conditions.
+    private(set) lazy var mapTranslator = HAProxyMapTranslator(
         readMapFile: { [unowned self] in readLines(of: $0) },
-        fileExists: { [unowned self] in (try? environment.bytes(of: $0)) != nil }
+        fileExists: { [unowned self] in (try? environment.readFile(at: $0)) != nil }
     )
 
-    init(environment: any ConfigurationEnvironment, remarks: RemarkCollector) {
+    init(environment: any ConfigurationEnvironment, diagnostics: ImportDiagnosticCollector) {
         self.environment = environment
-        self.remarks = remarks
+        self.diagnostics = diagnostics
     }
 
     func importConfig(of files: [SourceFile]) throws(Importer.Failure) -> ImportedConfig {
         var sections = files.flatMap { HAProxySection.parseSections(of: $0.text, file: $0.name) }
-        for section in sections where section.kind == "userlist" { userlists[section.name] = HAProxyUsers(section) }
+        for section in sections where section.kind == "userlist" {
+            userlistsByName[section.name] = HAProxyUserlist(section)
+        }
         for section in sections where section.kind == "global" { globalSection.lines += section.lines }
         if let first = files.first { globalSection.position.file = first.name }
         importedConfig.comments += reportUnsupportedDirectives(globalSection)
+        files.forEach(reportConditionalBlocks)
+        reportApproximations(in: sections)
         sections = inheritingDefaults(sections)
         for section in sections {
-            for table in section.allLines("stick-table") {
+            for table in section.allLines(withKeyword: "stick-table") {
                 let rate = table.words.joined(separator: " ").firstMatch(of: #/(?:http_req|conn)_rate\(([^)]+)\)/#)
-                ratePeriodsByTable[section.name] = rate.map { String($0.output.1) }
+                ratePeriodsByStickTable[section.name] = rate.map { String($0.output.1) }
             }
         }
         sections = sections.map { expandingEnvironmentVariables($0.withoutNegatedOptions.withVariablesInlined) }
         sections = sections.map { $0.withInferredMode(among: sections) }
-        cookieACLText = sections.flatMap(\.lines).filter { $0.text.contains("cook") && $0.keyword != "cookie" }
-            .map(\.text).joined(separator: "\n")
+        textOfLinesTestingCookies = sections.flatMap(\.lines).filter {
+            $0.text.contains("cook") && $0.keyword != "cookie"
+        }
+        .map(\.text).joined(separator: "\n")
         let hasFrontends = sections.contains { $0.kind == "frontend" || $0.kind == "listen" }
         for section in sections where ["backend", "listen", ""].contains(section.kind) {
             guard section.kind == "backend" || section.hasServers else {
                 if section.kind.isEmpty { importedConfig.comments += reportUnsupportedDirectives(section) }
                 continue
             }
-            backendSections[section.name] = section
-            // Requests to a backend without servers get a 503.
+            backendSectionsByName[section.name] = section
+            // An HAProxy backend without servers needs no pool, because the routes that use it respond with 503.
             if section.hasServers || !hasFrontends {
                 readPool(section)
             } else {
@@ -73,17 +79,17 @@ final class HAProxyImporter {
             let advice =
                 section.kind == "peers"
                 ? "cluster nodes discover each other by gossip: see apus-cluster(7)" : "has no equivalent"
-            importedConfig.comments.append(remarks.add(.notImported, text, at: section.position, advice))
+            importedConfig.comments.append(diagnostics.add(.notImported, text, at: section.position, advice))
         }
         readGlobalSettings(sections)
-        importedConfig.noteMatchDifferences(of: "HAProxy")
+        importedConfig.addMatchDifferenceComments(sourceProxyName: "HAProxy")
         let headerFetch = #/(?i)(?:^|[^f])hdr(?:_\w+)?\((?!host\))/#
         if sections.flatMap(\.lines).contains(where: { $0.text.contains("hdr") && $0.text.contains(headerFetch) }) {
             importedConfig.comments.append(
                 "Apus reads a custom header as one value; HAProxy's hdr() splits it into comma-separated elements."
             )
         }
-        importedConfig.add(maps: maps.mapsByName)
+        importedConfig.add(maps: mapTranslator.mapsByName)
         return importedConfig
     }
 
@@ -118,7 +124,7 @@ final class HAProxyImporter {
             section.lines[index].words[start...] = ArraySlice(
                 line.words[start...].map { word in
                     word.replacing(#/\$\{env:(\w+)\}/#) {
-                        environment.variable(String($0.output.1)) ?? String($0.output.0)
+                        environment.environmentVariable(String($0.output.1)) ?? String($0.output.0)
                     }
                 }
             )
@@ -133,18 +139,27 @@ final class HAProxyImporter {
     /// Returns comments for the output.
     func reportUnsupportedDirectives(_ section: HAProxySection) -> [String] {
         let lines = section.nonInheritedLines ?? section.lines
-        return remarks.add(
-            lines.compactMap {
-                DirectiveRule.remark(HAProxyKeywordTable.rule(for: $0.keyword), $0.text, $0.arguments, at: $0.position)
+        return diagnostics.recordAndMakeYAMLComments(
+            for: lines.compactMap {
+                DirectiveImportRule.diagnostic(
+                    for: HAProxyKeywordTable.rule(for: $0.keyword),
+                    directive: $0.text,
+                    arguments: $0.arguments,
+                    at: $0.position
+                )
             }
         )
     }
 
-    /// The Apus settings to which the directive table maps the section's lines.
-    func mappedSettings(of owner: DirectiveRule.TargetSection, in section: HAProxySection) -> Settings {
+    /// The Apus settings for those HAProxy directives in the section that map directly to a setting.
+    func directlyMappedSettings(for targetSection: DirectiveImportRule.TargetSection, in section: HAProxySection)
+        -> Settings
+    {
         var settings = Settings()
         for line in section.lines {
-            guard case .mappedKey(owner, let path, let conversion)? = HAProxyKeywordTable.rule(for: line.keyword) else {
+            guard
+                case .mappedKey(targetSection, let path, let conversion)? = HAProxyKeywordTable.rule(for: line.keyword)
+            else {
                 continue
             }
             switch conversion.convert(line.arguments) {
@@ -161,12 +176,12 @@ final class HAProxyImporter {
     func readLines(of path: String) -> [String]? {
         let candidates = [
             path,
-            NginxImporter.directory(of: globalSection.position.file)
+            NginxImporter.baseDirectory(of: globalSection.position.file)
                 + (path.split(separator: "/").last.map(String.init) ?? ""),
         ]
-        guard let bytes = candidates.lazy.compactMap({ try? self.environment.bytes(of: $0) }).first else {
+        guard let bytes = candidates.lazy.compactMap({ try? self.environment.readFile(at: $0) }).first else {
             let position = FilePosition(file: globalSection.position.file, line: 1)
-            remarks.add(
+            diagnostics.add(
                 .fileMissing,
                 path,
                 at: position,
@@ -191,23 +206,25 @@ final class HAProxyImporter {
         importedConfig.settings["resolver.servers"] = .list(servers.prefix(8).map { .text($0) })
         let valid = section.lines.last { $0.words.prefix(2) == ["hold", "valid"] }
         importedConfig.settings["resolver.interval"] = valid.flatMap {
-            ValueConversion.milliseconds.convert(Array($0.words.suffix(1)))
+            DirectiveValueConverter.haproxyDuration.convert(Array($0.words.suffix(1)))
         }
     }
 
     /// Reads logs and other settings for the whole node.
     private func readGlobalSettings(_ sections: [HAProxySection]) {
-        if let limit = globalSection.lastLine("maxconn"), let count = limit.arguments.first.flatMap(Int.init) {
+        if let limit = globalSection.lastLine(withKeyword: "maxconn"),
+            let count = limit.arguments.first.flatMap(Int.init)
+        {
             importedConfig.settings["node.max_connections"] = .text("\(count)")
         }
         let logs = sections.flatMap(\.lines).contains { line in
             ["option httplog", "option tcplog"].contains(line.keyword)
                 || line.keyword == "log" && line.arguments.first == "global"
         }
-        let targets = globalSection.allLines("log")
+        let targets = globalSection.allLines(withKeyword: "log")
         if let target = targets.first, let address = target.arguments.first {
             for other in targets.dropFirst() where other.arguments.first != address {
-                remarks.add(.notImported, other.text, at: other.position, "Apus supports only one syslog server")
+                diagnostics.add(.notImported, other.text, at: other.position, "Apus supports only one syslog server")
             }
             let isStandard = ["stdout", "stderr"].contains(address)
             if logs { importedConfig.settings["log.access"] = isStandard ? "stdout" : "syslog" }
@@ -216,11 +233,12 @@ final class HAProxyImporter {
                 $0.hasPrefix("local") || ["daemon", "user"].contains($0)
             }
             if !isStandard {
-                importedConfig.settings["log.syslog"] = SyslogTarget(address: address, facility: facility).settings
+                importedConfig.settings["log.syslog"] =
+                    ImportedSyslogServer(address: address, facility: facility).settings
             }
         }
-        if let time = globalSection.lastLine("hard-stop-after"),
-            let value = ValueConversion.milliseconds.convert(time.arguments)
+        if let time = globalSection.lastLine(withKeyword: "hard-stop-after"),
+            let value = DirectiveValueConverter.haproxyDuration.convert(time.arguments)
         {
             importedConfig.settings["drain.deadline"] = value
         }

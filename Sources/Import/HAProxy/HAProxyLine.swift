@@ -8,7 +8,7 @@ struct HAProxyLine: Hashable {
 
     /// The keyword, which may consist of two words, such as `timeout server`.
     var keyword: String {
-        let count = HAProxyKeywordTable.compoundKeywords.contains(words[0]) && words.count > 1 ? 2 : 1
+        let count = HAProxyKeywordTable.twoWordKeywordPrefixes.contains(words[0]) && words.count > 1 ? 2 : 1
         // Keywords such as set-var(txn.x) have an argument in parentheses.
         return words.prefix(count).joined(separator: " ").prefix { $0 != "(" }.description
     }
@@ -17,7 +17,7 @@ struct HAProxyLine: Hashable {
     /// The words joined by spaces, as quoted in import diagnostics.
     var text: String { words.joined(separator: " ") }
     /// The directive text and position, recorded on the routes that are generated from this line.
-    var origin: ImportedRoute.Origin { ImportedRoute.Origin(directive: text, position: position) }
+    var origin: ImportedRoute.SourceDirective { ImportedRoute.SourceDirective(directive: text, position: position) }
 }
 
 /// A section of HAProxy's configuration.
@@ -30,16 +30,19 @@ struct HAProxySection {
     var arguments: [String]
     /// The lines inherited from `defaults`, followed by the section's own lines.
     var lines: [HAProxyLine] = []
-    /// The section's own lines, if ``lines`` includes inherited ones.
+    /// The lines written in the section itself, set only if ``lines`` also includes those inherited from `defaults`.
     var nonInheritedLines: [HAProxyLine]?
     var position: FilePosition
 
     /// A line that enables the stats page, as any `stats` setting does.
-    var statsPageLine: HAProxyLine? { lastLine("stats enable") ?? lines.first { $0.keyword.hasPrefix("stats ") } }
+    var statsPageLine: HAProxyLine? {
+        lastLine(withKeyword: "stats enable") ?? lines.first { $0.keyword.hasPrefix("stats ") }
+    }
 
     /// The path of the stats page, or nil if it is disabled.
     var statsPath: String? {
-        guard let uri = lastLine("stats uri")?.arguments.first ?? (statsPageLine == nil ? nil : "/haproxy") else {
+        guard let uri = lastLine(withKeyword: "stats uri")?.arguments.first ?? (statsPageLine == nil ? nil : "/haproxy")
+        else {
             return nil
         }
         return String(uri.prefix { $0 != "?" && $0 != ";" })
@@ -64,7 +67,7 @@ struct HAProxySection {
         let changes = [
             "http-request set-var", "tcp-request set-var", "http-request set-var-fmt", "http-request unset-var",
         ]
-        for line in lines where changes.contains(line.keyword) {
+        for line in lines where changes.contains(line.keyword) && line.words.count > 1 {
             guard let open = line.words[1].firstIndex(of: "("), line.words[1].hasSuffix(")") else { continue }
             let name = "var\(line.words[1][open...])"
             let isPlain = line.keyword.hasSuffix(" set-var") && line.words.count == 3 && values[name] == nil
@@ -82,9 +85,9 @@ struct HAProxySection {
 
     var hasServers: Bool { lines.contains { $0.keyword == "server" || $0.keyword == "server-template" } }
 
-    func allLines(_ name: String) -> [HAProxyLine] { lines.filter { $0.keyword == name } }
+    func allLines(withKeyword keyword: String) -> [HAProxyLine] { lines.filter { $0.keyword == keyword } }
     /// The section's last line that starts with the given keyword.
-    func lastLine(_ name: String) -> HAProxyLine? { lines.last { $0.keyword == name } }
+    func lastLine(withKeyword keyword: String) -> HAProxyLine? { lines.last { $0.keyword == keyword } }
 
     /// Parses an HAProxy configuration file into sections.
     ///
@@ -110,7 +113,7 @@ struct HAProxySection {
             }
             if isSkipped { continue }
             let position = FilePosition(file: file, line: begin)
-            if SourceProduct.haproxySections.contains(first) {
+            if ImportSourceFormat.haproxySectionKeywords.contains(first) {
                 let section = Self(
                     kind: first,
                     name: words.dropFirst().first ?? "",
@@ -157,7 +160,13 @@ struct HAProxySection {
             }
         }
         if let word { words.append(word) }
-        return words.map { $0.replacing(#/\$\{?([A-Z_][A-Z0-9_]*)\}?/#) { "${env:\($0.output.1)}" } }
+        let variable = #/\$\{?([A-Z_][A-Z0-9_]*)\}?/#
+        // Do not mistake a `$` in a password or its hash for an environment variable. HAProxy expands variables only in double quotes.
+        let hasLiteralPassword = words.first == "user" && !line.prefix { $0 != "#" }.contains("\"")
+        return words.map { word in
+            hasLiteralPassword && !word.starts(with: variable)
+                ? word : word.replacing(variable) { "${env:\($0.output.1)}" }
+        }
     }
 }
 

@@ -8,9 +8,9 @@ struct HAProxyServer {
     let address: String
     private(set) var options: [String: String] = [:]
     /// The `server` options that take no value, such as `check` and `backup`.
-    private(set) var flags: Set<String> = []
+    private(set) var valuelessOptions: Set<String> = []
     /// Options that are not imported, or that behave differently.
-    private(set) var unsupportedOptions: [(option: String, rule: DirectiveRule?)] = []
+    private(set) var unsupportedOptions: [(option: String, rule: DirectiveImportRule?)] = []
     /// The priority of a backup server, starting at 1.
     ///
     /// Lower tiers are used first.
@@ -19,12 +19,12 @@ struct HAProxyServer {
     init(_ line: HAProxyLine, common: [HAProxyLine]) {
         self.line = line
         name = line.arguments.first ?? ""
-        address = Self.address(line.arguments.dropFirst().first ?? "", line)
+        address = Self.parseAddress(line.arguments.dropFirst().first ?? "", line)
         for defaults in common { parseOptions(defaults.arguments[...]) }
         parseOptions(line.arguments.dropFirst(2))
     }
 
-    private static func address(_ text: String, _ line: HAProxyLine) -> String {
+    private static func parseAddress(_ text: String, _ line: HAProxyLine) -> String {
         var text = text
         for family in ["ipv4@", "ipv6@", "tcp4@", "tcp6@", "tcp@", "mptcp@", "mptcp4@", "mptcp6@"]
         where text.hasPrefix(family) { text.removeFirst(family.count) }
@@ -32,17 +32,20 @@ struct HAProxyServer {
         if text.hasPrefix("unix@") { return "unix:" + text.dropFirst(5) }
         text = text.replacing(#/^\$\{env:(\w+)\}/#) { "${env:\($0.output.1)|backend}" }
         text = text.replacing(#/:\$\{env:(\w+)\}$/#) { ":${env:\($0.output.1)|8080}" }
-        guard let offset = portOffset(in: text) else { return NginxTarget.address(text, port: 80) }
+        guard let offset = portOffset(in: text) else { return NginxProxyPassTarget.address(text, defaultPort: 80) }
         let host = text.prefix { $0 != ":" || text.hasPrefix("[") || text.contains("::") }
         return "\(offset == 0 ? text : String(host))\(Self.portOffsetMarker)\(offset)"
     }
 
-    /// A placeholder for the port that the client connected to, followed by an offset.
+    /// Marks a server address whose port is relative to the listener's, as in HAProxy's `10.0.0.1:+1000`.
     ///
-    /// See ``ImportedConfig/resolvePorts()``.
+    /// The offset follows the marker. ``ImportedConfig/resolveRelativeServerPorts()`` later replaces both with the
+    /// actual port.
     static let portOffsetMarker = ":port+"
 
-    /// The offset from the client's destination port: 0 if no port is given, nil for an absolute port.
+    /// Parses the offset that HAProxy adds to the listener's port to get the server's, such as 1000 in `10.0.0.1:+1000`.
+    ///
+    /// Returns 0 if the address has no port, and nil if it has an absolute one.
     private static func portOffset(in text: String) -> Int? {
         if let match = text.firstMatch(of: #/:([+-]\d+)$/#) { return Int(match.output.1) }
         let isAddress = text.hasPrefix("[") ? text.hasSuffix("]") : !text.contains(":")
@@ -52,9 +55,9 @@ struct HAProxyServer {
     private mutating func parseOptions(_ words: ArraySlice<String>) {
         var words = words
         while let word = words.popFirst() {
-            guard let option = HAProxyKeywordTable.serverOptions[word] else {
+            guard let option = HAProxyKeywordTable.serverOptionRules[word] else {
                 if word.hasPrefix("no-") {
-                    flags.remove(String(word.dropFirst(3)))
+                    valuelessOptions.remove(String(word.dropFirst(3)))
                 } else {
                     unsupportedOptions.append((word, nil))
                 }
@@ -65,30 +68,34 @@ struct HAProxyServer {
                 options[word] = value
                 text += " \(value)"
             } else {
-                flags.insert(word)
+                valuelessOptions.insert(word)
             }
-            switch option.rule.resolved(for: options[word].map { [$0] } ?? []) {
+            switch option.rule.resolved(forArguments: options[word].map { [$0] } ?? []) {
             case .handled, .unneeded: break
             case let rule: unsupportedOptions.append((text, rule))
             }
         }
     }
 
-    var isBackup: Bool { flags.contains("backup") }
+    var isBackup: Bool { valuelessOptions.contains("backup") }
     /// Whether health checks are enabled.
-    var hasHealthCheck: Bool { flags.contains("check") }
+    var hasHealthCheck: Bool { valuelessOptions.contains("check") }
 
     /// The options that affect the server's health check.
-    var checkOptions: [String?] {
-        ["inter", "rise", "fall", "port", "addr"].map { options[$0] } + [flags.contains("check-ssl") ? "ssl" : nil]
+    var healthCheckOptions: [String?] {
+        ["inter", "rise", "fall", "port", "addr"].map { options[$0] } + [
+            valuelessOptions.contains("check-ssl") ? "ssl" : nil
+        ]
     }
 
     /// The server as an entry of `backends`.
-    func backendSetting(isNamed: Bool) -> Setting {
+    func backendSetting(includesName: Bool) -> Setting {
         var settings = Settings()
-        // Omit a name that only repeats the address.
+        // Omit the server's name if it only repeats the server's address.
         let host = address.split(separator: ":").first.map(String.init) ?? address
-        if isNamed, name != host, !address.hasPrefix("unix:") { settings["name"] = .text(NameSanitizer.sanitize(name)) }
+        if includesName, name != host, !address.hasPrefix("unix:") {
+            settings["name"] = .text(NameSanitizer.sanitize(name))
+        }
         settings["address"] = .text(address)
         if let weight = options["weight"].flatMap(Int.init), weight != 1 {
             settings["weight"] = .text("\(min(weight, 256))")
@@ -97,7 +104,7 @@ struct HAProxyServer {
             settings["max_connections"] = .text("\(limit)")
         }
         if isBackup { settings["backup"] = backupTier == 1 ? "true" : .text("\(backupTier)") }
-        if flags.contains("disabled") { settings["weight"] = "0" }
+        if valuelessOptions.contains("disabled") { settings["weight"] = "0" }
         return settings.entries.count == 1 ? .text(address) : .mapping(settings)
     }
 }

@@ -2,7 +2,7 @@ import ApusConfiguration
 
 extension ImportedConfig {
     /// Adds comments on how Apus treats headers and paths differently, where that affects the imported routes.
-    mutating func noteCommonDifferences() {
+    mutating func addBehaviorDifferenceComments() {
         let listeners = self.listeners.filter { $0.kind == .http }
         let routes = listeners.flatMap(\.routes)
         let all = listeners.map(\.settings) + routes.map(\.settings)
@@ -12,7 +12,7 @@ extension ImportedConfig {
         let mayBeEmpty = headers.flatMap { $0?.allStrings ?? [] }.contains {
             $0.contains(#/^\$\{(header|cookie|query|map)[:}]/#)
         }
-        let hasVariables = (all + routes.map(\.target)).contains {
+        let hasVariables = (all + routes.map(\.actionSettings)).contains {
             Setting.mapping($0).allStrings.contains { $0.contains("${") }
         }
         let differences: [(Bool, String)] = [
@@ -33,16 +33,16 @@ extension ImportedConfig {
             ),
             (
                 hasVariables || has("rewrite.path_prefix") || has("rewrite.path")
-                    || routes.contains { $0.target["redirect"] != nil },
+                    || routes.contains { $0.actionSettings["redirect"] != nil },
                 "Variables, rewritten paths and redirects may differ in percent-encoding, and in whether they "
                     + "include the port of the Host header. An empty query may leave a trailing ? or &."
             ),
             (has("tls.client_certificates"), "Backends receive the client certificate in X-Forwarded-Client-Cert."),
             (
                 isForwarding,
-                "Backends get repeated slashes and escapes as they were sent; slashes at the beginning of a path, or behind "
-                    + "a replaced prefix, may become one. Their redirects to their own address, or to http:// for a client "
-                    + "with TLS, become paths unless rewrite_back is false."
+                "Backends get repeated slashes and percent escapes as they were sent; slashes at the start of a path, "
+                    + "or after a replaced prefix, may be merged. A backend's redirects to itself, or to http:// for a "
+                    + "client with TLS, become relative unless rewrite_back is false."
             ),
             (
                 !routes.isEmpty,
@@ -56,7 +56,7 @@ extension ImportedConfig {
                 "compression uses zstd or gzip, by default for all text types of 1KiB or more, and sets "
                     + "Vary automatically; compressed responses get a different ETag."
             ),
-            (mayBeEmpty, "A header whose value expands to nothing is sent empty."),
+            (mayBeEmpty, "In Apus, a header whose value expands to nothing is sent empty."),
             (
                 has("cors"),
                 "With cors, responses have Vary: Origin, backend Access-Control headers are removed, and "
@@ -73,12 +73,12 @@ extension ImportedConfig {
     }
 
     /// Adds comments on how matching differs from a proxy that compares full `Host` headers and plain string prefixes.
-    mutating func noteMatchDifferences(of program: String) {
+    mutating func addMatchDifferenceComments(sourceProxyName: String) {
         let listeners = self.listeners.filter { $0.kind == .http }
         let prefixes = listeners.flatMap(\.routes).compactMap { route -> String? in
             switch route.match.path {
             case .prefix(let path) where path != "/": path
-            // A prefix that is combined with another path condition becomes a lookahead.
+            // Extract the prefix from the regex: a path prefix that is combined with another path condition is imported as a lookahead.
             case .regex(let regex):
                 regex.firstMatch(of: #/\(\?=([^()]+)\(\?:\/\|\$\)\)/#).map {
                     String($0.output.1).replacing("\\", with: "")
@@ -93,7 +93,7 @@ extension ImportedConfig {
         }
         if listeners.contains(where: { $0.routes.contains { !$0.match.hosts.isEmpty } }) {
             comments.append(
-                "A host matches with any port; \(program) treats a Host header with a port as a different host."
+                "A host matches with any port; \(sourceProxyName) treats a Host header with a port as a different host."
             )
         }
     }

@@ -6,8 +6,8 @@ extension ImportedConfig {
     /// Replaces settings whose files do not exist with comments.
     mutating func omitMissingFiles(
         _ environment: any ConfigurationEnvironment,
-        _ remarks: RemarkCollector,
-        of position: FilePosition
+        _ diagnostics: ImportDiagnosticCollector,
+        reportingAt position: FilePosition
     ) {
         for index in listeners.indices {
             for key in ["certificates", "client_certificates"] {
@@ -17,8 +17,8 @@ extension ImportedConfig {
         }
         func exists(_ path: String?) -> Bool {
             guard let path else { return true }
-            do throws(UnreadableFile) {
-                _ = try environment.bytes(of: path)
+            do throws(ConfigurationFileReadError) {
+                _ = try environment.readFile(at: path)
                 return true
             } catch {
                 // An existing file that the importer cannot read may still be readable by the Apus process.
@@ -27,7 +27,7 @@ extension ImportedConfig {
             }
         }
         func report(_ path: String, _ advice: String) {
-            remarks.add(.fileMissing, path, at: position, advice)
+            diagnostics.add(.fileMissing, path, at: position, advice)
         }
         for index in listeners.indices {
             guard let tls = listeners[index].settings["tls"] else { continue }
@@ -35,19 +35,19 @@ extension ImportedConfig {
                 exists(certificate.text ?? certificate.settings["certificate"]?.text)
                     && exists(certificate.settings["key"]?.text)
             }
-            let authority = tls.settings["client_certificates.ca"]?.text
-            if !certificates.isEmpty, exists(authority), exists(tls.settings["client_certificates.crl"]?.text) {
+            let caFile = tls.settings["client_certificates.ca"]?.text
+            if !certificates.isEmpty, exists(caFile), exists(tls.settings["client_certificates.crl"]?.text) {
                 for path in tls.settings["certificates"]?.allStrings ?? [] where !exists(path) {
-                    report(path, "its hostnames fall back to another certificate of \(listeners[index].name)")
+                    report(path, "listener \(listeners[index].name) serves another of its certificates instead")
                 }
                 listeners[index].settings["tls.certificates"] = .list(certificates)
                 continue
             }
             let missing = Setting.mapping(tls.settings).allStrings.filter { $0.hasPrefix("/") && !exists($0) }
-            let closed = listeners[index].disabledMessage
+            let closed = listeners[index].unusableTLSMessage
             for path in missing { report(path, "\(closed): copy the file here and import again") }
             if missing.isEmpty { report("certificate", "\(closed): set a certificate file and import again") }
-            listeners[index].disable(without: tls)
+            listeners[index].denyAllClients(removingTLS: tls)
         }
         for index in listeners.indices {
             listeners[index].omitErrorPages(where: { !exists($0) }) { report($0, "the default error page is used") }
@@ -55,30 +55,30 @@ extension ImportedConfig {
         for path in listeners.flatMap(\.authFiles) where !exists(path) {
             report(path, "all requests are denied until the file exists")
         }
-        // A TCP or UDP listener cannot send an error response, so it is omitted.
+        // A disabled TCP or UDP listener cannot respond with 503 as an HTTP listener does, so it is omitted. Say so in a comment.
         for listener in listeners where listener.kind != .http && listener.routes.isEmpty {
             comments += ["\(listener.name) on \(listener.address) is omitted:"] + listener.comments
         }
-        for index in pools.indices { pools[index].omitFiles(where: { !exists($0) }, report) }
+        for index in pools.indices { pools[index].omitTLSFiles(where: { !exists($0) }, reportMissing: report) }
     }
 }
 
 extension ImportedConfig.Pool {
     /// A server name for which no CA issues certificates, so that backend verification always fails.
-    private static let unverifiableName: Setting = "ca-missing.invalid"
+    private static let unverifiableServerName: Setting = "ca-missing.invalid"
 
-    /// Omits missing TLS files.
+    /// Removes references to missing TLS files.
     ///
-    /// A pool whose CA is missing trusts no backend.
-    fileprivate mutating func omitFiles(where isMissing: (String) -> Bool, _ reportMissing: (String, String) -> Void) {
+    /// If a pool's CA file is missing, no backend certificate passes verification.
+    fileprivate mutating func omitTLSFiles(where isMissing: (String) -> Bool, reportMissing: (String, String) -> Void) {
         for (key, other) in [("tls.ca", "tls.ca"), ("tls.certificate", "tls.key"), ("tls.key", "tls.certificate")] {
             guard let path = settings[key]?.text, isMissing(path) else { continue }
             (settings[key], settings[other]) = (nil, nil)
             if key == "tls.ca" { settings["tls.verify_depth"] = nil }
             comments.append("FILE MISSING: \(key): \(path)")
             if key == "tls.ca", settings["tls.verify"]?.text != "false" {
-                reportMissing(path, "pool \(name) trusts no backend: copy the file here and import again")
-                settings["tls.server_name"] = Self.unverifiableName
+                reportMissing(path, "pool \(name) cannot verify backends: copy the file here and import again")
+                settings["tls.server_name"] = Self.unverifiableServerName
             } else {
                 reportMissing(path, "omitted from pool \(name)")
             }
@@ -89,27 +89,30 @@ extension ImportedConfig.Pool {
 
 extension ImportedConfig.Listener {
     /// The message for a listener that is disabled because its TLS settings are unusable.
-    var disabledMessage: String {
-        kind == .http ? "\(name) returns 503 for all requests" : "nothing listens for \(name)"
+    var unusableTLSMessage: String {
+        kind == .http ? "\(name) returns 503 for all requests" : "the listener \(name) is disabled"
     }
 
-    /// Removes unusable TLS settings and denies all clients.
+    /// Removes a listener's unusable TLS settings and denies all clients.
     ///
-    /// HTTP routes are kept after a route that matches every client address, because `apus check` rejects routes after
-    /// one without a match.
-    mutating func disable(without tls: Setting) {
+    /// An HTTP listener keeps its routes behind a new first route that responds with 503. That route explicitly matches
+    /// every client address, because `apus check` rejects any route that follows one without a `match`.
+    mutating func denyAllClients(removingTLS tls: Setting) {
         settings["tls"] = nil
-        let remedy = kind == .http ? "; or give the listener this key, and delete its first route" : ", which adds"
+        let remedy = kind == .http ? "; or add this setting to the listener and delete its first route" : ", which adds"
         comments += [
-            "CERTIFICATE MISSING: \(disabledMessage). Put the files on this host and import again\(remedy):",
-            "tls: \(YAMLWriter.flowStyle(tls))",
+            "CERTIFICATE MISSING: \(unusableTLSMessage). Put the files on this host and import again\(remedy):",
+            "tls: \(YAMLWriter.renderInFlowStyle(tls))",
         ]
         guard kind == .http else { return routes = [] }
-        var rejection = ImportedRoute.status(503, comments: ["Keeps the site from being served without TLS."])
+        var rejection = ImportedRoute.responding(
+            withStatus: 503,
+            comments: ["Keeps the site from being served without TLS."]
+        )
         let everybody = ConditionExpression.condition(.client, ["0.0.0.0/0", "::/0", "unix"].map { .exact($0) })
-        rejection.match = MatchBuilder().matches(everybody)?.first ?? Match()
+        rejection.match = RouteMatchBuilder().routeMatches(for: everybody)?.first ?? GeneratedRouteMatch()
         // Never prompt for a password over plaintext.
-        if let key = ImportSanitizer.authSettingNames.first(where: { settings[$0] != nil }) {
+        if let key = InvalidSettingRemover.authSettingNames.first(where: { settings[$0] != nil }) {
             rejection.settings[key] = "off"
         }
         routes.insert(rejection, at: 0)
@@ -124,7 +127,7 @@ extension ImportedConfig.Listener {
     }
 
     /// Omits error pages whose files are missing, so that the defaults apply.
-    fileprivate mutating func omitErrorPages(where isMissing: (String) -> Bool, _ reportMissing: (String) -> Void) {
+    fileprivate mutating func omitErrorPages(where isMissing: (String) -> Bool, reportMissing: (String) -> Void) {
         var missing: [String] = []
         func omit(_ settings: inout Settings) {
             for page in settings["error_pages"]?.settings.entries ?? [] {
@@ -146,7 +149,7 @@ extension Setting {
     fileprivate func withAbsolutePaths(_ environment: any ConfigurationEnvironment) -> Setting {
         switch self {
         case .text(let path) where path.hasPrefix("/") || !path.contains("."): self
-        case .text(let path): .text(environment.identity(of: path))
+        case .text(let path): .text(environment.canonicalPath(of: path))
         case .list(let elements): .list(elements.map { $0.withAbsolutePaths(environment) })
         case .mapping(let settings):
             .mapping(

@@ -3,57 +3,63 @@ import ApusConfiguration
 // Completes the import: a configuration needs at least one listener, one pool and one backend.
 
 extension ImportedConfig {
-    /// The backend address for a snippet that defines no backends.
-    private static let placeholderAddress = "127.0.0.1:8000"
-    /// An address at which nothing ever listens.
-    private static let unusedAddress = "unix:/run/apus/nowhere.sock"
-    /// Pool keys that routes can override.
+    /// The placeholder backend address for an imported configuration snippet that defines no backends.
+    private static let placeholderBackendAddress = "127.0.0.1:8000"
+    /// A placeholder Unix socket address on which nothing ever listens.
+    private static let unreachableBackendAddress = "unix:/run/apus/nowhere.sock"
+    /// The settings that are valid on both routes and pools.
     ///
-    /// A value shared by all routes to a pool moves to the pool.
+    /// If all routes to a pool have the same value, the importer sets it once on the pool instead.
     private static let hoistablePoolSettings = ["timeouts.response", "timeouts.idle", "timeouts.tunnel", "retries"]
-    /// Listener keys that routes can override.
+    /// The settings that the importer moves from routes to their listener if the routes have the same value.
     private static let hoistableListenerSettings =
         ["limits.body_size", "timeouts.body", "rate_limit", "client_limit"] + [
             "error_pages", "intercept_errors", "compression", "rewrite_back", "response_rules",
         ]
     /// The listener keys that also affect static file routes.
-    private static let staticFileListenerSettings: Set = ["rate_limit", "client_limit", "error_pages", "compression"]
+    private static let listenerKeysAffectingStaticFiles: Set = [
+        "rate_limit", "client_limit", "error_pages", "compression",
+    ]
 
     /// Adds required sections, and moves settings shared by all routes to their pool or listener.
     ///
     /// Input without listeners is treated as a snippet and gets placeholders. A complete configuration never gains a
     /// port or backend that the source did not specify.
-    mutating func completeAndHoistSettings(_ remarks: RemarkCollector) {
-        let isSnippet = listeners.isEmpty && !sourceDefinesListeners
-        sourceDefinesListeners = !isSnippet
-        for name in listeners.flatMap({ $0.routes.flatMap(\.pools) }) { _ = findOrAddPool(named: name) }
-        if !isSnippet { disableRoutesToMissingPools(remarks) }
+    mutating func addMissingSectionsAndHoistSettings(_ diagnostics: ImportDiagnosticCollector) {
+        let isSnippet = listeners.isEmpty && !sourceConfigDefinesListeners
+        sourceConfigDefinesListeners = !isSnippet
+        for name in listeners.flatMap({ $0.routes.flatMap(\.poolNames) }) { _ = findOrAddPool(named: name) }
+        if !isSnippet { disableRoutesToMissingPools(diagnostics) }
         listeners.removeAll { $0.kind != .http && $0.routes.isEmpty }
         for index in listeners.indices where listeners[index].routes.isEmpty {
-            listeners[index].routes = [.status(404, comments: ["Nothing is served here."])]
+            listeners[index].routes = [
+                .responding(withStatus: 404, comments: ["No routes were imported for this listener."])
+            ]
         }
         if pools.isEmpty { pools.append(Pool(name: isSnippet ? "web" : "nowhere")) }
         for index in pools.indices where pools[index].settings["backends"] == nil {
-            pools[index].settings["backends"] = [.text(isSnippet ? Self.placeholderAddress : Self.unusedAddress)]
+            pools[index].settings["backends"] = [
+                .text(isSnippet ? Self.placeholderBackendAddress : Self.unreachableBackendAddress)
+            ]
             pools[index].comments.append(
                 isSnippet
                     ? "PLACEHOLDER: the source has no backends; add their addresses here."
-                    : "PLACEHOLDER: no request goes here; a configuration must have at least one pool."
+                    : "PLACEHOLDER: this pool is unused, but a configuration must have at least one pool."
             )
         }
         if listeners.isEmpty {
             var listener = Listener(
                 name: isSnippet ? "web" : "nowhere",
-                address: isSnippet ? "0.0.0.0:8080" : Self.unusedAddress
+                address: isSnippet ? "0.0.0.0:8080" : Self.unreachableBackendAddress
             )
-            listener.routes = isSnippet ? [.pool(pools[0].name)] : [.status(501)]
+            listener.routes = isSnippet ? [.proxying(toPool: pools[0].name)] : [.responding(withStatus: 501)]
             listener.comments = ["PLACEHOLDER: the source has no listen address; set it here."]
             listeners = [listener]
         }
         mergeDualStackListeners()
-        restrictToIPv6()
-        for key in Self.hoistablePoolSettings { hoistToPools(key) }
-        for key in Self.hoistableListenerSettings { hoistToListeners(key) }
+        restrictIPv6OnlyListeners()
+        for key in Self.hoistablePoolSettings { hoistRouteSettingToPools(key) }
+        for key in Self.hoistableListenerSettings { hoistRouteSettingToListeners(key) }
         if settings["admin"] == nil, listeners.contains(where: { $0.address.hasSuffix(":9901") }) {
             settings["admin.address"] = "127.0.0.1:9902"
         }
@@ -66,7 +72,7 @@ extension ImportedConfig {
             let index = listeners.firstIndex { ipv4 in
                 ipv4.address == address && ipv4.kind == ipv6.kind && ipv4.settings == ipv6.settings
                     && ipv4.routes.elementsEqual(ipv6.routes) {
-                        ($0.match, $0.target, $0.settings) == ($1.match, $1.target, $1.settings)
+                        ($0.match, $0.actionSettings, $0.settings) == ($1.match, $1.actionSettings, $1.settings)
                     }
             }
             guard let index else { continue }
@@ -77,8 +83,8 @@ extension ImportedConfig {
         }
     }
 
-    /// Restricts `[::]` listeners to IPv6 if the source did not accept IPv4 on that port.
-    private mutating func restrictToIPv6() {
+    /// Restricts each `[::]` listener to IPv6 clients if the source proxy did not accept IPv4 on that port.
+    private mutating func restrictIPv6OnlyListeners() {
         for (index, listener) in listeners.enumerated()
         where !listener.acceptsIPv4 && listener.address.hasPrefix("[::]:") {
             let twin = "0.0.0.0" + listener.address.dropFirst("[::]".count)
@@ -88,22 +94,23 @@ extension ImportedConfig {
     }
 
     /// Replaces routes to pools without backends with a 501.
-    private mutating func disableRoutesToMissingPools(_ remarks: RemarkCollector) {
+    private mutating func disableRoutesToMissingPools(_ diagnostics: ImportDiagnosticCollector) {
         let missing = Set(pools.filter { $0.settings["backends"] == nil }.map(\.name))
         for listener in listeners.indices {
             for index in listeners[listener].routes.indices.reversed() {
                 let route = listeners[listener].routes[index]
-                guard let name = route.pools.first(where: missing.contains) else { continue }
+                guard let name = route.poolNames.first(where: missing.contains) else { continue }
                 let position = route.origin?.position ?? FilePosition(file: "-", line: 1)
                 let advice = "the source defines no backends for this pool: add the pool and route to it"
-                let comment = remarks.add(.returns501, "pool \(name)", at: position, advice)
+                let comment = diagnostics.add(.returns501, "pool \(name)", at: position, advice)
                 if listeners[listener].kind == .http {
                     var response = ImportedRoute.notImplemented(comment)
                     (response.match, response.origin) = (route.match, route.origin)
                     response.comments = route.comments + response.comments
                     listeners[listener].routes[index] = response
                 } else {
-                    // The route's connections must not fall through to later routes.
+                    // Remove the later routes too, so that this route's TCP or UDP connections cannot fall through to
+                    // them.
                     listeners[listener].routes.removeSubrange(index...)
                     listeners[listener].comments.append(comment)
                 }
@@ -114,30 +121,31 @@ extension ImportedConfig {
         pools.removeAll { missing.contains($0.name) }
     }
 
-    private mutating func hoistToPools(_ key: String) {
+    private mutating func hoistRouteSettingToPools(_ key: String) {
         for index in pools.indices where pools[index].settings[key] == nil {
             let name = pools[index].name
-            let values = listeners.flatMap(\.routes).filter { $0.pools == [name] }.map { $0.settings[key] }
+            let values = listeners.flatMap(\.routes).filter { $0.poolNames == [name] }.map { $0.settings[key] }
             guard let first = values.first, let value = first, values.allSatisfy({ $0 == value }) else { continue }
             pools[index].settings[key] = value
             for listener in listeners.indices {
-                for route in listeners[listener].routes.indices where listeners[listener].routes[route].pools == [name]
-                {
+                for route in listeners[listener].routes.indices
+                where listeners[listener].routes[route].poolNames == [name] {
                     listeners[listener].routes[route].settings[key] = nil
                 }
             }
         }
     }
 
-    private mutating func hoistToListeners(_ key: String) {
+    private mutating func hoistRouteSettingToListeners(_ key: String) {
         for index in listeners.indices where listeners[index].settings[key] == nil {
             let routes = listeners[index].routes
             let values = routes.filter {
-                $0.isProxied || Self.staticFileListenerSettings.contains(key) && $0.target["files"] != nil
+                $0.isProxied || Self.listenerKeysAffectingStaticFiles.contains(key) && $0.actionSettings["files"] != nil
             }
             .map { $0.settings[key] }
             guard let first = values.first, let value = first, values.allSatisfy({ $0 == value }) else { continue }
-            // Listener rules also apply to local responses, which have their own headers.
+            // Move `response_rules` from the routes to the listener only if they merely remove headers or every route
+            // proxies. On a listener, they would also affect responses that Apus generates.
             let isForAll = key != "response_rules" || value.elements.allSatisfy(\.onlyRemovesHeaders)
             guard isForAll || routes.allSatisfy(\.isProxied) else { continue }
             listeners[index].settings[key] = value

@@ -22,13 +22,13 @@ extension ImportedConfig {
 }
 
 extension ImportedConfig.Listener {
-    /// All strings that may reference a map.
+    /// All strings in the listener's configuration that may contain a `${map:NAME}` reference.
     fileprivate var templateStrings: [String] {
         var texts: [String] = Setting.mapping(settings).allStrings
         for route in routes {
             texts += Setting.mapping(route.settings).allStrings
-            texts += Setting.mapping(route.target).allStrings
-            texts += route.match.values.filter { $0.key == "maps" }.map { "${map:\($0.name)}" }
+            texts += Setting.mapping(route.actionSettings).allStrings
+            texts += route.match.valueConditions.filter { $0.sectionKey == "maps" }.map { "${map:\($0.name)}" }
         }
         return texts
     }

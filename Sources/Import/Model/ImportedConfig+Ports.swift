@@ -3,15 +3,15 @@ import ApusConfiguration
 // If a `server` has no port, HAProxy uses the destination port of the client's connection.
 
 extension ImportedConfig {
-    /// Resolves relative server ports, creating one pool per listening port.
-    mutating func resolvePorts() {
-        for index in pools.indices where pools[index].usesListenPort {
+    /// Resolves HAProxy `server` ports that depend on the port the client connected to, creating one pool per listening port.
+    mutating func resolveRelativeServerPorts() {
+        for index in pools.indices where pools[index].hasRelativeServerPorts {
             let pool = pools[index]
             var names: [Int: String] = [:]
             for listener in listeners.indices {
                 let port = listeners[listener].port ?? 80
                 for route in listeners[listener].routes.indices
-                where listeners[listener].routes[route].pools.contains(pool.name) {
+                where listeners[listener].routes[route].poolNames.contains(pool.name) {
                     if names[port] == nil {
                         let isFirst = names.isEmpty
                         let name =
@@ -20,15 +20,19 @@ extension ImportedConfig {
                         names[port] = name
                         if !isFirst {
                             pools.append(
-                                Pool(name: name, settings: pool.settingsResolvingPorts(port), comments: pool.comments)
+                                Pool(
+                                    name: name,
+                                    settings: pool.settingsResolvingRelativePorts(listenerPort: port),
+                                    comments: pool.comments
+                                )
                             )
                         }
                     }
-                    listeners[listener].routes[route].replacePool(pool.name, names[port] ?? pool.name)
+                    listeners[listener].routes[route].replacePool(named: pool.name, with: names[port] ?? pool.name)
                 }
             }
             let first = names.first { $0.value == pool.name }?.key ?? 80
-            pools[index].settings = pool.settingsResolvingPorts(first)
+            pools[index].settings = pool.settingsResolvingRelativePorts(listenerPort: first)
         }
     }
 }
@@ -39,19 +43,21 @@ extension ImportedConfig.Listener {
 }
 
 extension ImportedConfig.Pool {
-    fileprivate var usesListenPort: Bool {
+    fileprivate var hasRelativeServerPorts: Bool {
         Setting.mapping(settings).allStrings.contains { $0.contains(HAProxyServer.portOffsetMarker) }
     }
 
-    /// The settings with relative ports resolved against `port`.
-    fileprivate func settingsResolvingPorts(_ port: Int) -> Settings {
+    /// Returns the pool's settings with each backend port offset, such as HAProxy's `+1`, added to the given listening port.
+    fileprivate func settingsResolvingRelativePorts(listenerPort: Int) -> Settings {
         func resolvingPort(_ setting: Setting) -> Setting {
             switch setting {
             case .text(let text):
                 guard let mark = text.firstRange(of: HAProxyServer.portOffsetMarker),
                     let offset = Int(text[mark.upperBound...])
                 else { return setting }
-                return .text("\(text[..<mark.lowerBound]):\(min(max(port + offset, 1), 65_535))")
+                let (port, overflow) = listenerPort.addingReportingOverflow(offset)
+                // Validation reports port 0.
+                return .text("\(text[..<mark.lowerBound]):\(overflow ? 0 : min(max(port, 1), 65_535))")
             case .list(let elements): return .list(elements.map(resolvingPort))
             case .mapping(let settings):
                 return .mapping(
@@ -64,13 +70,13 @@ extension ImportedConfig.Pool {
 }
 
 extension ImportedRoute {
-    fileprivate mutating func replacePool(_ old: String, _ new: String) {
-        if target["pool"]?.text == old { target["pool"] = .text(new) }
-        guard case .list(let shares)? = target["pools"] else { return }
-        target["pools"] = .list(
+    fileprivate mutating func replacePool(named oldName: String, with newName: String) {
+        if actionSettings["pool"]?.text == oldName { actionSettings["pool"] = .text(newName) }
+        guard case .list(let shares)? = actionSettings["pools"] else { return }
+        actionSettings["pools"] = .list(
             shares.map { share in
                 var settings = share.settings
-                if settings["pool"]?.text == old { settings["pool"] = .text(new) }
+                if settings["pool"]?.text == oldName { settings["pool"] = .text(newName) }
                 return .mapping(settings)
             }
         )

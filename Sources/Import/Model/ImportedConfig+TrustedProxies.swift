@@ -1,7 +1,7 @@
 import ApusConfiguration
 
-// Handles downstream proxies that terminate TLS and send X-Forwarded-Proto. The source products trust that header from
-// any client.
+// Handles downstream proxies that terminate TLS and send X-Forwarded-Proto. The proxy being imported trusts that header
+// from any client, whereas Apus requires `trusted_proxies`.
 
 extension ImportedConfig {
     /// The networks in which downstream proxies usually run.
@@ -9,26 +9,26 @@ extension ImportedConfig {
 
     /// Sets `trusted_proxies` if routes or backends depend on forwarded headers.
     ///
-    /// `program`: The source product's name, for the generated comment.
-    mutating func trustDownstreamProxies(_ remarks: RemarkCollector, of program: String) {
+    /// `sourceProxyName`: The source product's name, for the generated comment.
+    mutating func trustDownstreamProxies(_ diagnostics: ImportDiagnosticCollector, sourceProxyName: String) {
         for index in listeners.indices where listeners[index].kind == .http {
             let listener = listeners[index]
             let isConfigured = ["trusted_proxies", "accept_proxy"].contains { listener.settings[$0] != nil }
             guard !isConfigured, passesForwardedHeaders || listener.routes.contains(where: usesForwardedHeaders) else {
                 continue
             }
-            // A spoofed X-Forwarded-For could bypass routes that match on the client IP.
-            guard !listener.routes.contains(where: { $0.match.client != nil }) else {
+            // Do not set `trusted_proxies` if a route matches on the client IP, because a spoofed X-Forwarded-For could bypass that route.
+            guard !listener.routes.contains(where: { $0.match.clientAddressCondition != nil }) else {
                 for route in listener.routes.indices {
                     if usesForwardedHeaders(listener.routes[route]) {
-                        listeners[index].routes[route].reportUntrustedHeaders(remarks)
+                        listeners[index].routes[route].reportUntrustedForwardedHeaders(to: diagnostics)
                     }
-                    listeners[index].routes[route].preventRedirectLoop(remarks)
+                    listeners[index].routes[route].preventRedirectLoop(diagnostics)
                 }
                 continue
             }
             listeners[index].settings["trusted_proxies"] = Self.privateNetworks
-            let comment = "trusted_proxies: list your downstream proxies here; \(program) trusted any client."
+            let comment = "trusted_proxies: list your downstream proxies here; \(sourceProxyName) trusted any client."
             listeners[index].comments.append(comment)
         }
     }
@@ -38,31 +38,33 @@ extension ImportedConfig {
         func isForwardedHeader(_ header: String) -> Bool {
             header.hasPrefix("x-forwarded-") && header != "x-forwarded-client-cert"
         }
-        let texts = (Setting.mapping(route.settings).allStrings + Setting.mapping(route.target).allStrings).joined(
-            separator: " "
-        )
+        let texts = (Setting.mapping(route.settings).allStrings + Setting.mapping(route.actionSettings).allStrings)
+            .joined(
+                separator: " "
+            )
         let named = texts.matches(of: #/\$\{map:([^}|]+)/#).map { String($0.output.1) }
-        let maps = named + route.match.values.filter { $0.key == "maps" }.map(\.name)
+        let maps = named + route.match.valueConditions.filter { $0.sectionKey == "maps" }.map(\.name)
         let keys = maps.compactMap { settings[["maps", $0, "key"]]?.text }.joined(separator: " ")
-        return route.match.values.contains { $0.key == "headers" && isForwardedHeader($0.name) }
+        return route.match.valueConditions.contains { $0.sectionKey == "headers" && isForwardedHeader($0.name) }
             || (texts + keys).contains("${header:x-forwarded-")
     }
 }
 
 extension ImportedRoute {
-    /// Reports that X-Forwarded-* headers are not trusted.
-    fileprivate mutating func reportUntrustedHeaders(_ remarks: RemarkCollector) {
-        guard target["redirect.scheme"] != "https", let origin else { return }
-        let advice = "X-Forwarded-* headers are accepted only from trusted proxies: set trusted_proxies"
-        comments.append(remarks.add(.changed, origin.directive, at: origin.position, advice))
+    /// Warns that the imported listener does not trust X-Forwarded-* headers from clients.
+    fileprivate mutating func reportUntrustedForwardedHeaders(to diagnostics: ImportDiagnosticCollector) {
+        guard actionSettings["redirect.scheme"] != "https", let origin else { return }
+        let advice = "Apus accepts X-Forwarded-* headers only from trusted proxies: set trusted_proxies"
+        comments.append(diagnostics.add(.changed, origin.directive, at: origin.position, advice))
     }
 
     /// Replaces an HTTPS redirect with a 501, because it would loop behind an untrusted proxy that terminates TLS.
-    fileprivate mutating func preventRedirectLoop(_ remarks: RemarkCollector) {
-        guard target["redirect.scheme"] == "https", let origin else { return }
-        let advice = "set trusted_proxies to the downstream proxy's addresses, and redirect: {scheme: https}"
-        let response = Self.notImplemented(remarks.add(.returns501, origin.directive, at: origin.position, advice))
-        (target, settings) = (response.target, Settings())
+    fileprivate mutating func preventRedirectLoop(_ diagnostics: ImportDiagnosticCollector) {
+        guard actionSettings["redirect.scheme"] == "https", let origin else { return }
+        let advice =
+            "this redirect may loop: list the downstream proxy in trusted_proxies, then add redirect: {scheme: https}"
+        let response = Self.notImplemented(diagnostics.add(.returns501, origin.directive, at: origin.position, advice))
+        (actionSettings, settings) = (response.actionSettings, Settings())
         comments += response.comments
     }
 }

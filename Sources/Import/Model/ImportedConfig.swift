@@ -10,63 +10,59 @@ struct ImportedConfig {
     var settings = Settings()
     /// The comments at the top of the generated file.
     var comments: [String] = []
-    /// Whether the source defines listeners, even if none could be imported.
-    var sourceDefinesListeners = false
-    /// Whether the source passed X-Forwarded-* headers to backends unchanged.
+    /// Whether the configuration being imported defines listeners, even if none could be imported.
+    var sourceConfigDefinesListeners = false
+    /// Whether the proxy being imported passed X-Forwarded-* headers to backends unchanged.
     var passesForwardedHeaders = false
-    /// Whether backend responses could trigger internal redirects in the source.
+    /// Whether backend responses could trigger internal redirects in the proxy being imported.
     var hasInternalRedirects = false
-    /// The source product's defaults that were made explicit because Apus has different ones.
-    private(set) var addedDefaults = Settings()
+    /// The imported proxy's defaults that were written out as explicit settings because the Apus defaults differ.
+    private(set) var defaultsCopiedFromSourceProxy = Settings()
 
-    /// A listener with its routes.
     struct Listener: Equatable {
         var name: String
         /// The protocol: HTTP, TCP or UDP.
-        var kind = Kind.http
+        var kind = ListenerProtocol.http
         var address: String
-        /// Whether the source accepted IPv4 clients on an address such as `[::]:80`, as Apus does.
+        /// Whether the source proxy accepted IPv4 clients on an IPv6 address such as `[::]:80`, as Apus does.
         var acceptsIPv4 = true
         /// All settings except the address, protocol and routes.
         var settings = Settings()
-        /// The routes.
-        ///
-        /// The first match wins.
+        /// The listener's routes in matching order; the first match wins.
         var routes: [ImportedRoute] = []
         /// Comments to write above the listener.
         var comments: [String] = []
     }
 
     /// A listener's protocol.
-    enum Kind: String {
+    enum ListenerProtocol: String {
         case http, tcp, udp
     }
 
-    /// An imported pool of backends.
     struct Pool: Equatable {
         var name: String
-        /// All settings, including `backends`.
+        /// All of the pool's settings, including `backends`.
         var settings = Settings()
         /// Comments to write above the pool.
         var comments: [String] = []
     }
 
-    /// Adds the source product's defaults for keys that are unset.
-    mutating func addDefaults(_ values: KeyValuePairs<String, Setting>, to settings: inout Settings) {
+    /// Fills unset keys with the default values of the proxy being imported.
+    mutating func addSourceProxyDefaults(_ values: KeyValuePairs<String, Setting>, to settings: inout Settings) {
         for (path, value) in values where settings[path] == nil {
             settings[path] = value
-            if addedDefaults[path] == nil { addedDefaults[path] = value }
+            if defaultsCopiedFromSourceProxy[path] == nil { defaultsCopiedFromSourceProxy[path] = value }
         }
     }
 
-    /// Adds a comment that lists the defaults that were made explicit.
-    mutating func addDefaultsComment(of program: String) {
-        guard !addedDefaults.isEmpty else { return }
-        let all = YAMLWriter.flowStyle(.mapping(addedDefaults)).dropFirst().dropLast()
-        comments.append("Set to match \(program)'s defaults; remove if not needed: \(all)")
+    /// Adds a YAML comment that lists the source proxy's defaults which were written out as explicit settings.
+    mutating func addDefaultsComment(sourceProxyName: String) {
+        guard !defaultsCopiedFromSourceProxy.isEmpty else { return }
+        let all = YAMLWriter.renderInFlowStyle(.mapping(defaultsCopiedFromSourceProxy)).dropFirst().dropLast()
+        comments.append("Set to match \(sourceProxyName)'s defaults; remove if not needed: \(all)")
     }
 
-    /// The index of the pool with a name, which is created if it does not exist.
+    /// Returns the index of the named pool, creating the pool if it does not exist.
     mutating func findOrAddPool(named name: String) -> Int {
         if let index = pools.firstIndex(where: { $0.name == name }) { return index }
         pools.append(Pool(name: name))
@@ -76,7 +72,7 @@ struct ImportedConfig {
 
 /// Converts imported names into valid Apus listener and pool names.
 enum NameSanitizer {
-    /// The closest valid Apus name.
+    /// Converts a name from the source configuration to the closest valid Apus listener or pool name.
     static func sanitize(_ text: String) -> String {
         let plain = text.map { $0.isASCII && ($0.isLetter || $0.isNumber || "._-".contains($0)) ? $0 : "-" }
         let name = String(plain.drop { !$0.isLetter && !$0.isNumber }.prefix(64))

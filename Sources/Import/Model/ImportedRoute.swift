@@ -2,61 +2,62 @@ import ApusConfiguration
 
 /// A route in the generated configuration.
 struct ImportedRoute: Equatable {
-    var match = Match()
+    var match = GeneratedRouteMatch()
     /// The action: `files`, `pool`, `pools`, `redirect` or `respond`.
-    var target: Settings
+    var actionSettings: Settings
     /// The route's settings other than its match and action, such as timeouts and headers.
     var settings = Settings()
     /// Comments to write above the route.
     var comments: [String] = []
-    /// The source directive.
-    var origin: Origin?
+    /// The directive in the source configuration from which this route was generated.
+    var origin: SourceDirective?
     /// The parts of the original path that templates and rewrites reference.
-    var captures = PathCaptures()
+    var pathCaptures = RewritePathRegexAndPrefix()
 
     /// A directive and its source position.
-    struct Origin: Equatable {
+    struct SourceDirective: Equatable {
         var directive: String
         var position: FilePosition
     }
 
-    static func pool(_ name: String) -> Self {
-        Self(target: Settings(entries: [.init(key: "pool", value: .text(name))]))
+    static func proxying(toPool name: String) -> Self {
+        Self(actionSettings: Settings(entries: [.init(key: "pool", value: .text(name))]))
     }
 
     /// A route that responds with a status and no body.
-    static func status(_ status: Int, comments: [String] = []) -> Self {
-        var route = Self(target: Settings())
-        route.target["respond.status"] = .text("\(status)")
+    static func responding(withStatus status: Int, comments: [String] = []) -> Self {
+        var route = Self(actionSettings: Settings())
+        route.actionSettings["respond.status"] = .text("\(status)")
         route.comments = comments
         return route
     }
 
     /// A 501 placeholder for a route that cannot be imported, so that its requests do not fall through.
-    static func notImplemented(_ comment: String) -> Self { .status(501, comments: [comment]) }
+    static func notImplemented(_ comment: String) -> Self { .responding(withStatus: 501, comments: [comment]) }
 
     /// The pools that the route proxies to.
-    var pools: [String] {
-        // A map may select the pool at run time.
-        if let pool = target["pool"]?.text { return pool.contains("${map:") ? [] : [pool] }
-        return (target["pools"]?.elements ?? []).compactMap { $0.settings["pool"]?.text }
+    var poolNames: [String] {
+        // If a map selects the pool at run time, no pool name is known here.
+        if let pool = actionSettings["pool"]?.text { return pool.contains("${map:") ? [] : [pool] }
+        return (actionSettings["pools"]?.elements ?? []).compactMap { $0.settings["pool"]?.text }
     }
 
     /// Whether the route responds with a status of 400 or above.
-    var deniesRequests: Bool { (target["respond.status"]?.text).flatMap(Int.init).map { $0 >= 400 } ?? false }
+    var deniesRequests: Bool { (actionSettings["respond.status"]?.text).flatMap(Int.init).map { $0 >= 400 } ?? false }
 
     /// Whether matching requests go to a backend.
     var isProxied: Bool {
-        target["redirect"] == nil && target["respond"] == nil && (target["files"] == nil || target["pool"] != nil)
+        actionSettings["redirect"] == nil && actionSettings["respond"] == nil
+            && (actionSettings["files"] == nil || actionSettings["pool"] != nil)
     }
 }
 
 /// A node in the routing tree: a conditional route, or a group of steps that share a condition.
-indirect enum RoutingStep {
-    /// Requests that meet the condition take the route.
+indirect enum RoutingTreeNode {
+    /// A route that handles the requests that match the condition.
     case route(ConditionExpression, ImportedRoute)
     /// Nested steps for the requests that match the condition.
     ///
     /// A request that matches no nested step continues after the group.
-    case group(ConditionExpression, [RoutingStep])
+    case group(ConditionExpression, [RoutingTreeNode])
 }

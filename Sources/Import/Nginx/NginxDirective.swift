@@ -19,7 +19,7 @@ struct NginxDirective: Hashable {
             || name == "rewrite" && ["permanent", "redirect"].contains(arguments.last)
     }
     /// The directive text and position, recorded on the routes that are generated from this directive.
-    var origin: ImportedRoute.Origin { ImportedRoute.Origin(directive: text, position: position) }
+    var origin: ImportedRoute.SourceDirective { ImportedRoute.SourceDirective(directive: text, position: position) }
 }
 
 /// Parses nginx's syntax.
@@ -31,8 +31,8 @@ struct NginxParser {
 
     private let scalars: [Unicode.Scalar]
     private let file: String
-    private var index = 0
-    private var line = 1
+    private var scalarIndex = 0
+    private var currentLine = 1
 
     static func parseDirectives(of text: String, file: String) throws(Importer.Failure) -> [NginxDirective] {
         var parser = Self(scalars: Array(text.unicodeScalars), file: file)
@@ -51,22 +51,23 @@ struct NginxParser {
     private mutating func parseBlock(isTopLevel: Bool) throws(Importer.Failure) -> [NginxDirective] {
         var directives: [NginxDirective] = []
         var words: [String] = []
-        let start = line
-        var begin = line
+        let start = currentLine
+        var begin = currentLine
         while let token = nextToken() {
             switch token {
             case .word(let word):
-                if words.isEmpty { begin = line }
+                if words.isEmpty { begin = currentLine }
                 words.append(word)
                 continue
             case .close:
                 guard words.isEmpty else {
                     throw syntaxError("missing semicolon after \(words[0]), before }", line: begin)
                 }
-                guard !isTopLevel else { throw syntaxError("unexpected }", line: line) }
+                guard !isTopLevel else { throw syntaxError("unexpected }", line: currentLine) }
                 return directives
             case .semicolon where words.isEmpty: continue
-            case .open where words.isEmpty: throw syntaxError("unexpected { without a directive name", line: line)
+            case .open where words.isEmpty:
+                throw syntaxError("unexpected { without a directive name", line: currentLine)
             case .semicolon, .open: break
             }
             var directive = NginxDirective(name: words[0], position: FilePosition(file: file, line: begin))
@@ -90,31 +91,31 @@ struct NginxParser {
     private mutating func skipLuaBlock() {
         var depth = 1
         var quote: Unicode.Scalar?
-        while index < scalars.count, depth > 0 {
-            let scalar = scalars[index]
-            if scalar == "\n" { line += 1 }
+        while scalarIndex < scalars.count, depth > 0 {
+            let scalar = scalars[scalarIndex]
+            if scalar == "\n" { currentLine += 1 }
             if let open = quote {
-                if scalar == "\\" { index += 1 }
+                if scalar == "\\" { scalarIndex += 1 }
                 if scalar == open || scalar == "\n" { quote = nil }
             } else if scalar == "\"" || scalar == "'" {
                 quote = scalar
-            } else if scalar == "-", index + 1 < scalars.count, scalars[index + 1] == "-" {
-                while index + 1 < scalars.count, scalars[index + 1] != "\n" { index += 1 }
+            } else if scalar == "-", scalarIndex + 1 < scalars.count, scalars[scalarIndex + 1] == "-" {
+                while scalarIndex + 1 < scalars.count, scalars[scalarIndex + 1] != "\n" { scalarIndex += 1 }
             } else {
                 depth += scalar == "{" ? 1 : scalar == "}" ? -1 : 0
             }
-            index += 1
+            scalarIndex += 1
         }
     }
 
     private mutating func nextToken() -> Token? {
-        while index < scalars.count {
-            switch scalars[index] {
+        while scalarIndex < scalars.count {
+            switch scalars[scalarIndex] {
             case "\n":
-                line += 1
-                index += 1
-            case " ", "\t", "\r", "\u{FEFF}", "\u{A0}": index += 1
-            case "#": while index < scalars.count, scalars[index] != "\n" { index += 1 }
+                currentLine += 1
+                scalarIndex += 1
+            case " ", "\t", "\r", "\u{FEFF}", "\u{A0}": scalarIndex += 1
+            case "#": while scalarIndex < scalars.count, scalars[scalarIndex] != "\n" { scalarIndex += 1 }
             case ";": return consume(.semicolon)
             case "{": return consume(.open)
             case "}": return consume(.close)
@@ -126,24 +127,24 @@ struct NginxParser {
     }
 
     private mutating func consume(_ token: Token) -> Token {
-        index += 1
+        scalarIndex += 1
         return token
     }
 
     private mutating func readQuotedWord() -> String {
-        let quote = scalars[index]
-        index += 1
+        let quote = scalars[scalarIndex]
+        scalarIndex += 1
         var word = String.UnicodeScalarView()
-        while index < scalars.count, scalars[index] != quote { appendCharacter(into: &word) }
-        index += 1
+        while scalarIndex < scalars.count, scalars[scalarIndex] != quote { appendCharacter(into: &word) }
+        scalarIndex += 1
         return String(word)
     }
 
     private mutating func readUnquotedWord() -> String {
         var word = String.UnicodeScalarView()
-        while index < scalars.count, !" \t\r\n;".unicodeScalars.contains(scalars[index]) {
+        while scalarIndex < scalars.count, !" \t\r\n;".unicodeScalars.contains(scalars[scalarIndex]) {
             // In a variable such as ${name} braces belong to the word.
-            if scalars[index] == "{", word.last != "$" { break }
+            if scalars[scalarIndex] == "{", word.last != "$" { break }
             appendCharacter(into: &word)
         }
         return String(word)
@@ -153,18 +154,18 @@ struct NginxParser {
     ///
     /// Regex backslashes are preserved.
     private mutating func appendCharacter(into word: inout String.UnicodeScalarView) {
-        if scalars[index] == "\\", index + 1 < scalars.count {
-            let next = scalars[index + 1]
+        if scalars[scalarIndex] == "\\", scalarIndex + 1 < scalars.count {
+            let next = scalars[scalarIndex + 1]
             let escapes: [Unicode.Scalar: Unicode.Scalar] = [
                 "\"": "\"", "'": "'", "\\": "\\", "t": "\t", "r": "\r", "n": "\n",
             ]
             if let scalar = escapes[next] { word.append(scalar) } else { word.append(contentsOf: ["\\", next]) }
-            if next == "\n" { line += 1 }
-            index += 2
+            if next == "\n" { currentLine += 1 }
+            scalarIndex += 2
             return
         }
-        if scalars[index] == "\n" { line += 1 }
-        word.append(scalars[index])
-        index += 1
+        if scalars[scalarIndex] == "\n" { currentLine += 1 }
+        word.append(scalars[scalarIndex])
+        scalarIndex += 1
     }
 }

@@ -4,22 +4,22 @@ import ApusConfiguration
 struct NginxDocumentRoot {
     /// The `root` or `alias` directive that defines the document root.
     let directive: NginxDirective?
-    /// The absolute path, without a final `/`.
+    /// The absolute path of the document root, without a trailing slash.
     let path: String
-    /// The request path prefix that maps to the directory, or nil if the full path is appended.
+    /// The request path prefix that an nginx `alias` replaces with its directory, or nil if no prefix is replaced.
     private(set) var aliasedPrefix: String?
-    /// The path to look up in the directory, or nil to use the request path or its remainder.
+    /// A template for the file's path within the document root, or nil to use the request path without any `alias` prefix.
     private(set) var filePathTemplate: String?
-    /// Whether precompressed sibling files are served.
+    /// Whether a precompressed copy of a static file is served if one exists next to it.
     var servesPrecompressed = false
     /// Media types by file extension.
     var mediaTypesByExtension = Settings()
-    /// Names of index pages.
+    /// The file names from nginx's `index` directive, which are tried for a directory request.
     var indexFiles: [String]
     /// The paths for `files.try`.
     ///
     /// Empty for the defaults.
-    private(set) var tryPaths: [String] = []
+    private(set) var tryFilesPaths: [String] = []
     /// Comments that are written above the route.
     var comments: [String] = []
 
@@ -48,53 +48,54 @@ struct NginxDocumentRoot {
             guard !text.contains("$") else { return nil }
             aliasedPrefix = owner?.pathPattern
         case (false, _), (true, .exact), (true, .regex):
-            // Split after the last constant directory; the rest depends on the request.
+            // Split the `root` or `alias` path at the last slash before any variable, into a fixed directory and a
+            // template for the file path.
             guard let slash = text.prefix(while: { $0 != "$" }).lastIndex(of: "/"),
-                let rest = NginxTemplate(scope: scope).template(String(text[slash...]))
+                let rest = NginxVariableTranslator(scope: scope).translateVariables(in: String(text[slash...]))
             else { return nil }
             (directory, filePathTemplate) = (
-                String(text[..<slash]), isAlias ? rest : MatchBuilder.withoutTrailingSlash(rest) + "${path}"
+                String(text[..<slash]), isAlias ? rest : RouteMatchBuilder.withoutTrailingSlash(rest) + "${path}"
             )
         default: return nil
         }
-        self.path = MatchBuilder.withoutTrailingSlash(directory)
+        self.path = RouteMatchBuilder.withoutTrailingSlash(directory)
         let pages = scope.lastDirective("index")?.arguments ?? ["index.html"]
         indexFiles = pages.filter { !$0.contains("$") && !$0.hasPrefix("/") }
         guard !path.isEmpty, path != "/" else { return nil }
     }
 
     /// Whether the file path within the directory differs from the request path.
-    var changesPath: Bool { aliasedPrefix != nil || filePathTemplate != nil }
+    var filePathDiffersFromRequest: Bool { aliasedPrefix != nil || filePathTemplate != nil }
 
     /// Whether directory requests get an index or fallback page.
     var servesDirectoryRequests: Bool {
-        tryPaths.isEmpty
-            || tryPaths.contains { tryPath in
+        tryFilesPaths.isEmpty
+            || tryFilesPaths.contains { tryPath in
                 tryPath.contains(Route.Files.pathVariable + "/") || !tryPath.contains(Route.Files.pathVariable)
             }
     }
 
     /// Sets the `try_files` paths, in which `$uri` is the request path.
     mutating func `try`(_ tryPaths: [String]) {
-        self.tryPaths = tryPaths.map { $0.replacing("$uri", with: Route.Files.pathVariable) }
-        if self.tryPaths == Route.Files.defaultTryPaths { self.tryPaths = [] }
+        self.tryFilesPaths = tryPaths.map { $0.replacing("$uri", with: Route.Files.pathVariable) }
+        if self.tryFilesPaths == Route.Files.defaultTryPaths { self.tryFilesPaths = [] }
     }
 
     /// The route's `files` settings for this document root.
-    var settings: Settings {
+    var filesSettings: Settings {
         var settings = Settings(entries: [.init(key: "directory", value: .text(path))])
         if !indexFiles.isEmpty, indexFiles != ["index.html"] { settings["index"] = .list(indexFiles.map { .text($0) }) }
-        if !tryPaths.isEmpty { settings["try"] = .list(tryPaths.map { .text($0) }) }
+        if !tryFilesPaths.isEmpty { settings["try"] = .list(tryFilesPaths.map { .text($0) }) }
         if servesPrecompressed { settings["precompressed"] = "true" }
         if !mediaTypesByExtension.isEmpty { settings["types"] = .mapping(mediaTypesByExtension) }
         return settings
     }
 
     /// Rewrites the route's path to the file path within the directory.
-    func replacePath(of route: inout ImportedRoute) {
+    func rewritePathToFile(of route: inout ImportedRoute) {
         if let aliasedPrefix {
             route.settings["rewrite.path_prefix"] = "/"
-            route.captures.replacedPrefix = aliasedPrefix
+            route.pathCaptures.replacedPrefix = aliasedPrefix
         }
         if let filePathTemplate { route.settings["rewrite.path"] = .text(filePathTemplate) }
     }

@@ -1,38 +1,39 @@
 import ApusConfiguration
 
-// Authentication by `auth_basic` and `auth_request`.
+// Imports the nginx authentication directives, such as `auth_basic` and `auth_request`.
 
 extension NginxImporter {
     /// An Apus authentication setting, or the directive that could not be translated.
-    enum AuthSetting {
+    enum AuthTranslation {
         case key(String, Setting)
         case unusable(NginxDirective, advice: String)
     }
 
     /// Adds the scope's authentication, if any, to the steps.
-    func requiringAuth(_ steps: [RoutingStep], in scope: NginxScope) -> [RoutingStep] {
+    func requiringAuth(_ steps: [RoutingTreeNode], in scope: NginxScope) -> [RoutingTreeNode] {
         guard case .key(let key, let value)? = authentication(in: scope) else { return steps }
-        let authenticated = requiringAuth(steps, for: key, value)
-        // With `satisfy any`, allowed addresses skip authentication.
-        return satisfiesAny(in: scope)
+        let authenticated = requiringAuth(steps, settingName: key, value: value)
+        // With `satisfy any`, clients with an allowed IP address skip authentication.
+        return allowsAddressOrCredentials(in: scope)
             ? [.group(clientAllowedCondition(in: scope), steps), .group(.constant(true), authenticated)] : authenticated
     }
 
-    private func requiringAuth(_ steps: [RoutingStep], for key: String, _ value: Setting) -> [RoutingStep] {
+    private func requiringAuth(_ steps: [RoutingTreeNode], settingName: String, value: Setting) -> [RoutingTreeNode] {
         steps.map { step in
             switch step {
-            case .group(let when, let inner): return .group(when, requiringAuth(inner, for: key, value))
+            case .group(let when, let inner):
+                return .group(when, requiringAuth(inner, settingName: settingName, value: value))
             case .route(let when, var route):
-                if !route.deniesRequests, route.target["redirect"] == nil, route.settings[key] == nil {
-                    route.settings[key] = value
+                if !route.deniesRequests, route.actionSettings["redirect"] == nil, route.settings[settingName] == nil {
+                    route.settings[settingName] = value
                 }
                 return .route(when, route)
             }
         }
     }
 
-    /// Whether either an allowed address or valid credentials are sufficient.
-    func satisfiesAny(in scope: NginxScope) -> Bool {
+    /// Whether `satisfy any` applies, so that a client needs only an allowed IP address or valid credentials.
+    func allowsAddressOrCredentials(in scope: NginxScope) -> Bool {
         guard scope.lastDirective("satisfy")?.firstArgument == "any", case .key? = authentication(in: scope) else {
             return false
         }
@@ -40,7 +41,7 @@ extension NginxImporter {
     }
 
     /// The scope's authentication, or nil if it requires none.
-    func authentication(in scope: NginxScope) -> AuthSetting? {
+    func authentication(in scope: NginxScope) -> AuthTranslation? {
         func enabledDirective(_ name: String) -> NginxDirective? {
             scope.lastDirective(name).flatMap { $0.firstArgument == "off" ? nil : $0 }
         }
@@ -56,7 +57,7 @@ extension NginxImporter {
             ?? jwtAuth(directive, in: scope)
     }
 
-    private func basicAuth(_ directive: NginxDirective, in scope: NginxScope) -> AuthSetting {
+    private func basicAuth(_ directive: NginxDirective, in scope: NginxScope) -> AuthTranslation {
         guard let file = scope.lastDirective("auth_basic_user_file")?.firstArgument, !file.isEmpty, !file.contains("$")
         else {
             return .unusable(directive, advice: "set basic_auth.users_file")
@@ -64,12 +65,12 @@ extension NginxImporter {
         var settings = Settings()
         settings["users_file"] = .text(resolvePath(file))
         if !directive.firstArgument.contains("$") { settings["realm"] = .text(directive.firstArgument) }
-        settings["user_header"] = userHeader(in: scope).map { .text($0) }
+        settings["user_header"] = remoteUserHeaderName(in: scope).map { .text($0) }
         return .key("basic_auth", .mapping(settings))
     }
 
     /// Translates `auth_jwt` with a JWKS file or URL.
-    private func jwtAuth(_ directive: NginxDirective, in scope: NginxScope) -> AuthSetting {
+    private func jwtAuth(_ directive: NginxDirective, in scope: NginxScope) -> AuthTranslation {
         var settings = Settings()
         if let file = scope.lastDirective("auth_jwt_key_file")?.firstArgument, !file.contains("$") {
             settings["jwks_file"] = .text(resolvePath(file))
@@ -82,19 +83,19 @@ extension NginxImporter {
         {
             settings["jwks_url"] = .text(pass.firstArgument)
         } else {
-            return .unusable(directive, advice: "set jwt.jwks_file or jwt.jwks_url")
+            return .unusable(directive, advice: "no usable signing keys: set jwt.jwks_file or jwt.jwks_url")
         }
         settings["leeway"] = scope.lastDirective("auth_jwt_leeway").flatMap {
-            ValueConversion.seconds.convert($0.arguments)
+            DirectiveValueConverter.nginxDuration.convert($0.arguments)
         }
         if let token = directive.arguments.last(where: { $0.hasPrefix("token=") })?.dropFirst(6) {
-            switch NginxVariable.subject(token.filter { !"${}".contains($0) }) {
+            switch NginxBuiltinVariables.conditionSubject(forVariable: token.filter { !"${}".contains($0) }) {
             case .cookie(let name): settings["cookie"] = .text(name)
             case .query(let name): settings["query"] = .text(name)
-            default: return .unusable(directive, advice: "the token must be in Authorization, a cookie or the query")
+            default: return .unusable(directive, advice: "Apus reads a JWT from Authorization, a cookie or the query")
             }
         }
-        // Headers that carry JWT claims.
+        // Import the `proxy_set_header` directives that pass JWT claims to backends.
         for header in scope.allDirectives("proxy_set_header") where header.arguments.count == 2 {
             guard let name = header.arguments[1].wholeMatch(of: #/\$\{?jwt_claim_(\w+)\}?/#)?.output.1 else { continue }
             settings[["claim_headers", header.firstArgument]] = .text(String(name))
@@ -102,37 +103,53 @@ extension NginxImporter {
         return .key("jwt", .mapping(settings))
     }
 
-    private func forwardAuth(_ directive: NginxDirective, in scope: NginxScope) -> AuthSetting {
+    private func forwardAuth(_ directive: NginxDirective, in scope: NginxScope) -> AuthTranslation {
         let locations = scope.enclosingBlocks.joined().filter { $0.name == "location" }
         let exact = locations.last { $0.arguments.last == directive.firstArgument }
         let location = exact ?? scope.location(for: directive.firstArgument)?.directive
-        // The location may fall back to a named location.
+        // The auth location may delegate to a named location through `try_files`, so look for `proxy_pass` there too.
         let name = location?.block?.last { $0.name == "try_files" }?.arguments.last
         let next = name.flatMap { name in locations.last { $0.firstArgument == name } }
         guard
             let pass = (location?.block ?? []).last(where: { $0.name == "proxy_pass" })
                 ?? (next?.block ?? []).last(where: { $0.name == "proxy_pass" }), exact != nil || !proxyPassHasURI(pass),
-            let target = NginxTarget(pass.firstArgument, isGRPC: false), target.path?.contains("$") != true,
-            let pool = pool(for: target, in: scope)
-        else { return .unusable(directive, advice: "set forward_auth.pool to the auth service") }
+            let target = NginxProxyPassTarget(pass.firstArgument, isGRPC: false), target.path?.contains("$") != true,
+            let pool = findOrCreatePool(for: target, in: scope)
+        else {
+            return .unusable(directive, advice: "unsupported auth location: set forward_auth.pool to the auth service")
+        }
+        reportAuthRequestHeaders(in: (location?.block ?? []) + (next?.block ?? []))
         var settings = Settings()
         settings["pool"] = .text(pool)
         settings["path"] = .text(target.path ?? directive.firstArgument)
         let headers = scope.allDirectives("auth_request_set").compactMap {
-            NginxTemplate.authResponseHeader($0).map { Setting.text($0) }
+            NginxVariableTranslator.authResponseHeader(readBy: $0).map { Setting.text($0) }
         }
         if !headers.isEmpty { settings["copy_headers"] = .list(headers) }
-        settings["login_url"] = loginURL(in: scope, locations).map { .text($0) }
+        settings["login_url"] = authRequestLoginURL(in: scope, locations: locations).map { .text($0) }
         return .key("forward_auth", .mapping(settings))
+    }
+
+    /// Reports the headers that nginx set for the auth service, other than those that Apus sends too.
+    private func reportAuthRequestHeaders(in block: [NginxDirective]) {
+        let sent =
+            #/host|connection|content-length|x-real-ip|x-(forwarded|original)-(for|proto|host|port|method|ur[il])/#
+        for header in block where header.name == "proxy_set_header" {
+            guard header.firstArgument.lowercased().wholeMatch(of: sent) == nil else { continue }
+            let advice = "Apus cannot set this header for the auth service: pass its value in forward_auth.path"
+            diagnostics.add(.notImported, header.text, at: header.position, advice)
+        }
     }
 
     /// Whether a `proxy_pass` has a URI, which replaces the matched part of the path.
     private func proxyPassHasURI(_ pass: NginxDirective) -> Bool {
-        !(NginxTarget(pass.firstArgument, isGRPC: false)?.path ?? "").isEmpty
+        !(NginxProxyPassTarget(pass.firstArgument, isGRPC: false)?.path ?? "").isEmpty
     }
 
-    /// The login URL for a 401 from the auth service: the error page, or the target of its named location.
-    private func loginURL(in scope: NginxScope, _ locations: [NginxDirective]) -> String? {
+    /// Returns the login URL for clients that the auth service rejects with 401.
+    ///
+    /// It is the target of `error_page 401` or, if that is a named location, of the location's `return` directive.
+    private func authRequestLoginURL(in scope: NginxScope, locations: [NginxDirective]) -> String? {
         guard let page = scope.allDirectives("error_page").last(where: { $0.arguments.contains("401") })?.arguments.last
         else {
             return nil

@@ -4,11 +4,11 @@ import Base
 // Imports the content handler of a location.
 
 extension NginxImporter {
-    /// The steps that deny unauthorized clients and send the rest to the content handler.
-    func contentSteps(of block: [NginxDirective], in scope: NginxScope, location: NginxLocation?) -> [RoutingStep] {
-        let steps = requiringAuth(unauthenticatedContent(block, in: scope, location: location), in: scope)
+    /// Returns the routing steps that deny unauthorized clients and serve the rest with a content handler such as `proxy_pass`.
+    func contentSteps(of block: [NginxDirective], in scope: NginxScope, location: NginxLocation?) -> [RoutingTreeNode] {
+        let steps = requiringAuth(contentStepsWithoutAuth(block, in: scope, location: location), in: scope)
         // Methods that `limit_except` does not list may have separate authentication or a separate backend.
-        guard let limit = scope.limit, let own = limit.block,
+        guard let limit = scope.limitExceptDirective, let own = limit.block,
             Self.hasContentHandler(own) || own.contains(where: { $0.name.hasPrefix("auth_") })
         else { return steps }
         let others = contentSteps(
@@ -20,34 +20,34 @@ extension NginxImporter {
     }
 
     /// The routing steps of a location's content handler, before authentication is added.
-    private func unauthenticatedContent(_ block: [NginxDirective], in scope: NginxScope, location: NginxLocation?)
-        -> [RoutingStep]
+    private func contentStepsWithoutAuth(_ block: [NginxDirective], in scope: NginxScope, location: NginxLocation?)
+        -> [RoutingTreeNode]
     {
         let steps = denySteps(in: scope)
         if case .route(.constant(true), let route)? = steps.last, route.deniesRequests { return steps }
-        let handlers = block.filter { Self.handlerDirectives.contains($0.name) && $0.firstArgument != "off" }
+        let handlers = block.filter { Self.contentHandlerDirectives.contains($0.name) && $0.firstArgument != "off" }
         let handler = handlers.last { $0.name.hasSuffix("_pass") } ?? handlers.last
-        // Next to `proxy_pass`, `try_files` proxies only requests for existing files.
+        // In a location that also has `proxy_pass`, `try_files` makes nginx proxy only requests for existing files.
         let hasTryFiles = scope.tryFilesDirective != nil && ["proxy_pass", "grpc_pass"].contains(handler?.name)
         if hasTryFiles, let tried = scope.tryFilesDirective,
-            internalRedirectDepth >= Self.maxInternalRedirectDepth || fallbackLocation(after: tried, in: scope) == nil
+            internalRedirectDepth >= Self.maxInternalRedirectDepth || fallbackLocation(of: tried, in: scope) == nil
         {
-            let advice = "nginx proxied only requests for existing files: add a route with 'pool' to proxy all"
-            let comment = remarks.add(.returns501, tried.text, at: tried.position, advice)
+            let advice = "Apus cannot require that a file exists before proxying: to proxy every request, set 'pool'"
+            let comment = diagnostics.add(.returns501, tried.text, at: tried.position, advice)
             return steps + [.route(.constant(true), .notImplemented(comment))]
         }
         if let directive = handler, !hasTryFiles {
             switch directive.name {
             case "proxy_pass", "grpc_pass": return steps + proxyPassSteps(directive, in: scope, location: location)
             case "stub_status", "api", "status":
-                let advice = "use apus top or GET /metrics on the admin API"
-                let comment = remarks.add(.returns501, directive.text, at: directive.position, advice)
+                let advice = "Apus has no such status page: use apus top or GET /metrics on the admin API"
+                let comment = diagnostics.add(.returns501, directive.text, at: directive.position, advice)
                 return steps + [.route(.constant(true), .notImplemented(comment))]
-            default: return steps + [notImplementedStep(directive)]
+            default: return steps + [stepReturning501(directive)]
             }
         }
         if let tried = scope.tryFilesDirective, internalRedirectDepth < Self.maxInternalRedirectDepth,
-            let next = fallbackLocation(after: tried, in: scope)
+            let next = fallbackLocation(of: tried, in: scope)
         {
             internalRedirectDepth += 1
             defer { internalRedirectDepth -= 1 }
@@ -55,20 +55,21 @@ extension NginxImporter {
             // A named location inherits from the server, not from the location that refers to it.
             var inner = scope.serverScope.entering(serving)
             let comments = reportUnsupportedDirectives(serving)
-            let rewriting = rewritePhase(serving, in: &inner, location: next)
+            let rewriting = rewritePhaseSteps(serving, in: &inner, location: next)
             var rest = rewriting.isOver ? [] : contentSteps(of: serving, in: inner, location: location)
-            // The server's access rules were already applied, unless this location overrides them.
+            // Drop the deny steps that the fallback location inherits from the `server` block. The `try_files` location
+            // has already applied them, unless it has its own `allow` or `deny` rules.
             let hasRules = scope.enclosingBlocks.dropFirst(2).joined().contains { ["allow", "deny"].contains($0.name) }
             if !hasRules, rest.count > 1 {
                 rest.removeFirst(min(denySteps(in: scope.serverScope).count, rest.count - 1))
             }
-            let all = Self.addingComments(rewriting.steps + rest, comments)
-            // A common idiom names a nonexistent file, so that every request reaches the fallback.
+            let all = Self.addingComments(to: rewriting.steps + rest, comments: comments)
+            // A common nginx idiom gives `try_files` a nonexistent file, so that every request reaches the fallback.
             if tried.arguments.dropLast().allSatisfy(["", "/dev/null", "/nonexistent"].contains) { return steps + all }
-            if !hasTryFiles, let files = staticFileSteps(in: scope, location: location, next: all) {
+            if !hasTryFiles, let files = staticFileSteps(in: scope, location: location, fallbackSteps: all) {
                 return steps + files
             }
-            remarks.add(
+            diagnostics.add(
                 .changed,
                 tried.text,
                 at: tried.position,
@@ -79,14 +80,14 @@ extension NginxImporter {
         let own = ["try_files", "root", "alias", "index", "autoindex"].lazy.compactMap { name in
             block.last { $0.name == name }
         }.first
-        // Without a root there is nothing to serve.
+        // Respond with 404 if the location has no document root to serve files from.
         guard let source = own ?? scope.lastDirective("root") else { return steps + [notFoundStep(in: scope)] }
-        return steps + (staticFileSteps(in: scope, location: location) ?? [notImplementedStep(source)])
+        return steps + (staticFileSteps(in: scope, location: location) ?? [stepReturning501(source)])
     }
 
     /// The named proxy location that `try_files` falls back to, if any.
-    private func fallbackLocation(after tried: NginxDirective, in scope: NginxScope) -> NginxLocation? {
-        guard let last = tried.arguments.last, !last.hasPrefix("=") else { return nil }
+    private func fallbackLocation(of tryFiles: NginxDirective, in scope: NginxScope) -> NginxLocation? {
+        guard let last = tryFiles.arguments.last, !last.hasPrefix("=") else { return nil }
         let named = scope.enclosingBlocks.joined().filter { $0.name == "location" && $0.firstArgument == last }.last
         let found = last.hasPrefix("@") ? named.map { NginxLocation($0) } : nil
         guard let found, found.isProxied, !scope.enclosingBlocks.contains(found.directive.block ?? []) else {
@@ -95,13 +96,13 @@ extension NginxImporter {
         return found
     }
 
-    /// A 501 step for static files that cannot be imported, or for an unsupported handler.
-    private func notImplementedStep(_ directive: NginxDirective) -> RoutingStep {
+    /// Returns a routing step that responds with 501 in place of an nginx content handler that cannot be imported.
+    private func stepReturning501(_ directive: NginxDirective) -> RoutingTreeNode {
         let isFiles = ["root", "alias", "index", "try_files", "autoindex"].contains(directive.name)
         let reason = isFiles ? "Apus would serve different files than nginx" : "unsupported handler"
         let advice = "\(reason): keep it in nginx on a separate port and proxy to it"
         var route = ImportedRoute.notImplemented(
-            remarks.add(.returns501, directive.text, at: directive.position, advice)
+            diagnostics.add(.returns501, directive.text, at: directive.position, advice)
         )
         route.origin = directive.origin
         return .route(.constant(true), route)
@@ -111,31 +112,32 @@ extension NginxImporter {
 
     /// The routes for a `proxy_pass`: one per possible value of its variables.
     private func proxyPassSteps(_ directive: NginxDirective, in scope: NginxScope, location: NginxLocation?)
-        -> [RoutingStep]
+        -> [RoutingTreeNode]
     {
-        if let shares = splitClients(directive, in: scope) { return [shares] }
-        return scope.possibleValues(directive.firstArgument).map { possible in
-            guard let target = NginxTarget(possible.text, isGRPC: directive.name == "grpc_pass"),
-                let pool = pool(for: target, in: scope)
+        if let shares = splitClientsStep(directive, in: scope) { return [shares] }
+        return scope.possibleExpansions(of: directive.firstArgument).map { possible in
+            guard !possible.when.hasUnknownCondition,
+                let target = NginxProxyPassTarget(possible.text, isGRPC: directive.name == "grpc_pass"),
+                let pool = findOrCreatePool(for: target, in: scope)
             else {
-                let advice = "list the backends in pools and add a route for each pool"
-                let comment = remarks.add(.returns501, directive.text, at: directive.position, advice)
+                let advice = "unsupported target: list the backends in pools and add a route for each pool"
+                let comment = diagnostics.add(.returns501, directive.text, at: directive.position, advice)
                 return .route(possible.when, .notImplemented(comment))
             }
-            var route = ImportedRoute.pool(pool)
+            var route = ImportedRoute.proxying(toPool: pool)
             route.origin = directive.origin
             route.settings = proxyRouteSettings(in: scope, target: target, pool: pool)
-            if case .path(let expression)? = scope.captureGroups { route.captures.captureRegex = expression }
+            if case .path(let expression)? = scope.captureGroups { route.pathCaptures.captureRegex = expression }
             if let path = target.path, !path.isEmpty {
                 let isVerbatim = directive.firstArgument.replacing(#/\$\{?[A-Z_]+\}?/#, with: "").contains("$")
-                rewrite(&route, to: path, isVerbatim: isVerbatim, location: location, in: scope)
+                applyProxyPassURI(to: &route, uri: path, isVerbatim: isVerbatim, location: location, in: scope)
             }
             return .route(possible.when, route)
         }
     }
 
     /// Translates `split_clients` into weighted pools.
-    private func splitClients(_ directive: NginxDirective, in scope: NginxScope) -> RoutingStep? {
+    private func splitClientsStep(_ directive: NginxDirective, in scope: NginxScope) -> RoutingTreeNode? {
         let splits = scope.enclosingBlocks.joined().filter { $0.name == "split_clients" && $0.arguments.count == 2 }
         guard let split = splits.last(where: { directive.firstArgument.contains($0.arguments[1]) }) else { return nil }
         var rest = 10_000
@@ -143,7 +145,9 @@ extension NginxImporter {
         var settings = Settings()
         for share in split.block ?? [] {
             let text = directive.firstArgument.replacing(split.arguments[1], with: share.firstArgument)
-            guard let target = NginxTarget(text, isGRPC: false), let pool = pool(for: target, in: scope) else {
+            guard let target = NginxProxyPassTarget(text, isGRPC: false),
+                let pool = findOrCreatePool(for: target, in: scope)
+            else {
                 return nil
             }
             let weight = Double(share.name.dropLast()).map { min(10_000, max(0, Int(clamping: $0 * 100))) } ?? rest
@@ -151,14 +155,16 @@ extension NginxImporter {
             shares.append(["pool": .text(pool), "weight": .text("\(weight)")])
             settings = self.proxyRouteSettings(in: scope, target: target, pool: nil)
         }
-        var route = ImportedRoute(target: Settings())
-        route.target["pools"] = .list(shares)
+        var route = ImportedRoute(actionSettings: Settings())
+        route.actionSettings["pools"] = .list(shares)
         let key = split.firstArgument
-        if key.contains("remote_addr") { route.target["split_key"] = "client_ip" }
+        if key.contains("remote_addr") { route.actionSettings["split_key"] = "client_ip" }
         if let cookie = key.wholeMatch(of: #/\$\{?cookie_(\w+)\}?/#) {
-            route.target["split_key.cookie"] = .text(String(cookie.output.1))
-        } else if route.target["split_key"] == nil, let text = NginxTemplate(scope: scope).hashKeyTemplate(key) {
-            route.target["split_key"] = .text(text)
+            route.actionSettings["split_key.cookie"] = .text(String(cookie.output.1))
+        } else if route.actionSettings["split_key"] == nil,
+            let text = NginxVariableTranslator(scope: scope).hashKeyTemplate(key)
+        {
+            route.actionSettings["split_key"] = .text(text)
         }
         settings["rewrite.host"] = nil
         (route.settings, route.origin) = (settings, directive.origin)
@@ -168,9 +174,9 @@ extension NginxImporter {
     /// Replaces the part of the path that the location matched with the `proxy_pass` URI.
     ///
     /// `isVerbatim`: Whether nginx uses the URI as is, which it does if the URL contains variables.
-    private func rewrite(
-        _ route: inout ImportedRoute,
-        to path: String,
+    private func applyProxyPassURI(
+        to route: inout ImportedRoute,
+        uri path: String,
         isVerbatim: Bool,
         location: NginxLocation?,
         in scope: NginxScope
@@ -188,7 +194,7 @@ extension NginxImporter {
             if path.hasSuffix("$request_uri") {
                 (path, hasQuery) = (path.dropLast("$request_uri".count) + "$uri", true)
             }
-            guard let text = NginxTemplate(scope: scope).template(path) else { return }
+            guard let text = NginxVariableTranslator(scope: scope).translateVariables(in: path) else { return }
             let parts = text.split(separator: "?", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
             if parts[0] != "${path}" { route.settings["rewrite.path"] = .text(parts[0]) }
             if !hasQuery, isVerbatim { route.settings["rewrite.query"] = .text(parts.count == 2 ? parts[1] : "") }
@@ -196,6 +202,6 @@ extension NginxImporter {
         }
         guard path != location.pathPattern else { return }
         if location.kind == .exact { return route.settings["rewrite.path"] = .text(path) }
-        route.replacePrefix(location.pathPattern, with: path)
+        route.rewritePathPrefix(location.pathPattern, to: path)
     }
 }

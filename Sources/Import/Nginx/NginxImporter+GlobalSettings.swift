@@ -1,11 +1,11 @@
 import ApusConfiguration
 
-// Logs and other settings for the whole node.
+// Imports logging and other process-wide nginx settings.
 
 extension NginxImporter {
     /// Imports process-wide settings, such as logging.
     func readGlobalSettings(_ scope: NginxScope) {
-        importedConfig.settings = mappedSettings(of: .topLevel, in: scope)
+        importedConfig.settings = directlyMappedSettings(for: .topLevel, in: scope)
         if importedConfig.settings["log.level"] == "error" || importedConfig.settings["log.level"] == "info" {
             importedConfig.settings["log.level"] = nil
         }
@@ -14,19 +14,19 @@ extension NginxImporter {
         }.filter { $0.firstArgument != "off" }
         guard let log = logs.first else { return }
         for other in logs.dropFirst() where other.firstArgument != log.firstArgument {
-            remarks.add(.changed, other.text, at: other.position, "all listeners share one access log")
+            diagnostics.add(.changed, other.text, at: other.position, "in Apus, all listeners share one access log")
         }
         let name = log.firstArgument.split(separator: "/").last.map(String.init) ?? "access.log"
         let isStandard = log.firstArgument == "/dev/stdout"
         importedConfig.settings["log.access.to"] = isStandard ? "stdout" : .text("/var/log/apus/\(name)")
         importedConfig.settings["log.access.format"] = accessLogFormat(of: log, in: scope)
         if log.firstArgument.hasPrefix("syslog:") {
-            // syslog:server=HOST,facility=local7,tag=nginx
+            // nginx writes the target as `syslog:server=HOST,facility=local7,tag=nginx`.
             let options = log.firstArgument.dropFirst(7).split(separator: ",").map {
                 $0.split(separator: "=", maxSplits: 1).map(String.init)
             }
             func value(_ name: String) -> String? { options.first { $0.first == name }?.last }
-            let target = SyslogTarget(
+            let target = ImportedSyslogServer(
                 address: value("server") ?? "/dev/log",
                 facility: value("facility") ?? "local7",
                 tag: value("tag")
@@ -46,12 +46,17 @@ extension NginxImporter {
             return "combined"
         }
         let parts = format.arguments.dropFirst().filter { !$0.hasPrefix("escape=") }
-        guard let template = NginxTemplate(scope: scope).template(parts.joined(), isForLog: true) else {
-            remarks.add(
+        guard
+            let template = NginxVariableTranslator(scope: scope).translateVariables(
+                in: parts.joined(),
+                isForAccessLog: true
+            )
+        else {
+            diagnostics.add(
                 .notImported,
                 "log_format \(name)",
                 at: format.position,
-                "set log.access.format; the json format includes every log field"
+                "unsupported log_format: set log.access.format; the json format includes every log field"
             )
             return "json"
         }

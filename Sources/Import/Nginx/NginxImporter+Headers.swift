@@ -4,7 +4,7 @@ import ApusConfiguration
 
 extension NginxImporter {
     /// Headers that Apus sets automatically, with the equivalent nginx values.
-    private static let automaticHeaders: [String: Set<String>] = [
+    private static let nginxValuesOfHeadersSetByApus: [String: Set<String>] = [
         "x-real-ip": ["$remote_addr", "$realip_remote_addr", "$http_x_real_ip"],
         "x-forwarded-for": ["$proxy_add_x_forwarded_for", "$remote_addr", "$http_x_forwarded_for"],
         "x-forwarded-proto": ["$scheme", "$http_x_forwarded_proto", "$proxy_x_forwarded_proto"],
@@ -18,47 +18,60 @@ extension NginxImporter {
     ]
 
     /// Imports the headers sent to the backend.
-    func readRequestHeaders(_ settings: inout Settings, in scope: NginxScope, target: NginxTarget) {
+    func readRequestHeaders(_ settings: inout Settings, in scope: NginxScope, target: NginxProxyPassTarget) {
         let headers =
             scope.allDirectives("proxy_set_header") + (target.isGRPC ? scope.allDirectives("grpc_set_header") : [])
         var host: String? = target.defaultHostHeader
-        if !scope.isOn("proxy_pass_request_headers", otherwise: true) {
+        if !scope.isOn("proxy_pass_request_headers", default: true) {
             // With `proxy_pass_request_headers off`, nginx sends no X-Forwarded-* headers either.
-            settings["request_headers.remove"] = .list(["*"] + Self.automaticHeaders.keys.sorted().map { .text($0) })
+            settings["request_headers.remove"] = .list(
+                ["*"] + Self.nginxValuesOfHeadersSetByApus.keys.sorted().map { .text($0) }
+            )
         }
         for header in headers where header.arguments.count == 2 {
             let (name, value) = (header.firstArgument.lowercased(), header.arguments[1])
-            let certain = scope.singleValue(value, keepsMapVariables: true) ?? value
+            let certain = scope.uniqueExpansion(value, keepsMapVariables: true) ?? value
             if Self.hopByHopHeaders.contains(name) { continue }
-            if Self.automaticHeaders[name]?.contains(certain) ?? false {
+            if Self.nginxValuesOfHeadersSetByApus[name]?.contains(certain) ?? false {
                 importedConfig.passesForwardedHeaders =
                     importedConfig.passesForwardedHeaders || certain.contains(#/^\$(http|proxy)_x_forwarded/#)
-                Self.keepHeader(name, in: &settings)
+                Self.exemptFromRemoval(header: name, in: &settings)
+                if certain == "$server_name" {
+                    reportBehaviorDifference(header, "backends get the requested host in this header, not $server_name")
+                }
             } else if name == "host" {
                 let keepsHost = ["$host", "$http_host", "$host:$server_port", "$server_name"].contains(value)
-                host = keepsHost ? nil : value == "$proxy_host" ? host : NginxTemplate(scope: scope).template(value)
+                host =
+                    keepsHost
+                    ? nil
+                    : value == "$proxy_host"
+                        ? host : NginxVariableTranslator(scope: scope).translateVariables(in: value)
+                if host == nil, !["$host", "$http_host"].contains(value) {
+                    reportBehaviorDifference(
+                        header,
+                        "backends get the client's Host header: set rewrite.host to change it"
+                    )
+                }
             } else {
                 setRequestHeader(header, certain, to: &settings, in: scope)
             }
         }
         if let host, !host.contains("${env:") { settings["rewrite.host"] = .text(host) }
-        if !scope.isOn("underscores_in_headers") { Self.removeUnderscoreVariants(&settings) }
+        Self.removeHeaderNameVariants(in: &settings, allowsUnderscores: scope.isOn("underscores_in_headers"))
     }
 
-    /// Removes the underscore variants of headers that are set or removed.
+    /// Strips request headers that imitate a set or removed header by using `_` or `.` as separators.
     ///
-    /// nginx drops them, and many backends treat `_` and `-` as the same.
-    private static func removeUnderscoreVariants(_ settings: inout Settings) {
+    /// nginx drops them, and backends may confuse them with the real header.
+    private static func removeHeaderNameVariants(in settings: inout Settings, allowsUnderscores: Bool) {
         let removed = (settings["request_headers.remove"]?.elements ?? []).compactMap(\.text)
-        guard !removed.contains("*") else { return }
         let names = (settings["request_headers.set"]?.settings.entries.map(\.key) ?? []) + removed
-        let variants = names.flatMap(NginxFragment.underscoreVariants)
-        guard !variants.isEmpty else { return }
-        settings.append(variants.map { .text($0) }, to: ["request_headers", "remove"])
+        guard !removed.contains("*"), names.joined().contains(where: { "-_.".contains($0) }) else { return }
+        settings["request_headers.remove_variants"] = allowsUnderscores ? "dotted" : "all"
     }
 
-    /// Removes a header that Apus sets automatically from the `request_headers.remove` list.
-    private static func keepHeader(_ name: String, in settings: inout Settings) {
+    /// Takes a header off the `request_headers.remove` list, so that the value that Apus sets automatically reaches the backend.
+    private static func exemptFromRemoval(header name: String, in settings: inout Settings) {
         guard let removed = settings["request_headers.remove"]?.elements else { return }
         settings["request_headers.remove"] = .list(removed.filter { $0.text != name })
     }
@@ -72,31 +85,34 @@ extension NginxImporter {
         let name = header.firstArgument
         func remove() { settings.append([.text(name)], to: ["request_headers", "remove"]) }
         if value.isEmpty { return remove() }
-        // `jwt` sets claim headers. Without JWT authentication, remove the header.
+        // The route's `jwt` setting fills in headers from JWT claims. Without JWT authentication, remove the header.
         if value.hasPrefix("$jwt_claim_") { return scope.isOn("auth_jwt") ? () : remove() }
         if value.contains("remote_user") {
-            // Only `basic_auth` may supply the user name.
-            if let user = userHeader(in: scope), let text = remoteUserTemplate(value, of: user, in: scope) {
+            // Pass `$remote_user` to backends only if `basic_auth` has verified it; otherwise remove the header.
+            if let user = remoteUserHeaderName(in: scope),
+                let text = remoteUserTemplate(value, userHeaderName: user, in: scope)
+            {
                 if user.lowercased() != name.lowercased() { settings[["request_headers", "set", name]] = .text(text) }
                 return
             }
             return remove()
         }
-        if let text = NginxTemplate(scope: scope).template(value) {
-            // The auth service already sets this header.
+        if let text = NginxVariableTranslator(scope: scope).translateVariables(in: value) {
+            // Skip a header that is copied from the auth response, because Apus already sets it under the same name.
             let isSame = text == "${header:\(name.lowercased())}"
             if isSame, !value.contains("$http_") { return }
-            // The client's header is forwarded anyway, and nginx omits it if it is empty.
-            let isPassed = scope.isOn("proxy_pass_request_headers", otherwise: true)
+            // Skip a directive that only copies a client header: Apus forwards it anyway, and nginx omits it if it is
+            // empty.
+            let isPassed = scope.isOn("proxy_pass_request_headers", default: true)
             if isSame, isPassed, ["cookie", "authorization", "origin", "referer", "range"].contains(name.lowercased()) {
                 return
             }
             settings[["request_headers", "set", name]] = .text(text)
             return
         }
-        // Remove the header, so that clients cannot spoof it.
+        // The value cannot be translated, so remove the header to prevent clients from spoofing it.
         remove()
-        remarks.add(
+        diagnostics.add(
             .notImported,
             header.text,
             at: header.position,
@@ -105,7 +121,7 @@ extension NginxImporter {
     }
 
     /// The header that passes the user name to backends, or nil without basic authentication.
-    func userHeader(in scope: NginxScope) -> String? {
+    func remoteUserHeaderName(in scope: NginxScope) -> String? {
         guard scope.isOn("auth_basic"), scope.lastDirective("auth_basic_user_file") != nil else { return nil }
         let headers = scope.allDirectives("proxy_set_header").filter {
             $0.arguments.last?.contains("remote_user") ?? false
@@ -114,57 +130,60 @@ extension NginxImporter {
         return plain?.firstArgument ?? (headers.isEmpty ? nil : "X-Remote-User")
     }
 
-    private func remoteUserTemplate(_ value: String, of user: String, in scope: NginxScope) -> String? {
+    private func remoteUserTemplate(_ value: String, userHeaderName: String, in scope: NginxScope) -> String? {
         let marked = value.replacing(#/\$\{?remote_user\}?/#) { _ in
-            "$http_\(user.lowercased().replacing("-", with: "_"))"
+            "$http_\(userHeaderName.lowercased().replacing("-", with: "_"))"
         }
-        return NginxTemplate(scope: scope).template(marked)
+        return NginxVariableTranslator(scope: scope).translateVariables(in: marked)
     }
 
     // MARK: Responses
 
     /// The statuses to which `add_header` applies without `always`.
-    private static let addHeaderStatuses = [200, 201, 204, 206, 301, 302, 303, 304, 307, 308]
+    private static let defaultAddHeaderStatusCodes = [200, 201, 204, 206, 301, 302, 303, 304, 307, 308]
 
     /// The response header settings.
     ///
-    /// `status`: The status of a local response; nil if proxied. `isForFiles`: Whether the route serves static files.
-    func responseHeaders(in scope: NginxScope, status: Int? = nil, isForFiles: Bool = false) -> Settings {
+    /// `status`: The status of a local response; nil if proxied. `servesStaticFiles`: Whether the route serves static files.
+    func responseHeaderSettings(in scope: NginxScope, status: Int? = nil, servesStaticFiles: Bool = false) -> Settings {
         var settings = Settings()
-        let isSuccess = status.map(Self.addHeaderStatuses.contains)
+        let isSuccess = status.map(Self.defaultAddHeaderStatusCodes.contains)
         var onSuccess = Settings()
         for header in scope.allDirectives("add_header")
         where header.arguments.count >= 2 && !header.arguments[1].isEmpty {
-            guard let value = NginxTemplate(scope: scope).template(header.arguments[1]) else {
-                remarks.add(.notImported, header.text, at: header.position, "unsupported variable")
+            guard let value = NginxVariableTranslator(scope: scope).translateVariables(in: header.arguments[1]) else {
+                diagnostics.add(.notImported, header.text, at: header.position, "unsupported variable")
                 continue
             }
             let line = value.split(whereSeparator: \.isNewline).map { $0.trimmingPrefix(while: \.isWhitespace) }.joined(
                 separator: " "
             )
-            // The imported listener does not serve HTTP/3.
+            // Skip Content-Length on locally generated responses, because Apus sets it itself.
+            if status != nil, header.firstArgument.lowercased() == "content-length" { continue }
+            // Drop an Alt-Svc header that advertises HTTP/3, which the imported listener does not serve.
             if header.firstArgument.lowercased() == "alt-svc", line.contains("h3") { continue }
             if header.arguments.last == "always" || isSuccess == true {
                 settings.append([.text(line)], to: ["response_headers", "add", header.firstArgument])
             } else if isSuccess == nil, line.contains("${") {
-                // Response rules, which can test the status, do not expand variables.
+                // Add the header regardless of status: only `response_rules` can test the status, and they do not
+                // expand variables.
                 settings.append([.text(line)], to: ["response_headers", "add", header.firstArgument])
-                reportDifference(header, "a header with variables is added to error responses too")
+                reportBehaviorDifference(header, "in Apus, a header with variables is added to error responses too")
             } else if isSuccess == nil {
                 onSuccess.append([.text(line)], to: ["add", header.firstArgument])
             }
         }
         if let expires = scope.lastDirective("expires"), isSuccess != false {
-            readExpires(expires, in: scope, status, &settings, &onSuccess)
+            readExpires(expires, in: scope, status: status, into: &settings, successOnlySettings: &onSuccess)
         }
         guard status == nil else { return settings }
         var rules = settings["response_rules"]?.elements ?? []
         if !onSuccess.isEmpty {
-            let statuses = Setting.list(Self.addHeaderStatuses.map { .text("\($0)") })
+            let statuses = Setting.list(Self.defaultAddHeaderStatusCodes.map { .text("\($0)") })
             rules.append(["match": ["status": statuses], "headers": .mapping(onSuccess)])
         }
         if let charset = charsetRule(in: scope) { rules.append(charset) }
-        if isForFiles {
+        if servesStaticFiles {
             settings["response_rules"] = rules.isEmpty ? nil : .list(rules)
             return settings
         }
@@ -197,9 +216,9 @@ extension NginxImporter {
     private func readExpires(
         _ expires: NginxDirective,
         in scope: NginxScope,
-        _ status: Int?,
-        _ settings: inout Settings,
-        _ onSuccess: inout Settings
+        status: Int?,
+        into settings: inout Settings,
+        successOnlySettings: inout Settings
     ) {
         guard expires.firstArgument != "off" else { return }
         if let rules = expiresRulesByContentType(expires, in: scope) {
@@ -207,11 +226,11 @@ extension NginxImporter {
             return
         }
         guard let value = Self.expiresSetting(expires) else {
-            remarks.add(
+            diagnostics.add(
                 .notImported,
                 expires.text,
                 at: expires.position,
-                "set 'expires' to a duration in response_rules"
+                "unsupported value: set 'expires' to a duration in response_rules"
             )
             return
         }
@@ -219,7 +238,7 @@ extension NginxImporter {
             settings.append([["expires": value]], to: ["response_rules"])
         } else {
             let age = ["epoch": "no-cache", "max": "max-age=315360000"][value.text ?? ""]
-            let seconds = UnitConverter.parseDuration(expires.firstArgument, unit: 1_000).map {
+            let seconds = UnitConverter.parseMilliseconds(expires.firstArgument, defaultUnitMilliseconds: 1_000).map {
                 "max-age=\($0 / 1_000)"
             }
             settings.append([.text(age ?? seconds ?? "no-cache")], to: ["response_headers", "add", "Cache-Control"])
@@ -235,7 +254,7 @@ extension NginxImporter {
         case "epoch", "max": return .text(expires.firstArgument)
         case let time where time.hasPrefix("-"): return "epoch"
         case let time:
-            return UnitConverter.parseDuration(time, unit: 1_000).map {
+            return UnitConverter.parseMilliseconds(time, defaultUnitMilliseconds: 1_000).map {
                 .text(UnitConverter.formattedDuration($0 / 1_000))
             }
         }
@@ -253,7 +272,7 @@ extension NginxImporter {
         var types = (scope.lastDirective("charset_types")?.arguments).map { ["text/html"] + $0 } ?? usual
         // `text/javascript` is the current name of `application/javascript`.
         if types.contains("application/javascript") { types.append("text/javascript") }
-        let expression = "(" + types.map(Pattern.escaped).joined(separator: "|") + ")"
+        let expression = "(" + types.map(StringMatchPattern.escaped).joined(separator: "|") + ")"
         return ["replace": ["content-type": ["regex": .text(expression), "with": .text("${1}; charset=\(charset)")]]]
     }
 }

@@ -3,38 +3,39 @@ import ApusConfiguration
 // Imports `if` blocks.
 
 extension NginxImporter {
-    /// The steps for an `if`.
+    /// Translates an nginx `if` block into routing steps, and adds the variables that it sets to the scope.
     ///
-    /// Variables that it sets are added to the scope.
-    ///
-    /// `rest`: The following directives, which also run for requests whose settings the `if` merely changes.
+    /// `laterDirectives` has the directives after the block. They also run for matching requests if the block only changes
+    /// settings.
     func ifBlockSteps(
         _ directive: NginxDirective,
-        before rest: [NginxDirective],
+        followedBy laterDirectives: [NginxDirective],
         in scope: inout NginxScope,
         location: NginxLocation?
-    ) -> [RoutingStep] {
-        if let steps = steps(forMissingFiles: directive, in: scope, location: location) { return steps }
+    ) -> [RoutingTreeNode] {
+        if let steps = steps(forMissingFileTest: directive, in: scope, location: location) { return steps }
         let block = directive.block ?? []
-        let when = evaluateFileTest(directive, in: scope) ?? NginxCondition.expression(directive, in: scope)
+        let when =
+            evaluateFileTest(directive, in: scope)
+            ?? NginxConditionTranslator.translateIfCondition(directive, in: scope)
         var inner = scope.entering(block)
         let comments = reportUnsupportedDirectives(block)
         let outerGroups = scope.captureGroups
-        if let found = NginxCondition.captureGroups(of: directive, in: scope) {
+        if let found = NginxConditionTranslator.captureGroups(of: directive, in: scope) {
             inner.captureGroups = found.groups
-            if let expression = NginxCondition.conditionTokens(of: directive)?.last {
-                inner.defineVariables(groupsOf: expression, in: found.key)
+            if let expression = NginxConditionTranslator.conditionTokens(of: directive)?.last {
+                inner.defineVariables(forNamedGroupsIn: expression, matchedAgainst: found.key)
             }
         }
         scope.captureGroups = inner.captureGroups
-        for set in block where set.name == "set" { scope.set(set, when: when) }
+        for set in block where set.name == "set" { scope.applySetDirective(set, when: when) }
         scope.captureGroups = outerGroups
-        var steps = rewritePhase(block, in: &inner, location: location)
-        if !steps.isOver, Self.affectsContentHandler(block) {
-            // The location's handler also serves these requests, with the settings of the `if`.
+        var steps = rewritePhaseSteps(block, in: &inner, location: location)
+        if !steps.isOver, Self.hasDirectivesBeyondRewritePhase(block) {
+            // An `if` block without its own content handler uses the location's handler, with the block's settings.
             let own = Self.hasContentHandler(block) ? block : location?.directive.block ?? block
             let isOn = block.contains { $0.name == "break" }
-            let later = rewritePhase(isOn ? [] : rest, in: &inner, location: location)
+            let later = rewritePhaseSteps(isOn ? [] : laterDirectives, in: &inner, location: location)
             steps.steps += later.steps
             if !later.isOver { steps.steps += contentSteps(of: own, in: inner, location: location) }
         }
@@ -42,34 +43,37 @@ extension NginxImporter {
         let restricts = steps.steps.contains {
             if case .route(_, let route) = $0 { route.deniesRequests } else { false }
         }
-        guard when.hasUnknownCondition else { return [.group(when, Self.addingComments(steps.steps, comments))] }
-        // The condition is unsupported, so the matching requests are unknown.
+        guard when.hasUnknownCondition else {
+            return [.group(when, Self.addingComments(to: steps.steps, comments: comments))]
+        }
+        // The `if` condition cannot be translated, so deny or respond with 501 to every request that it might match.
         let advice = "unsupported condition: add a route with an equivalent 'match'"
-        let comment = remarks.add(restricts ? .denied : .returns501, directive.text, at: directive.position, advice)
+        let comment = diagnostics.add(restricts ? .denied : .returns501, directive.text, at: directive.position, advice)
         let responses =
             restricts
-            ? Self.addingComments(steps.steps, [comment]) : [.route(.constant(true), .notImplemented(comment))]
+            ? Self.addingComments(to: steps.steps, comments: [comment])
+            : [.route(.constant(true), .notImplemented(comment))]
         return [.group(when, responses)]
     }
 
     /// Whether a block has a directive that serves requests.
     static func hasContentHandler(_ block: [NginxDirective]) -> Bool {
-        block.contains { handlerDirectives.contains($0.name) }
+        block.contains { contentHandlerDirectives.contains($0.name) }
     }
 
-    /// Content handler directives.
-    static let handlerDirectives: Set = [
+    /// The nginx directives that produce a location's response, such as `proxy_pass`.
+    static let contentHandlerDirectives: Set = [
         "proxy_pass", "grpc_pass", "fastcgi_pass", "uwsgi_pass", "scgi_pass", "memcached_pass", "empty_gif",
         "random_index", "dav_methods", "image_filter", "perl", "js_content", "content_by_lua_block",
         "content_by_lua_file", "stub_status", "api", "status",
     ]
 
     /// Whether an `if` contains more than rewrite-phase directives.
-    private static func affectsContentHandler(_ block: [NginxDirective]) -> Bool {
+    private static func hasDirectivesBeyondRewritePhase(_ block: [NginxDirective]) -> Bool {
         let others: Set = ["set", "break", "return", "rewrite", "if", "access_log", "error_log", "root", "limit_rate"]
         return block.contains { directive in
             guard !others.contains(directive.name) else { return false }
-            return switch NginxDirectiveTable.rule(for: directive.name)?.resolved(for: directive.arguments) {
+            return switch NginxDirectiveTable.rule(for: directive.name)?.resolved(forArguments: directive.arguments) {
             case .handled, .mappedKey, .denied: true
             default: false
             }
@@ -77,20 +81,20 @@ extension NginxImporter {
     }
 
     /// The nginx variables that expand to the path of the requested file.
-    private static let requestedFileVariables: Set = [
+    private static let variablesForRequestedFilePath: Set = [
         "$request_filename", "$document_root$uri", "$document_root/$uri", "$document_root$request_uri",
     ]
 
     /// Translates an `if` that tests for a missing file as if it were `try_files`.
     ///
     /// Returns nil for other conditions.
-    private func steps(forMissingFiles directive: NginxDirective, in scope: NginxScope, location: NginxLocation?)
-        -> [RoutingStep]?
+    private func steps(forMissingFileTest directive: NginxDirective, in scope: NginxScope, location: NginxLocation?)
+        -> [RoutingTreeNode]?
     {
         let hasLocations = scope.serverScope.enclosingBlocks.last?.contains { $0.name == "location" } ?? false
-        guard let words = NginxCondition.conditionTokens(of: directive), words.count == 2,
+        guard let words = NginxConditionTranslator.conditionTokens(of: directive), words.count == 2,
             ["!-e", "!-f"].contains(words[0]),
-            Self.requestedFileVariables.contains(words[1]), location != nil || !hasLocations
+            Self.variablesForRequestedFilePath.contains(words[1]), location != nil || !hasLocations
         else { return nil }
         let block = directive.block ?? []
         let tryPaths = words[0] == "!-e" ? ["$uri", "$uri/"] : ["$uri"]
@@ -101,7 +105,7 @@ extension NginxImporter {
         }
         if Self.hasContentHandler(block) {
             let next = contentSteps(of: block, in: scope.entering(block), location: location)
-            return staticFileSteps(in: scopeWithTryFiles("@next"), location: location, next: next)
+            return staticFileSteps(in: scopeWithTryFiles("@next"), location: location, fallbackSteps: next)
         }
         guard let rewrite = block.first(where: { $0.name == "rewrite" }), rewrite.arguments.count > 1,
             !["redirect", "permanent"].contains(rewrite.arguments.last)
@@ -115,20 +119,20 @@ extension NginxImporter {
     ///
     /// Returns nil for other conditions.
     private func evaluateFileTest(_ directive: NginxDirective, in scope: NginxScope) -> ConditionExpression? {
-        guard let words = NginxCondition.conditionTokens(of: directive), words.count == 2,
+        guard let words = NginxConditionTranslator.conditionTokens(of: directive), words.count == 2,
             words[0].contains(#/^!?-[fdex]$/#)
         else {
             return nil
         }
         let root = scope.lastDirective("root").map { resolvePath($0.firstArgument) } ?? ""
-        let file = scope.singleValue(words[1])?.replacing(#/\$\{?document_root\}?/#) { _ in root } ?? words[1]
+        let file = scope.uniqueExpansion(words[1])?.replacing(#/\$\{?document_root\}?/#) { _ in root } ?? words[1]
         let dependsOnRequest = file.contains("$")
         let advice =
             dependsOnRequest
             ? "file tests are not supported: the file is assumed to be missing"
             : "the file test is evaluated once, at import: add a route manually if the file is created"
-        remarks.add(.changed, directive.text, at: directive.position, advice)
-        let exists = !dependsOnRequest && (try? environment.bytes(of: file)) != nil
+        diagnostics.add(.changed, directive.text, at: directive.position, advice)
+        let exists = !dependsOnRequest && (try? environment.readFile(at: file)) != nil
         return .constant(exists != words[0].hasPrefix("!"))
     }
 }

@@ -4,16 +4,20 @@ import ApusConfiguration
 
 extension NginxImporter {
     /// Imports an nginx `upstream` block as a pool.
-    func readUpstream(_ upstream: NginxDirective, _ outer: NginxScope) {
+    func readUpstream(_ upstream: NginxDirective, _ enclosingScope: NginxScope) {
         let name = NameSanitizer.uniqueName(upstream.firstArgument, taken: importedConfig.pools.map(\.name))
         poolNamesByUpstream[upstream.firstArgument] = name
         let block = upstream.block ?? []
         let index = importedConfig.findOrAddPool(named: name)
-        let table: (String) -> DirectiveRule? = { NginxDirectiveTable.upstreamRules[$0] }
+        let table: (String) -> DirectiveImportRule? = { NginxDirectiveTable.upstreamRules[$0] }
         var pool = importedConfig.pools[index]
-        pool.comments = reportUnsupportedDirectives(block, in: table)
-        pool.settings = mappedSettings(of: .pool, in: NginxScope(enclosingBlocks: [block]), table: table)
-        if let hash = block.last(where: { $0.name == "hash" }) { readHashBalancing(hash, outer, &pool) }
+        pool.comments = reportUnsupportedDirectives(block, ruleForDirective: table)
+        pool.settings = directlyMappedSettings(
+            for: .pool,
+            in: NginxScope(enclosingBlocks: [block]),
+            ruleForDirective: table
+        )
+        if let hash = block.last(where: { $0.name == "hash" }) { readHashBalancing(hash, enclosingScope, &pool) }
         if let sticky = block.last(where: { $0.name == "sticky" }) { readStickySessions(sticky, &pool) }
         var backends: [Setting] = []
         for server in block where server.name == "server" {
@@ -23,7 +27,7 @@ extension NginxImporter {
                 let weights = [backends[duplicate], backend].map { $0.settings["weight"]?.text.flatMap(Int.init) ?? 1 }
                 var both = backends[duplicate].settings
                 both["address"] = address.map { .text($0) }
-                both["weight"] = .text("\(min(weights[0] + weights[1], 256))")
+                both["weight"] = .text("\(min(max(weights[0], -256) + max(weights[1], -256), 256))")
                 backends[duplicate] = .mapping(both)
             } else {
                 backends.append(backend)
@@ -35,10 +39,10 @@ extension NginxImporter {
 
     private func backendSetting(_ server: NginxDirective, _ pool: inout ImportedConfig.Pool) -> Setting? {
         var settings = Settings()
-        var address = NginxTarget.address(server.firstArgument, port: 80)
+        var address = NginxProxyPassTarget.address(server.firstArgument, defaultPort: 80)
         for option in server.arguments.dropFirst() {
             let parts = option.split(separator: "=", maxSplits: 1).map(String.init)
-            let (name, value) = (parts[0], parts.count > 1 ? parts[1] : "")
+            let (name, value) = (parts.first ?? option, parts.count > 1 ? parts[1] : "")
             switch name {
             case "weight": settings["weight"] = .text("\(min(Int(value) ?? 1, 256))")
             case "max_conns": if value != "0" { settings["max_connections"] = .text(value) }
@@ -51,21 +55,26 @@ extension NginxImporter {
                 }
             case "fail_timeout":
                 if pool.settings["passive_health"]?.text == nil {
-                    let time = ValueConversion.seconds.convert([value])
+                    let time = DirectiveValueConverter.nginxDuration.convert([value])
                     pool.settings["passive_health.base_ejection"] = time
                     pool.settings["passive_health.max_ejection"] = time
                 }
             case "slow_start":
-                remarks.add(
+                diagnostics.add(
                     .notImported,
                     server.text,
                     at: server.position,
-                    "slow_start needs a health_check; set both for the pool"
+                    "in Apus, slow_start needs a health_check; set both for the pool"
                 )
             case "service": address = "_\(value)._tcp.\(server.firstArgument)"
             case "resolve", "route": break
             default:
-                remarks.add(.notImported, "\(name) of \(server.text)", at: server.position, "has no known equivalent")
+                diagnostics.add(
+                    .notImported,
+                    "\(name) of \(server.text)",
+                    at: server.position,
+                    "has no known equivalent"
+                )
             }
         }
         if address.hasPrefix("_") { return ["srv": .text(address)] }
@@ -76,7 +85,9 @@ extension NginxImporter {
 
     private func readHashBalancing(_ hash: NginxDirective, _ scope: NginxScope, _ pool: inout ImportedConfig.Pool) {
         let isConsistent = hash.arguments.contains("consistent")
-        let subject = NginxVariable.subject(String(hash.firstArgument.filter { !"${}".contains($0) }))
+        let subject = NginxBuiltinVariables.conditionSubject(
+            forVariable: String(hash.firstArgument.filter { !"${}".contains($0) })
+        )
         pool.settings["algorithm"] = subject == .client && !isConsistent ? "ip_hash" : "consistent_hash"
         switch subject {
         case .client: break
@@ -84,28 +95,30 @@ extension NginxImporter {
         case .header(let name): pool.settings["hash_key.header"] = .text(name)
         case .cookie(let name): pool.settings["hash_key.cookie"] = .text(name)
         default:
-            if let key = NginxTemplate(scope: scope).hashKeyTemplate(hash.firstArgument) {
+            if let key = NginxVariableTranslator(scope: scope).hashKeyTemplate(hash.firstArgument) {
                 pool.settings["hash_key"] = .text(key)
                 return
             }
             pool.comments.append(
-                remarks.add(.changed, hash.text, at: hash.position, "unsupported key: Apus uses the client IP")
+                diagnostics.add(.changed, hash.text, at: hash.position, "unsupported hash key: Apus uses the client IP")
             )
         }
     }
 
     private func readStickySessions(_ sticky: NginxDirective, _ pool: inout ImportedConfig.Pool) {
         guard sticky.firstArgument == "cookie", sticky.arguments.count > 1 else {
-            let advice = "set sticky.app_cookie to the name of the application's cookie"
-            pool.comments.append(remarks.add(.notImported, sticky.text, at: sticky.position, advice))
+            let advice = "unsupported sticky mode: set sticky.app_cookie to the name of the application's cookie"
+            pool.comments.append(diagnostics.add(.notImported, sticky.text, at: sticky.position, advice))
             return
         }
         pool.settings["sticky.cookie.name"] = .text(sticky.arguments[1])
         for option in sticky.arguments.dropFirst(2) {
             let parts = option.split(separator: "=", maxSplits: 1).map(String.init)
-            switch parts[0] {
+            switch parts.first ?? option {
             case "expires":
-                pool.settings["sticky.cookie.ttl"] = parts.last.flatMap { ValueConversion.seconds.convert([$0]) }
+                pool.settings["sticky.cookie.ttl"] = parts.last.flatMap {
+                    DirectiveValueConverter.nginxDuration.convert([$0])
+                }
             case "domain":
                 pool.settings["sticky.cookie.domain"] = parts.last.map { .text(String($0.drop { $0 == "." })) }
             case "path": pool.settings["sticky.cookie.path"] = parts.last.map { .text($0) }
@@ -115,10 +128,10 @@ extension NginxImporter {
         }
     }
 
-    /// The pool for a target: the upstream of that name, or a new pool.
+    /// The name of the pool for a `proxy_pass` target: the upstream of that name, or a new pool.
     ///
     /// Nil if the target has no address.
-    func pool(for target: NginxTarget, in scope: NginxScope) -> String? {
+    func findOrCreatePool(for target: NginxProxyPassTarget, in scope: NginxScope) -> String? {
         let kind = (target.usesTLS ? "s" : "") + (target.isGRPC ? "c" : "")
         let key = target.authority + "|" + kind
         if let name = poolNamesByTarget[key] { return name }
@@ -131,11 +144,14 @@ extension NginxImporter {
             pool.name = NameSanitizer.uniqueName(pool.name, taken: importedConfig.pools.map(\.name))
         }
         if upstream == nil { pool.settings["backends"] = [.text(target.address)] }
-        pool.settings.addMissingEntries(from: mappedSettings(of: .pool, in: scope))
-        importedConfig.addDefaults(["timeouts.connect": "60s", "request_buffering": "true"], to: &pool.settings)
+        pool.settings.addMissingEntries(from: directlyMappedSettings(for: .pool, in: scope))
+        importedConfig.addSourceProxyDefaults(
+            ["timeouts.connect": "60s", "request_buffering": "true"],
+            to: &pool.settings
+        )
         if mayHaveMultipleBackends(pool), pool.settings["passive_health"]?.text == nil {
             let wait: Setting = "10s"
-            importedConfig.addDefaults(
+            importedConfig.addSourceProxyDefaults(
                 [
                     "passive_health.consecutive_failures": "1", "passive_health.base_ejection": wait,
                     "passive_health.max_ejection": wait,
@@ -163,7 +179,7 @@ extension NginxImporter {
         return !address.hasPrefix("unix:") && !address.hasPrefix("localhost:") && address.contains(#/^[a-zA-Z_$]/#)
     }
 
-    private func poolName(for target: NginxTarget) -> String {
+    private func poolName(for target: NginxProxyPassTarget) -> String {
         if target.authority.hasPrefix("unix:") {
             return target.authority.split(separator: "/").last.map(String.init) ?? "local"
         }
@@ -175,7 +191,7 @@ extension NginxImporter {
         return String(host)
     }
 
-    private func backendTLSSettings(in scope: NginxScope, target: NginxTarget) -> Settings {
+    private func backendTLSSettings(in scope: NginxScope, target: NginxProxyPassTarget) -> Settings {
         var tls = Settings()
         let kind = target.isGRPC ? "grpc_ssl_" : "proxy_ssl_"
         // nginx does not verify backend certificates by default.
@@ -209,14 +225,16 @@ extension NginxImporter {
         for option in check.arguments {
             let parts = option.split(separator: "=", maxSplits: 1).map(String.init)
             guard parts.count == 2 else { continue }
-            if parts[0] == "interval" { settings["interval"] = ValueConversion.seconds.convert([parts[1]]) }
+            if parts[0] == "interval" {
+                settings["interval"] = DirectiveValueConverter.nginxDuration.convert([parts[1]])
+            }
             if let key = keys[parts[0]] { settings[key] = .text(parts[1]) }
             if parts[0] == "match" {
-                remarks.add(
+                diagnostics.add(
                     .notImported,
                     check.text,
                     at: check.position,
-                    "set health_check.expected_statuses and expect"
+                    "'match' is not imported: set health_check.expected_statuses and expect"
                 )
             }
         }

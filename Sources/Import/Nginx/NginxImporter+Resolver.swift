@@ -4,8 +4,8 @@ import ApusConfiguration
 
 extension NginxImporter {
     /// Imports the DNS servers that nginx queries at run time.
-    func readResolver(_ main: [NginxDirective]) {
-        let all = main.flatMap { [$0] + $0.descendants }
+    func readResolver(in mainContext: [NginxDirective]) {
+        let all = mainContext.flatMap { [$0] + $0.descendants }
         guard let resolver = all.first(where: { $0.name == "resolver" }) else { return }
         // nginx uses `resolver` only for names resolved at run time. It resolves other names at startup with the system
         // resolver.
@@ -17,25 +17,27 @@ extension NginxImporter {
             }
         }
         guard isUsed else {
-            remarks.add(.unneeded, resolver.text, at: resolver.position, "no backend hostname uses this resolver")
+            diagnostics.add(.unneeded, resolver.text, at: resolver.position, "no backend hostname uses this resolver")
             return
         }
         let servers = resolver.arguments.filter { !$0.contains("=") }
         let known = servers.filter { $0.contains(#/^([0-9.]+|\[[0-9a-fA-F:]+\])(:[0-9]+)?$/#) }
         guard !known.isEmpty else {
-            let advice = "the system's DNS servers are used; set resolver.servers to IP addresses"
-            remarks.add(.notImported, resolver.text, at: resolver.position, advice)
+            let advice = "Apus uses the system's DNS servers; set resolver.servers to IP addresses"
+            diagnostics.add(.notImported, resolver.text, at: resolver.position, advice)
             return
         }
         let written = known.map { $0.hasSuffix("]") ? String($0.dropFirst().dropLast()) : $0 }
         importedConfig.settings["resolver.servers"] = .list(written.prefix(8).map { .text($0) })
         let time = resolver.arguments.last { $0.hasPrefix("valid=") }?.dropFirst("valid=".count)
-        importedConfig.settings["resolver.interval"] = time.flatMap { ValueConversion.seconds.convert([String($0)]) }
+        importedConfig.settings["resolver.interval"] = time.flatMap {
+            DirectiveValueConverter.nginxDuration.convert([String($0)])
+        }
         if resolver.arguments.contains("ipv6=off") {
-            remarks.add(.changed, resolver.text, at: resolver.position, "IPv6 addresses of backends are used, too")
+            diagnostics.add(.changed, resolver.text, at: resolver.position, "Apus also uses IPv6 addresses of backends")
         }
         for other in all where other.name == "resolver" && other.arguments != resolver.arguments {
-            remarks.add(.changed, other.text, at: other.position, "the first resolver is used for all names")
+            diagnostics.add(.changed, other.text, at: other.position, "Apus uses the first resolver for all names")
         }
     }
 }

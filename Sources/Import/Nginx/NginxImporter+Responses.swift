@@ -7,9 +7,9 @@ extension NginxImporter {
     ///
     /// `rewritesHost`: Whether the backend receives a different Host than the client sent.
     func responseSettings(in scope: NginxScope, rewritesHost: Bool) -> Settings {
-        var settings = errorPages(in: scope)
-        settings["compression"] = compression(in: scope)
-        settings["rewrite_back"] = rewriteBackSetting(in: scope, rewritesHost: rewritesHost)
+        var settings = errorPageSettings(in: scope)
+        settings["compression"] = compressionSetting(in: scope)
+        settings["rewrite_back"] = locationAndCookieRewrites(in: scope, rewritesHost: rewritesHost)
         return settings
     }
 
@@ -17,21 +17,21 @@ extension NginxImporter {
 
     /// Imports `error_page` and the backend statuses to intercept.
     ///
-    /// `isForFiles`: Skips fallback pages for missing files, which `files.try` handles.
-    func errorPages(in scope: NginxScope, isForFiles: Bool = false) -> Settings {
-        // The statuses that a proxy generates itself.
+    /// `servesStaticFiles`: Skips fallback pages for missing files, which `files.try` handles.
+    func errorPageSettings(in scope: NginxScope, servesStaticFiles: Bool = false) -> Settings {
+        // A proxy generates these 5xx statuses itself, so an error page that covers all four is imported as the `5xx` page.
         let usual: Set = [500, 502, 503, 504]
         var settings = Settings()
         var statuses: [Int] = []
-        for directive in scope.allDirectives("error_page") where !(isForFiles && directive.isNotFoundFallback) {
+        for directive in scope.allDirectives("error_page") where !(servesStaticFiles && directive.isNotFoundFallback) {
             // With `auth_request`, the 401 page becomes the login URL.
             if directive.arguments.dropLast().contains("401"), scope.isOn("auth_request") { continue }
             let codes = directive.arguments.dropLast().compactMap(Int.init)
             guard !codes.isEmpty, codes.count == directive.arguments.count - 1, codes.allSatisfy({ 400...599 ~= $0 }),
                 let path = errorPageFile(directive.arguments.last ?? "", in: scope)
             else {
-                let advice = "set error_pages to files that end in .html, .json or .txt"
-                remarks.add(.notImported, directive.text, at: directive.position, advice)
+                let advice = "unsupported error page: set error_pages to files that end in .html, .json or .txt"
+                diagnostics.add(.notImported, directive.text, at: directive.position, advice)
                 continue
             }
             statuses += codes
@@ -62,7 +62,7 @@ extension NginxImporter {
         }
         // Fall back to the default root of Debian's nginx.
         let root = scope.entering(block).lastDirective("root")?.firstArgument ?? "/usr/share/nginx/html"
-        return root.hasPrefix("/") && !root.contains("$") ? MatchBuilder.withoutTrailingSlash(root) + page : nil
+        return root.hasPrefix("/") && !root.contains("$") ? RouteMatchBuilder.withoutTrailingSlash(root) + page : nil
     }
 
     // MARK: Compression
@@ -70,7 +70,7 @@ extension NginxImporter {
     /// Translates `gzip` into `compression`.
     ///
     /// Returns nil if it is off.
-    func compression(in scope: NginxScope) -> Setting? {
+    func compressionSetting(in scope: NginxScope) -> Setting? {
         guard scope.isOn("gzip") else { return nil }
         var settings = Settings()
         let types = scope.lastDirective("gzip_types")?.arguments ?? []
@@ -92,7 +92,7 @@ extension NginxImporter {
 
     // MARK: Location and cookie rewriting
 
-    private func rewriteBackSetting(in scope: NginxScope, rewritesHost: Bool) -> Setting? {
+    private func locationAndCookieRewrites(in scope: NginxScope, rewritesHost: Bool) -> Setting? {
         var settings = Settings()
         let keys = [
             ("proxy_redirect", "locations"), ("proxy_cookie_path", "cookie_paths"),
@@ -108,8 +108,8 @@ extension NginxImporter {
                 guard words.count == 2, !words[0].hasPrefix("~"), !words[0].isEmpty,
                     !words.contains(where: { $0.contains { "$; ".contains($0) } })
                 else {
-                    let advice = "set rewrite_back.\(key) to literal values"
-                    remarks.add(.notImported, directive.text, at: directive.position, advice)
+                    let advice = "unsupported arguments: set rewrite_back.\(key) to literal values"
+                    diagnostics.add(.notImported, directive.text, at: directive.position, advice)
                     continue
                 }
                 settings[[key, words[0]]] = .text(words[1])

@@ -4,22 +4,24 @@ import ApusConfiguration
 
 extension NginxImporter {
     /// An nginx `server` block paired with one of its `listen` addresses.
-    private struct ServerBinding {
+    private struct ServerListenPair {
         var server: NginxDirective
         var listen: NginxListen
-        var steps: [RoutingStep]
+        var steps: [RoutingTreeNode]
     }
 
     /// Imports the `server` blocks as listeners, one per listen address.
     func readServers(_ servers: [NginxDirective], _ scope: NginxScope) {
         var addresses: [String] = []
-        var entries: [String: [ServerBinding]] = [:]
+        var entries: [String: [ServerListenPair]] = [:]
         for server in servers { reportInternalRedirects(server) }
         for server in servers {
             let steps = steps(ofServer: server, in: scope)
             for listen in Self.listenDirectives(server) {
                 if entries[listen.address] == nil { addresses.append(listen.address) }
-                entries[listen.address, default: []].append(ServerBinding(server: server, listen: listen, steps: steps))
+                entries[listen.address, default: []].append(
+                    ServerListenPair(server: server, listen: listen, steps: steps)
+                )
             }
         }
         for address in addresses {
@@ -29,14 +31,16 @@ extension NginxImporter {
                 let own = entries.removeValue(forKey: address) ?? []
                 let positions = Set(own.map(\.server.position))
                 if positions != Set(others.map(\.server.position)), let first = others.first?.server {
-                    let advice = "servers on \(address) and \(both) are merged: separate them with match.client"
-                    remarks.add(.changed, "listen", at: first.position, advice)
+                    let advice = "servers on \(address) and \(both) share one listener: separate them with match.client"
+                    diagnostics.add(.changed, "listen", at: first.position, advice)
                 }
                 entries[both] = own + others.filter { !positions.contains($0.server.position) }
             }
         }
         for address in addresses {
-            if let entries = entries[address] { importedConfig.listeners.append(listener(at: address, entries, scope)) }
+            if let entries = entries[address] {
+                importedConfig.listeners.append(makeListener(at: address, entries, scope))
+            }
         }
     }
 
@@ -50,13 +54,13 @@ extension NginxImporter {
         return listens.isEmpty ? [NginxListen()] : listens
     }
 
-    private func listener(at address: String, _ entries: [ServerBinding], _ scope: NginxScope)
+    private func makeListener(at address: String, _ entries: [ServerListenPair], _ scope: NginxScope)
         -> ImportedConfig.Listener
     {
         let main = entries.firstIndex { $0.listen.isDefaultServer } ?? 0
         let entries =
             entries.contains(where: \.listen.usesTLS)
-            ? withClientCertificateChecks(entries, main: main, scope) : entries
+            ? withClientCertificateChecks(entries, defaultServerIndex: main, in: scope) : entries
         let listen = entries[main].listen
         let name = NameSanitizer.uniqueName(listen.listenerName, taken: importedConfig.listeners.map(\.name))
         var listener = ImportedConfig.Listener(name: name, address: address)
@@ -64,7 +68,7 @@ extension NginxImporter {
         let isSecure = entries.contains(where: \.listen.usesTLS)
         if address == "0.0.0.0:80" || address == "[::]:80" { listener.settings["socket"] = "http" }
         let inner = scope.entering(entries[main].server.block ?? [])
-        listener.settings.addMissingEntries(from: mappedSettings(of: .listener, in: inner))
+        listener.settings.addMissingEntries(from: directlyMappedSettings(for: .listener, in: inner))
         readTrustedProxies(
             of: &listener,
             in: inner,
@@ -75,7 +79,7 @@ extension NginxImporter {
         if let port = listen.port, ![80, 443].contains(port),
             directives.contains(where: { $0.arguments == ["Host", "$host"] })
         {
-            listener.comments.append("Backends get the Host header with its port, which $host leaves out.")
+            listener.comments.append("Apus forwards the Host header with its port; nginx's $host omits it.")
         }
         let others = entries.enumerated().filter { $0.offset != main }.map(\.element)
         let ordered = others.enumerated().sorted { one, other in
@@ -83,10 +87,13 @@ extension NginxImporter {
             return ranks[0] != ranks[1] ? ranks[0] < ranks[1] : one.offset < other.offset
         }
         var steps = ordered.compactMap { _, entry in
-            Self.hostCondition(of: entry.server).map { RoutingStep.group($0, entry.steps) }
+            Self.hostCondition(of: entry.server).map { RoutingTreeNode.group($0, entry.steps) }
         }
         steps.append(.group(.constant(true), entries[main].steps))
-        let assembly = RouteAssembler(listenerInfo: .init(isSecure: isSecure, port: listen.port), remarks: remarks)
+        let assembly = RoutingTreeFlattener(
+            listenerInfo: .init(usesTLS: isSecure, port: listen.port),
+            diagnostics: diagnostics
+        )
         listener.routes = assembly.routes(of: steps)
         return listener
     }
@@ -102,7 +109,7 @@ extension NginxImporter {
             guard let mark = location.block?.first(where: { $0.name == "internal" }) else { continue }
             let advice =
                 "X-Accel-Redirect is not supported and returns 501; make the backend send the file"
-            remarks.add(.returns501, location.text, at: mark.position, advice)
+            diagnostics.add(.returns501, location.text, at: mark.position, advice)
             importedConfig.hasInternalRedirects = true
         }
     }
@@ -112,20 +119,22 @@ extension NginxImporter {
     /// The host condition from `server_name`, or nil if the server has no name.
     static func hostCondition(of server: NginxDirective) -> ConditionExpression? {
         let names = (server.block ?? []).filter { $0.name == "server_name" }.flatMap(\.arguments)
-        let patterns = names.flatMap { name -> [Pattern] in
+        let patterns = names.flatMap { name -> [StringMatchPattern] in
             if name.isEmpty || name == "_" || name.hasPrefix("$") { return [] }
             if name.hasPrefix("~") {
-                return [Pattern(kind: .regexSearch, text: String(name.dropFirst()), ignoresCase: true)]
+                return [StringMatchPattern(kind: .regexSearch, text: String(name.dropFirst()), ignoresCase: true)]
             }
-            if name.hasPrefix("*.") { return [Pattern(kind: .suffix, text: String(name.dropFirst()))] }
-            if name.hasPrefix(".") { return [.exact(String(name.dropFirst())), Pattern(kind: .suffix, text: name)] }
-            if name.hasSuffix(".*") { return [Pattern(kind: .prefix, text: String(name.dropLast()))] }
+            if name.hasPrefix("*.") { return [StringMatchPattern(kind: .suffix, text: String(name.dropFirst()))] }
+            if name.hasPrefix(".") {
+                return [.exact(String(name.dropFirst())), StringMatchPattern(kind: .suffix, text: name)]
+            }
+            if name.hasSuffix(".*") { return [StringMatchPattern(kind: .prefix, text: String(name.dropLast()))] }
             return [.exact(name)]
         }
         return patterns.isEmpty ? nil : .condition(.host, patterns)
     }
 
-    /// Exact names precede wildcards, and longer wildcards precede shorter ones.
+    /// The sort key of a `server` block: exact names come first, then wildcards from longest to shortest, then regexes.
     private static func serverNamePrecedence(of server: NginxDirective) -> Int {
         let names = (server.block ?? []).filter { $0.name == "server_name" }.flatMap(\.arguments)
         if names.contains(where: { $0.hasPrefix("~") }) { return 2_000 }
@@ -142,7 +151,9 @@ extension NginxImporter {
         usesProxyProtocol: Bool
     ) {
         let networks = scope.allDirectives("set_real_ip_from").map { directive in
-            Setting.text(directive.firstArgument == "unix:" ? "unix" : CIDRNotation.normalized(directive.firstArgument))
+            Setting.text(
+                directive.firstArgument == "unix:" ? "unix" : CIDRNotation.clearingHostBits(directive.firstArgument)
+            )
         }
         let headerName = scope.lastDirective("real_ip_header")?.firstArgument.lowercased() ?? "x-real-ip"
         if usesProxyProtocol {
@@ -160,13 +171,13 @@ extension NginxImporter {
                 let header = scope.lastDirective("real_ip_header")
             {
                 let advice = "the downstream proxy must send the client IP in X-Forwarded-For or X-Real-IP"
-                listener.comments.append(remarks.add(.notImported, header.text, at: header.position, advice))
+                listener.comments.append(diagnostics.add(.notImported, header.text, at: header.position, advice))
             }
         }
     }
 
     /// A server's client certificate settings.
-    private struct ClientVerification {
+    private struct ClientCertificateSettings {
         var directive: NginxDirective
         var ca: String
         var crl: String?
@@ -174,46 +185,52 @@ extension NginxImporter {
         var isRequired: Bool { directive.firstArgument == "on" }
     }
 
-    private func clientVerification(of entry: ServerBinding, _ scope: NginxScope) -> ClientVerification? {
+    private func clientCertificateSettings(of entry: ServerListenPair, _ scope: NginxScope)
+        -> ClientCertificateSettings?
+    {
         let inner = scope.entering(entry.server.block ?? [])
         guard let directive = inner.lastDirective("ssl_verify_client"), directive.firstArgument != "off",
-            let authority = inner.lastDirective("ssl_client_certificate")
+            let caFile = inner.lastDirective("ssl_client_certificate")
                 ?? inner.lastDirective("ssl_trusted_certificate")
         else { return nil }
         let crl = inner.lastDirective("ssl_crl").map { resolvePath($0.firstArgument) }
         let depth = inner.lastDirective("ssl_verify_depth")?.firstArgument ?? "1"
-        return ClientVerification(
+        return ClientCertificateSettings(
             directive: directive,
-            ca: resolvePath(authority.firstArgument),
+            ca: resolvePath(caFile.firstArgument),
             crl: crl,
             depth: depth
         )
     }
 
     /// Adds deny steps to servers whose client certificate settings are stricter than the listener's.
-    private func withClientCertificateChecks(_ entries: [ServerBinding], main: Int, _ scope: NginxScope)
-        -> [ServerBinding]
+    private func withClientCertificateChecks(
+        _ entries: [ServerListenPair],
+        defaultServerIndex: Int,
+        in scope: NginxScope
+    )
+        -> [ServerListenPair]
     {
-        let all = entries.map { clientVerification(of: $0, scope) }
-        guard let first = ([all[main]] + all).compactMap({ $0 }).first else { return entries }
+        let all = entries.map { clientCertificateSettings(of: $0, scope) }
+        guard let first = ([all[defaultServerIndex]] + all).compactMap({ $0 }).first else { return entries }
         return zip(entries, all).map { entry, own in
             guard let own else { return entry }
             var entry = entry
             if own.ca != first.ca || own.crl != first.crl || Int(own.depth) ?? 0 < Int(first.depth) ?? 0 {
-                let advice = "a listener has one client CA, CRL and depth: give this server a separate address"
-                let comment = remarks.add(.denied, own.directive.text, at: own.directive.position, advice)
-                entry.steps = [.route(.constant(true), .status(403, comments: [comment]))]
+                let advice = "an Apus listener has one client CA, CRL and depth: give this server a separate address"
+                let comment = diagnostics.add(.denied, own.directive.text, at: own.directive.position, advice)
+                entry.steps = [.route(.constant(true), .responding(withStatus: 403, comments: [comment]))]
             } else if own.isRequired, all.contains(where: { $0?.isRequired != true }) {
-                entry.steps.insert(generatedMaps.requireClientCertificate(status: 400), at: 0)
+                entry.steps.insert(generatedMaps.requireClientCertificateStep(status: 400), at: 0)
             }
             return entry
         }
     }
 
-    private func listenerTLSSettings(_ entries: [ServerBinding], _ scope: NginxScope) -> Settings {
+    private func listenerTLSSettings(_ entries: [ServerListenPair], _ scope: NginxScope) -> Settings {
         var tls = Settings()
         var certificates: [Setting] = []
-        let clients = entries.map { clientVerification(of: $0, scope) }
+        let clients = entries.map { clientCertificateSettings(of: $0, scope) }
         for entry in entries {
             for pair in self.certificates(in: scope.entering(entry.server.block ?? []))
             where !certificates.contains(pair) {
@@ -249,5 +266,7 @@ extension NginxImporter {
     }
 
     /// Resolves a relative path against the first input file's directory.
-    func resolvePath(_ path: String) -> String { path.hasPrefix("/") || path.contains("$") ? path : directory + path }
+    func resolvePath(_ path: String) -> String {
+        path.hasPrefix("/") || path.contains("$") ? path : baseDirectory + path
+    }
 }

@@ -6,43 +6,43 @@ extension NginxImporter {
     /// The settings of a proxy route.
     ///
     /// `pool`: The target pool, or nil if there are several.
-    func proxyRouteSettings(in scope: NginxScope, target: NginxTarget, pool: String?) -> Settings {
-        var settings = mappedSettings(of: .route, in: scope)
-        importedConfig.addDefaults(["timeouts.response": "60s", "limits.body_size": "1MiB"], to: &settings)
+    func proxyRouteSettings(in scope: NginxScope, target: NginxProxyPassTarget, pool: String?) -> Settings {
+        var settings = directlyMappedSettings(for: .route, in: scope)
+        importedConfig.addSourceProxyDefaults(["timeouts.response": "60s", "limits.body_size": "1MiB"], to: &settings)
         if let wait = scope.lastDirective("proxy_read_timeout") ?? scope.lastDirective("grpc_read_timeout") {
-            let time = ValueConversion.seconds.convert(wait.arguments)
+            let time = DirectiveValueConverter.nginxDuration.convert(wait.arguments)
             settings["timeouts.idle"] = time
             let headers = scope.allDirectives("proxy_set_header").map { $0.firstArgument.lowercased() }
             if headers.contains("upgrade") { settings["timeouts.tunnel"] = time }
         }
         readRequestHeaders(&settings, in: scope, target: target)
-        settings.addMissingEntries(from: responseHeaders(in: scope))
+        settings.addMissingEntries(from: responseHeaderSettings(in: scope))
         settings.addMissingEntries(from: responseSettings(in: scope, rewritesHost: settings["rewrite.host"] != nil))
         let mayRetry = importedConfig.pools.first { $0.name == pool }.map(mayHaveMultipleBackends) ?? true
-        settings["retries"] = retrySetting(in: scope, within: mayRetry ? settings["timeouts.response"] : nil)
-        if let limit = rateLimit(in: scope) { settings["rate_limit"] = limit }
-        settings["client_limit"] = clientLimit(in: scope)
+        settings["retries"] = retrySetting(in: scope, responseTimeout: mayRetry ? settings["timeouts.response"] : nil)
+        if let limit = rateLimitSetting(in: scope) { settings["rate_limit"] = limit }
+        settings["client_limit"] = clientLimitSetting(in: scope)
         settings["mirror"] = mirrorSetting(in: scope)
         return settings
     }
 
-    /// The Apus settings to which the directive table maps the directives in effect.
-    func mappedSettings(
-        of owner: DirectiveRule.TargetSection,
+    /// Translates the nginx directives in scope that correspond one-to-one to an Apus setting in the given section.
+    func directlyMappedSettings(
+        for targetSection: DirectiveImportRule.TargetSection,
         in scope: NginxScope,
-        table: (String) -> DirectiveRule? = NginxDirectiveTable.rule
+        ruleForDirective: (String) -> DirectiveImportRule? = NginxDirectiveTable.rule
     ) -> Settings {
         var settings = Settings()
         var seen: Set<String> = []
         for directive in scope.enclosingBlocks.joined() where seen.insert(directive.name).inserted {
-            guard case .mappedKey(owner, let path, let conversion)? = table(directive.name),
+            guard case .mappedKey(targetSection, let path, let conversion)? = ruleForDirective(directive.name),
                 let last = scope.lastDirective(directive.name)
             else {
                 continue
             }
             guard let value = conversion.convert(last.arguments) else {
                 if last.firstArgument != "0" {
-                    remarks.add(.notImported, last.text, at: last.position, "unsupported value")
+                    diagnostics.add(.notImported, last.text, at: last.position, "unsupported value")
                 }
                 continue
             }
@@ -55,8 +55,8 @@ extension NginxImporter {
 
     /// The retry policy.
     ///
-    /// `time` is the response timeout, or nil if there is no other backend to try.
-    private func retrySetting(in scope: NginxScope, within time: Setting?) -> Setting? {
+    /// `responseTimeout` is the response timeout, or nil if there is no other backend to try.
+    private func retrySetting(in scope: NginxScope, responseTimeout: Setting?) -> Setting? {
         let directive = scope.lastDirective("proxy_next_upstream") ?? scope.lastDirective("grpc_next_upstream")
         let reasons = directive?.arguments ?? ["error", "timeout"]
         if reasons.first == "off" { return "off" }
@@ -65,24 +65,28 @@ extension NginxImporter {
         if !statuses.isEmpty {
             settings["on"] = .list(["connect_failure", "reset"] + statuses.map { .text($0) })
         }
-        if let tries = mappedSettings(of: .route, in: scope)["retries.attempts"] {
+        if let tries = directlyMappedSettings(for: .route, in: scope)["retries.attempts"] {
             settings["attempts"] = tries
             let limit =
                 scope.lastDirective("proxy_next_upstream_tries") ?? scope.lastDirective("grpc_next_upstream_tries")
-            if let limit, Int(limit.firstArgument) ?? 0 > ValueConversion.maxAttempts {
-                remarks.add(.changed, limit.text, at: limit.position, ValueConversion.maxAttemptsAdvice)
+            if let limit, Int(limit.firstArgument) ?? 0 > DirectiveValueConverter.maxAttemptsPerRequest {
+                diagnostics.add(.changed, limit.text, at: limit.position, DirectiveValueConverter.maxAttemptsAdvice)
             }
         }
         // nginx treats a timeout as a failure and tries the next backend.
-        if reasons.contains("timeout") { settings["per_try_timeout"] = time.flatMap(Self.slightlyShorterTimeout) }
+        if reasons.contains("timeout") {
+            settings["per_try_timeout"] = responseTimeout.flatMap(Self.slightlyShorterTimeout)
+        }
         if reasons.contains("non_idempotent") { settings["non_idempotent"] = "true" }
         return settings.isEmpty ? nil : .mapping(settings)
     }
 
     /// A slightly shorter timeout, so that the retry starts before the response timeout fires.
-    private static func slightlyShorterTimeout(_ time: Setting) -> Setting? {
-        guard let all = time.text.flatMap({ UnitConverter.parseDuration($0, unit: 1) }) else { return nil }
-        return UnitConverter.formatted(all - (all < 10_000 ? min(100, all / 2) : 1_000))
+    private static func slightlyShorterTimeout(than timeout: Setting) -> Setting? {
+        guard let all = timeout.text.flatMap({ UnitConverter.parseMilliseconds($0, defaultUnitMilliseconds: 1) }) else {
+            return nil
+        }
+        return UnitConverter.timeoutSetting(milliseconds: all - (all < 10_000 ? min(100, all / 2) : 1_000))
     }
 
     /// Translates `mirror`, using the pool that its location proxies to.
@@ -92,9 +96,15 @@ extension NginxImporter {
             $0.name == "location" && $0.arguments.last == mirror.firstArgument
         }
         guard let pass = location?.block?.last(where: { $0.name == "proxy_pass" }),
-            let target = NginxTarget(pass.firstArgument, isGRPC: false), let pool = pool(for: target, in: scope)
+            let target = NginxProxyPassTarget(pass.firstArgument, isGRPC: false),
+            let pool = findOrCreatePool(for: target, in: scope)
         else {
-            remarks.add(.notImported, mirror.text, at: mirror.position, "set mirror: {pool: NAME} for the route")
+            diagnostics.add(
+                .notImported,
+                mirror.text,
+                at: mirror.position,
+                "unsupported mirror target: set mirror: {pool: NAME} for the route"
+            )
             return nil
         }
         return ["pool": .text(pool)]
@@ -103,13 +113,13 @@ extension NginxImporter {
     // MARK: Rates
 
     /// Translates `limit_req` into `rate_limit`, if present.
-    func rateLimit(in scope: NginxScope) -> Setting? {
+    func rateLimitSetting(in scope: NginxScope) -> Setting? {
         let limits = scope.isOn("limit_req_dry_run") ? [] : scope.allDirectives("limit_req")
         guard let limit = limits.first else { return nil }
         for other in limits.dropFirst() {
-            remarks.add(.notImported, other.text, at: other.position, "Apus supports only one rate_limit per route")
+            diagnostics.add(.notImported, other.text, at: other.position, "Apus supports only one rate_limit per route")
         }
-        reportLimitStatus("limit_req_status", of: limit, in: scope)
+        reportRejectionStatus(setBy: "limit_req_status", for: limit, in: scope)
         func value(_ key: String, of directive: NginxDirective) -> String? {
             directive.arguments.first { $0.hasPrefix(key + "=") }.map { String($0.dropFirst(key.count + 1)) }
         }
@@ -118,26 +128,29 @@ extension NginxImporter {
         guard let definition = zones.last(where: { value("zone", of: $0)?.split(separator: ":").first == zone }),
             let rate = value("rate", of: definition), let requests = Int(rate.prefix(while: \.isNumber))
         else {
-            remarks.add(.notImported, limit.text, at: limit.position, "undefined zone; set rate_limit")
+            diagnostics.add(.notImported, limit.text, at: limit.position, "undefined limit_req_zone; set rate_limit")
             return nil
         }
         var settings = Settings()
         settings["requests"] = .text("\(requests)")
         if rate.hasSuffix("m") { settings["per"] = "1m" }
-        settings["burst"] = .text("\((value("burst", of: limit).flatMap(Int.init) ?? 0) + 1)")
-        switch NginxVariable.subject(String(definition.firstArgument.filter { !"${}".contains($0) })) {
+        let burst = value("burst", of: limit).flatMap(Int.init) ?? 0
+        settings["burst"] = .text("\(min(burst, Int.max - 1) + 1)")
+        switch NginxBuiltinVariables.conditionSubject(
+            forVariable: String(definition.firstArgument.filter { !"${}".contains($0) })
+        ) {
         case .client: settings["key"] = "client_ip"
         case .path: settings["key"] = "path"
         case .header(let name): settings["key.header"] = .text(name)
         case .cookie(let name): settings["key.cookie"] = .text(name)
         default:
-            let key = NginxTemplate(scope: scope).hashKeyTemplate(definition.firstArgument)
+            let key = NginxVariableTranslator(scope: scope).hashKeyTemplate(definition.firstArgument)
             if key == nil {
-                remarks.add(
+                diagnostics.add(
                     .changed,
                     definition.text,
                     at: definition.position,
-                    "unsupported key: Apus uses the client IP"
+                    "unsupported rate limit key: Apus uses the client IP"
                 )
             }
             settings["key"] = .text(key ?? "client_ip")
@@ -145,12 +158,17 @@ extension NginxImporter {
         return .mapping(settings)
     }
 
-    /// Reports a rejection status other than 429.
+    /// Warns if an nginx limit rejects requests with a status other than 429.
     ///
     /// The default in nginx is 503.
-    func reportLimitStatus(_ name: String, of limit: NginxDirective, in scope: NginxScope) {
-        let status = scope.lastDirective(name)?.firstArgument ?? "503"
+    func reportRejectionStatus(setBy directiveName: String, for limitDirective: NginxDirective, in scope: NginxScope) {
+        let status = scope.lastDirective(directiveName)?.firstArgument ?? "503"
         guard status != "429" else { return }
-        remarks.add(.changed, limit.text, at: limit.position, "requests over the limit get 429, not \(status)")
+        diagnostics.add(
+            .changed,
+            limitDirective.text,
+            at: limitDirective.position,
+            "in Apus, requests over the limit get 429, not \(status)"
+        )
     }
 }

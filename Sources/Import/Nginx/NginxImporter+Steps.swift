@@ -4,76 +4,98 @@ import ApusConfiguration
 
 extension NginxImporter {
     /// Translates a `server` block into routing steps.
-    func steps(ofServer server: NginxDirective, in outer: NginxScope) -> [RoutingStep] {
+    func steps(ofServer server: NginxDirective, in enclosingScope: NginxScope) -> [RoutingTreeNode] {
         let block = server.block ?? []
-        var scope = outer.entering(block)
+        var scope = enclosingScope.entering(block)
         for name in block.filter({ $0.name == "server_name" }).flatMap(\.arguments) where name.hasPrefix("~") {
-            scope.defineVariables(groupsOf: "(?i)" + name.dropFirst(), in: "${host}")
+            scope.defineVariables(forNamedGroupsIn: "(?i)" + name.dropFirst(), matchedAgainst: "${host}")
             if name.contains("(") { scope.captureGroups = .text("${host}", "(?i)" + name.dropFirst()) }
         }
         let comments = reportUnsupportedDirectives(block)
-        var steps = rewritePhase(block, in: &scope, location: nil)
+        var steps = rewritePhaseSteps(block, in: &scope, location: nil)
         if !steps.isOver {
+            reportPrecedenceDifferences(in: block)
             // Locations that only serve error pages get no route, unless they are internal.
             let pages = Set(scope.allDirectives("error_page").compactMap(\.arguments.last))
             let locations = NginxLocation.sortedByPrecedence(block).filter {
                 $0.kind != .exact || !pages.contains($0.pathPattern) || $0.isProxied || $0.isInternal
             }
             steps.steps += trailingSlashRedirects(locations, in: scope)
-            // A route for /path/ also matches /path, which nginx sends to the location /path.
-            for location in locations where location.isPrefix {
-                guard locations.contains(where: { $0.isPrefix && $0.pathPattern == location.pathPattern + "/" }) else {
-                    continue
-                }
-                let path = ConditionExpression.condition(.path, [.exact(location.pathPattern)])
-                steps.steps.append(.group(path, self.steps(of: location, in: scope)))
-            }
-            for location in locations { steps.steps += self.steps(withoutSlashOf: location, in: scope) }
+            steps.steps += stepsSeparatingPrefixPairs(locations, in: scope)
+            for location in locations { steps.steps += self.stepsForPathMissingTrailingSlash(of: location, in: scope) }
             for location in locations {
-                steps.steps.append(.group(location.condition, self.steps(of: location, in: scope)))
+                steps.steps.append(.group(location.pathCondition, self.steps(of: location, in: scope)))
             }
             if !locations.contains(where: { $0.isPrefix && $0.pathPattern == "/" }) {
                 let hasFiles = ["root", "index", "try_files"].contains {
-                    outer.entering(block).lastDirective($0) != nil
+                    enclosingScope.entering(block).lastDirective($0) != nil
                 }
                 steps.steps +=
                     hasFiles ? contentSteps(of: block, in: scope, location: nil) : [notFoundStep(in: scope)]
             }
         }
-        return Self.addingComments(steps.steps, comments)
+        return Self.addingComments(to: steps.steps, comments: comments)
     }
 
     /// Translates a `location` block into routing steps.
-    private func steps(of location: NginxLocation, in outer: NginxScope) -> [RoutingStep] {
+    private func steps(of location: NginxLocation, in enclosingScope: NginxScope) -> [RoutingTreeNode] {
         let block = location.directive.block ?? []
-        var scope = outer.entering(block)
+        var scope = enclosingScope.entering(block)
         scope.captureGroups = nil
         if location.kind == .regex {
-            let pattern = Pattern(kind: .regexSearch, text: location.pathPattern, ignoresCase: location.ignoresCase)
+            let pattern = StringMatchPattern(
+                kind: .regexSearch,
+                text: location.pathPattern,
+                ignoresCase: location.ignoresCase
+            )
             scope.captureGroups = .path(pattern.regex)
-            reportResetCaptures(in: block, scope: scope)
-            scope.defineVariables(groupsOf: (location.ignoresCase ? "(?i)" : "") + location.pathPattern, in: "${path}")
+            reportOverwrittenCaptures(in: block, scope: scope)
+            scope.defineVariables(
+                forNamedGroupsIn: (location.ignoresCase ? "(?i)" : "") + location.pathPattern,
+                matchedAgainst: "${path}"
+            )
         }
         let comments = reportUnsupportedDirectives(block)
-        var steps = trailingSlashRedirects(NginxLocation.sortedByPrecedence(block), in: scope)
-        for inner in NginxLocation.sortedByPrecedence(block) {
-            steps.append(.group(inner.condition, self.steps(of: inner, in: scope)))
+        reportPrecedenceDifferences(in: block)
+        let nested = NginxLocation.sortedByPrecedence(block)
+        var steps = trailingSlashRedirects(nested, in: scope) + stepsSeparatingPrefixPairs(nested, in: scope)
+        for inner in nested {
+            steps.append(.group(inner.pathCondition, self.steps(of: inner, in: scope)))
         }
         if location.isInternal {
             return steps + [notFoundStep(in: scope)]
         }
-        let rewriting = rewritePhase(block, in: &scope, location: location)
+        let rewriting = rewritePhaseSteps(block, in: &scope, location: location)
         steps += rewriting.steps
         if !rewriting.isOver { steps += contentSteps(of: block, in: scope, location: location) }
-        return Self.addingComments(steps, comments)
+        return Self.addingComments(to: steps, comments: comments)
     }
 
-    /// Steps for a directory path without its trailing slash, which an Apus prefix route also matches.
+    /// Returns exact routes for each /path that has both the prefix locations /path and /path/.
     ///
-    /// In nginx, the location /path/ does not match /path.
-    private func steps(withoutSlashOf location: NginxLocation, in scope: NginxScope) -> [RoutingStep] {
-        let path = MatchBuilder.withoutTrailingSlash(location.pathPattern)
-        guard location.isPrefix, path != location.pathPattern, location.servesFiles, !location.isInternal,
+    /// The Apus prefix route for /path/ would otherwise match /path too.
+    private func stepsSeparatingPrefixPairs(_ locations: [NginxLocation], in scope: NginxScope) -> [RoutingTreeNode] {
+        var groups: [RoutingTreeNode] = []
+        for location in locations where location.isPrefix {
+            guard locations.contains(where: { $0.isPrefix && $0.pathPattern == location.pathPattern + "/" }) else {
+                continue
+            }
+            let path = ConditionExpression.condition(.path, [.exact(location.pathPattern)])
+            // An exact or regex location may take precedence for this path.
+            let winner = locations.first { $0.matchesPath(location.pathPattern) } ?? location
+            let condition: ConditionExpression = winner.kind == .regex ? .all([path, winner.pathCondition]) : path
+            groups.append(.group(condition, self.steps(of: winner, in: scope)))
+        }
+        return groups
+    }
+
+    /// Returns the routing steps for a request for /path when the nginx location is /path/.
+    ///
+    /// The location does not match that request, but the equivalent Apus prefix route would.
+    private func stepsForPathMissingTrailingSlash(of location: NginxLocation, in scope: NginxScope) -> [RoutingTreeNode]
+    {
+        let path = RouteMatchBuilder.withoutTrailingSlash(location.pathPattern)
+        guard location.isPrefix, path != location.pathPattern, location.servesOnlyStaticFiles, !location.isInternal,
             let own = NginxDocumentRoot(scope.entering(location.directive.block ?? []), path: self.resolvePath)
         else { return [] }
         let condition = ConditionExpression.condition(.path, [.exact(path)])
@@ -81,29 +103,29 @@ extension NginxImporter {
             return own.aliasedPrefix == nil ? [] : [.group(condition, [notFoundStep(in: scope)])]
         }
         let others = NginxDocumentRoot(scope.entering(other.directive.block ?? []), path: self.resolvePath)
-        if other.kind == .exact || own.aliasedPrefix == nil && other.servesFiles && others?.path == own.path {
+        if other.kind == .exact || own.aliasedPrefix == nil && other.servesOnlyStaticFiles && others?.path == own.path {
             return []
         }
         return [.group(condition, steps(of: other, in: scope))]
     }
 
     /// A step that responds with 404.
-    func notFoundStep(in scope: NginxScope) -> RoutingStep {
-        var route = ImportedRoute.status(404)
-        route.settings = responseHeaders(in: scope, status: 404)
-        route.settings["error_pages"] = errorPages(in: scope)["error_pages"]
+    func notFoundStep(in scope: NginxScope) -> RoutingTreeNode {
+        var route = ImportedRoute.responding(withStatus: 404)
+        route.settings = responseHeaderSettings(in: scope, status: 404)
+        route.settings["error_pages"] = errorPageSettings(in: scope)["error_pages"]
         return .route(.constant(true), route)
     }
 
-    /// Redirects /path to /path/ if that location proxies, as nginx does.
-    private func trailingSlashRedirects(_ locations: [NginxLocation], in scope: NginxScope) -> [RoutingStep] {
+    /// Returns routing steps that redirect /path to /path/ for each proxying location /path/, as nginx does.
+    private func trailingSlashRedirects(_ locations: [NginxLocation], in scope: NginxScope) -> [RoutingTreeNode] {
         let exact = Set(locations.filter { $0.kind == .exact || $0.isPrefix }.map(\.pathPattern))
         // The redirect gets the response headers of the target location.
         var groups: [(fields: Settings, paths: [String])] = []
         for location in locations where location.isPrefix && location.isProxied {
             let path = String(location.pathPattern.dropLast())
             guard !path.isEmpty, location.pathPattern.hasSuffix("/"), !exact.contains(path) else { continue }
-            let fields = responseHeaders(in: scope.entering(location.directive.block ?? []), status: 301)
+            let fields = responseHeaderSettings(in: scope.entering(location.directive.block ?? []), status: 301)
             if let index = groups.firstIndex(where: { $0.fields == fields }) {
                 groups[index].paths.append(path)
             } else {
@@ -111,24 +133,26 @@ extension NginxImporter {
             }
         }
         return groups.map { fields, paths in
-            var route = ImportedRoute(target: Settings())
-            route.target["redirect.path"] = paths.count == 1 ? .text(paths[0] + "/") : "${path}/"
+            var route = ImportedRoute(actionSettings: Settings())
+            route.actionSettings["redirect.path"] = paths.count == 1 ? .text(paths[0] + "/") : "${path}/"
             route.settings = fields
-            let expression = Pattern.regex(of: paths.sorted().map { .exact($0) })
-            let pattern = paths.count == 1 ? Pattern.exact(paths[0]) : Pattern(kind: .whole, text: expression)
+            let expression = StringMatchPattern.regex(matchingAnyOf: paths.sorted().map { .exact($0) })
+            let pattern =
+                paths.count == 1
+                ? StringMatchPattern.exact(paths[0]) : StringMatchPattern(kind: .whole, text: expression)
             return .route(.condition(.path, [pattern]), route)
         }
     }
 
     /// Attaches comments to the first route in the steps, to be written above it in the generated file.
-    static func addingComments(_ steps: [RoutingStep], _ comments: [String]) -> [RoutingStep] {
+    static func addingComments(to steps: [RoutingTreeNode], comments: [String]) -> [RoutingTreeNode] {
         guard let first = steps.first, !comments.isEmpty else { return steps }
         switch first {
         case .route(let when, var route):
             route.comments = comments + route.comments
             return [.route(when, route)] + steps.dropFirst()
         case .group(let when, let inner):
-            return [.group(when, addingComments(inner, comments))] + steps.dropFirst()
+            return [.group(when, addingComments(to: inner, comments: comments))] + steps.dropFirst()
         }
     }
 
@@ -137,25 +161,28 @@ extension NginxImporter {
     /// Translates nginx's rewrite phase (`return`, `rewrite`, `set` and `if`) into routing steps.
     ///
     /// Also returns whether those steps handle every request.
-    func rewritePhase(
+    func rewritePhaseSteps(
         _ block: [NginxDirective],
         in scope: inout NginxScope,
         location: NginxLocation?
-    ) -> (steps: [RoutingStep], isOver: Bool) {
-        // nginx skips these directives for methods that the block's `limit_except` does not list.
+    ) -> (steps: [RoutingTreeNode], isOver: Bool) {
+        // nginx skips rewrite-phase directives for methods that the block's `limit_except` does not list.
         if let limit = block.last(where: { $0.name == "limit_except" }) {
-            let named = rewritePhase(block.filter { $0.name != "limit_except" }, in: &scope, location: location)
+            let named = rewritePhaseSteps(block.filter { $0.name != "limit_except" }, in: &scope, location: location)
             return ([.group(limit.methodCondition, named.steps)], false)
         }
-        var steps: [RoutingStep] = []
+        var steps: [RoutingTreeNode] = []
         for (index, directive) in block.enumerated() {
             switch directive.name {
-            case "set": scope.set(directive)
-            case "return": return (steps + [.route(.constant(true), returnRoute(directive, in: scope, location))], true)
+            case "set": scope.applySetDirective(directive)
+            case "return":
+                return (
+                    steps + [.route(.constant(true), routeForReturnDirective(directive, in: scope, location))], true
+                )
             case "rewrite": steps += rewriteSteps(directive, in: scope, location: location)
             case "if":
                 let rest = block[(index + 1)...].filter { ["rewrite", "return", "break"].contains($0.name) }
-                steps += ifBlockSteps(directive, before: rest, in: &scope, location: location)
+                steps += ifBlockSteps(directive, followedBy: rest, in: &scope, location: location)
             case "break": return (steps, false)
             default: break
             }
@@ -164,7 +191,7 @@ extension NginxImporter {
     }
 
     /// The route for a `return` directive.
-    private func returnRoute(_ directive: NginxDirective, in scope: NginxScope, _ location: NginxLocation?)
+    private func routeForReturnDirective(_ directive: NginxDirective, in scope: NginxScope, _ location: NginxLocation?)
         -> ImportedRoute
     {
         var words = directive.arguments
@@ -174,38 +201,42 @@ extension NginxImporter {
         var route: ImportedRoute?
         switch status ?? 302 {
         case 301, 302, 303, 307, 308:
-            route = NginxTemplate(scope: scope).redirect(to: text ?? "/", status: status ?? 302, keepsQuery: false)
+            route = NginxVariableTranslator(scope: scope).redirect(
+                to: text ?? "/",
+                status: status ?? 302,
+                keepsQuery: false
+            )
         case 444:
-            route = .status(
-                403,
+            route = .responding(
+                withStatus: 403,
                 comments: [
-                    remarks.add(.changed, directive.text, at: directive.position, "Apus responds with 403 instead")
+                    diagnostics.add(.changed, directive.text, at: directive.position, "Apus responds with 403 instead")
                 ]
             )
         case let status:
-            route = .status(max(status, 200))
-            let body = text.map { NginxTemplate(scope: scope).template($0) }
+            route = .responding(withStatus: max(status, 200))
+            let body = text.map { NginxVariableTranslator(scope: scope).translateVariables(in: $0) }
             if body == .some(nil) {
                 route = nil
             } else if let body = body ?? nil, !body.isEmpty {
-                route?.target["respond.body"] = .text(body)
-                route?.target["respond.headers.content-type"] = contentType(in: scope, location)
+                route?.actionSettings["respond.body"] = .text(body)
+                route?.actionSettings["respond.headers.content-type"] = contentType(in: scope, location)
             } else if 200..<300 ~= status, status != 204 {
-                route?.target["respond.headers.content-type"] = contentType(in: scope, location)
+                route?.actionSettings["respond.headers.content-type"] = contentType(in: scope, location)
             }
         }
         guard var route else {
             let advice = "unsupported variable"
-            return .notImplemented(remarks.add(.returns501, directive.text, at: directive.position, advice))
+            return .notImplemented(diagnostics.add(.returns501, directive.text, at: directive.position, advice))
         }
-        route.settings = responseHeaders(in: scope, status: status ?? 302)
-        if case .path(let expression)? = scope.captureGroups { route.captures.captureRegex = expression }
-        if route.deniesRequests, route.target["respond.body"] == nil {
-            route.settings["error_pages"] = errorPages(in: scope)["error_pages"]
+        route.settings = responseHeaderSettings(in: scope, status: status ?? 302)
+        if case .path(let expression)? = scope.captureGroups { route.pathCaptures.captureRegex = expression }
+        if route.deniesRequests, route.actionSettings["respond.body"] == nil {
+            route.settings["error_pages"] = errorPageSettings(in: scope)["error_pages"]
         }
-        // A response has only one Content-Type.
+        // Drop any added Content-Type to avoid a duplicate: every local response except a 204 already has one.
         for name in route.settings["response_headers.add"]?.settings.entries.map(\.key) ?? []
-        where name.lowercased() == "content-type" {
+        where name.lowercased() == "content-type" && status != 204 {
             route.settings[["response_headers", "add", name]] = nil
         }
         route.origin = directive.origin

@@ -4,7 +4,7 @@ import ApusConfiguration
 
 extension NginxImporter {
     /// Imports the servers of an nginx `stream` block as TCP and UDP listeners.
-    func readStreams(_ block: [NginxDirective]) {
+    func readStreamBlock(_ block: [NginxDirective]) {
         importedConfig.comments += reportUnsupportedDirectives(block)
         var scope = NginxScope(enclosingBlocks: [block], generatedMaps: generatedMaps)
         scope.defineVariables(block)
@@ -13,13 +13,13 @@ extension NginxImporter {
         for server in block where server.name == "server" {
             let comments = reportUnsupportedDirectives(server.block ?? [])
             let inner = scope.entering(server.block ?? [])
-            for listen in Self.listenDirectives(server) { readStream(listen, in: inner, comments) }
+            for listen in Self.listenDirectives(server) { readStreamServer(listen, in: inner, comments) }
         }
         self.poolNamesByUpstream = upstreams
     }
 
-    private func readStream(_ listen: NginxListen, in scope: NginxScope, _ comments: [String]) {
-        let kind = listen.isUDP ? ImportedConfig.Kind.udp : .tcp
+    private func readStreamServer(_ listen: NginxListen, in scope: NginxScope, _ comments: [String]) {
+        let kind = listen.isUDP ? ImportedConfig.ListenerProtocol.udp : .tcp
         let name = listen.port.map { "\(kind.rawValue)-\($0)" } ?? "unix"
         var listener = ImportedConfig.Listener(
             name: NameSanitizer.uniqueName(name, taken: importedConfig.listeners.map(\.name)),
@@ -29,16 +29,19 @@ extension NginxImporter {
         )
         listener.acceptsIPv4 = listen.acceptsIPv4
         listener.settings["timeouts.idle"] = scope.lastDirective("proxy_timeout").flatMap {
-            ValueConversion.seconds.convert($0.arguments)
+            DirectiveValueConverter.nginxDuration.convert($0.arguments)
         }
         if kind == .udp, let responses = scope.lastDirective("proxy_responses") {
             listener.settings["sessions.responses"] = .text(responses.firstArgument)
         }
-        listener.settings["client_limit"] = clientLimit(in: scope, of: kind == .udp ? "sessions" : "connections")
+        listener.settings["client_limit"] = clientLimitSetting(
+            in: scope,
+            limitUnit: kind == .udp ? "sessions" : "connections"
+        )
         if listen.usesTLS { listener.settings["tls.certificates"] = .list(certificates(in: scope)) }
         if listen.usesProxyProtocol {
             let networks = scope.allDirectives("set_real_ip_from").map {
-                Setting.text(CIDRNotation.normalized($0.firstArgument))
+                Setting.text(CIDRNotation.clearingHostBits($0.firstArgument))
             }
             listener.settings["accept_proxy"] = .list(
                 networks.isEmpty ? ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16"] : networks
@@ -46,30 +49,35 @@ extension NginxImporter {
         }
         var steps = denySteps(in: scope)
         for directive in scope.enclosingBlocks.last ?? [] where directive.name == "proxy_pass" {
-            steps += scope.possibleValues(directive.firstArgument).map { possible in
-                var target = NginxTarget("tcp://" + possible.text, isGRPC: false)
+            steps += scope.possibleExpansions(of: directive.firstArgument).map { possible in
+                var target = NginxProxyPassTarget("tcp://" + possible.text, isGRPC: false)
                 target?.usesTLS = scope.isOn("proxy_ssl")
-                guard let target, let pool = pool(for: target, in: scope) else {
-                    remarks.add(
+                guard !possible.when.hasUnknownCondition, let target,
+                    let pool = findOrCreatePool(for: target, in: scope)
+                else {
+                    diagnostics.add(
                         .notImported,
                         directive.text,
                         at: directive.position,
-                        "list the backends in pools and add a route for each pool"
+                        "unsupported target: list the backends in pools and add a route for each pool"
                     )
-                    return .route(.constant(false), .status(403))
+                    return .route(.constant(false), .responding(withStatus: 403))
                 }
-                // These settings apply only to HTTP.
+                // Remove the HTTP-only settings from a pool that serves TCP or UDP traffic.
                 for key in ["request_buffering", "abort_on_close"] {
                     importedConfig.pools[importedConfig.findOrAddPool(named: pool)].settings[key] = nil
                 }
                 if scope.isOn("proxy_protocol"), kind == .tcp {
                     importedConfig.pools[importedConfig.findOrAddPool(named: pool)].settings["send_proxy"] = "v1"
                 }
-                return .route(possible.when, .pool(pool))
+                return .route(possible.when, .proxying(toPool: pool))
             }
         }
-        let info = ConditionExpression.ListenerInfo(isSecure: listen.usesTLS, port: listen.port)
-        listener.routes = RouteAssembler(listenerInfo: info, listenerProtocol: kind, remarks: remarks).routes(of: steps)
+        let info = ConditionExpression.ListenerInfo(usesTLS: listen.usesTLS, port: listen.port)
+        listener.routes = RoutingTreeFlattener(listenerInfo: info, listenerProtocol: kind, diagnostics: diagnostics)
+            .routes(
+                of: steps
+            )
         importedConfig.listeners.append(listener)
     }
 }

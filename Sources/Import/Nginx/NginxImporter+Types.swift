@@ -4,30 +4,32 @@ import ApusConfiguration
 
 extension NginxImporter {
     /// Translates `types` and `default_type` into types by extension, plus response rules for other files.
-    func mediaTypes(in scope: NginxScope) -> (byEnding: Settings, rules: [Setting]) {
-        var byEnding = Settings()
+    func mediaTypes(in scope: NginxScope) -> (typesByExtension: Settings, rules: [Setting]) {
+        var typesByExtension = Settings()
         let tables = scope.allDirectives("types")
         for entry in tables.flatMap({ $0.block ?? [] }) {
-            for ending in entry.arguments { byEnding[[ending]] = .text(entry.name) }
+            for ending in entry.arguments { typesByExtension[[ending]] = .text(entry.name) }
         }
         let standard = "application/octet-stream"
         let otherwise = scope.lastDirective("default_type")?.firstArgument
         // A `types` block replaces the standard types, unless mime.types is also included.
         guard !tables.isEmpty, tables.allSatisfy({ $0.block != nil }) else {
-            guard let otherwise, otherwise != standard else { return (byEnding, []) }
-            return (byEnding, [["replace": ["content-type": ["regex": .text(standard), "with": .text(otherwise)]]]])
+            guard let otherwise, otherwise != standard else { return (typesByExtension, []) }
+            return (
+                typesByExtension, [["replace": ["content-type": ["regex": .text(standard), "with": .text(otherwise)]]]]
+            )
         }
         var rule = Settings()
         rule["match.status"] = [200, 206]
-        let known = byEnding.entries.compactMap(\.value.text).reduce(into: [String]()) {
+        let known = typesByExtension.entries.compactMap(\.value.text).reduce(into: [String]()) {
             if !$0.contains($1) { $0.append($1) }
         }
         if !known.isEmpty {
-            let expression = Pattern.regex(of: known.map { .exact($0) })
-            rule["match.headers.content-type.regex"] = .text(Pattern.negatedRegex(of: expression))
+            let expression = StringMatchPattern.regex(matchingAnyOf: known.map { .exact($0) })
+            rule["match.headers.content-type.regex"] = .text(StringMatchPattern.negatedRegex(of: expression))
         }
         rule["headers.set.content-type"] = .text(otherwise ?? "text/plain")
-        return (byEnding, [.mapping(rule)])
+        return (typesByExtension, [.mapping(rule)])
     }
 
     /// The text types in nginx's mime.types.
@@ -42,7 +44,7 @@ extension NginxImporter {
             !location.pathPattern[dot...].contains("/")
         else { return nil }
         let ending = location.pathPattern[dot...].dropFirst().lowercased()
-        if let type = mediaTypes(in: scope).byEnding[[ending]]?.text { return type }
+        if let type = mediaTypes(in: scope).typesByExtension[[ending]]?.text { return type }
         let hasUsual = scope.allDirectives("types").contains { $0.block == nil }
         return hasUsual || ending == "html" ? Self.standardTextMIMETypes[ending] : nil
     }
@@ -59,7 +61,7 @@ extension NginxImporter {
             let isRegex = name.hasPrefix("~")
             return (
                 pattern: isRegex
-                    ? Pattern(
+                    ? StringMatchPattern(
                         kind: .regexSearch,
                         text: String(name.drop { "~*".contains($0) }),
                         ignoresCase: name.hasPrefix("~*")
@@ -74,10 +76,13 @@ extension NginxImporter {
             rules.append(["match": ["headers": ["content-type": ["regex": .text(expression)]]], "expires": value])
             return true
         }
-        // In Apus the last matching rule wins. In a map the first match wins, with exact keys first.
+        // The last matching response rule wins in Apus, whereas an nginx map uses the first match, trying exact keys
+        // first.
         if let otherwise = entries.last(where: { $0.name == "default" }) {
-            let others = Pattern.regex(of: patterns.map(\.pattern))
-            guard add(patterns.isEmpty ? ".*" : Pattern.negatedRegex(of: others), otherwise) else { return nil }
+            let others = StringMatchPattern.regex(matchingAnyOf: patterns.map(\.pattern))
+            guard add(patterns.isEmpty ? ".*" : StringMatchPattern.negatedRegex(of: others), otherwise) else {
+                return nil
+            }
         }
         let ordered = patterns.filter { $0.pattern.kind == .exact } + patterns.filter { $0.pattern.kind != .exact }
         for entry in ordered.reversed() {

@@ -3,18 +3,18 @@ import ApusConfiguration
 /// Imports nginx configuration files.
 final class NginxImporter {
     let environment: any ConfigurationEnvironment
-    let remarks: RemarkCollector
+    let diagnostics: ImportDiagnosticCollector
     /// The configuration imported so far.
     var importedConfig = ImportedConfig()
     /// Pool names by upstream name.
     var poolNamesByUpstream: [String: String] = [:]
-    /// Maps generated for templates and conditions.
-    let generatedMaps = GeneratedMaps()
+    /// The Apus `maps` entries that are generated for nginx variables and conditions.
+    let generatedMaps = GeneratedVariableMaps()
     /// Pool names, keyed by the host and protocol of a `proxy_pass` or `grpc_pass` target.
     var poolNamesByTarget: [String: String] = [:]
     /// Identifies the files given on the command line, so that an `include` does not import them again.
-    private var inputFiles: Set<String> = []
-    /// The depth of the internal redirects that are being followed.
+    private var inputFileIdentities: Set<String> = []
+    /// The number of nested nginx internal redirects that the importer is currently following.
     var internalRedirectDepth = 0
     /// The longest chain of internal redirects to follow before assuming a loop.
     ///
@@ -23,17 +23,17 @@ final class NginxImporter {
     /// The number of files included so far.
     private var includedFileCount = 0
     /// The base directory for relative paths.
-    var directory = ""
+    var baseDirectory = ""
 
-    init(environment: any ConfigurationEnvironment, remarks: RemarkCollector) {
+    init(environment: any ConfigurationEnvironment, diagnostics: ImportDiagnosticCollector) {
         self.environment = environment
-        self.remarks = remarks
+        self.diagnostics = diagnostics
     }
 
     func importConfig(of files: [SourceFile]) throws(Importer.Failure) -> ImportedConfig {
         var main: [NginxDirective] = []
-        directory = Self.directory(of: files.first?.name ?? "")
-        for file in files { inputFiles.insert(environment.identity(of: file.name)) }
+        baseDirectory = Self.baseDirectory(of: files.first?.name ?? "")
+        for file in files { inputFileIdentities.insert(environment.canonicalPath(of: file.name)) }
         for file in files {
             main += try expandingIncludes(try NginxParser.parseDirectives(of: file.text, file: file.name))
         }
@@ -50,14 +50,19 @@ final class NginxImporter {
         readGlobalSettings(scope)
         for directive in http where directive.name == "upstream" { readUpstream(directive, scope) }
         readServers(http.filter { $0.name == "server" }, scope)
-        let maps = scope.mapsByVariable.map { (NginxMaps.mapName(of: $0.key), $0.value) }
+        let maps = scope.mapsByVariable.map { (NginxMapTranslator.mapName(of: $0.key), $0.value) }
         importedConfig.add(maps: generatedMaps.mapsByName.merging(maps) { first, _ in first })
-        for stream in main where stream.name == "stream" { readStreams(stream.block ?? []) }
-        readResolver(main)
-        addDifferencesComment(http)
+        for stream in main where stream.name == "stream" { readStreamBlock(stream.block ?? []) }
+        readResolver(in: main)
+        addNginxDifferencesComment(httpBlock: http)
         for mail in main where mail.name == "mail" {
             importedConfig.comments.append(
-                remarks.add(.notImported, "mail", at: mail.position, "add a listener with protocol: tcp for each port")
+                diagnostics.add(
+                    .notImported,
+                    "mail",
+                    at: mail.position,
+                    "Apus has no mail proxy: add a listener with protocol: tcp for each port"
+                )
             )
         }
         return importedConfig
@@ -73,7 +78,7 @@ final class NginxImporter {
         ]
     }
 
-    static func directory(of path: String) -> String {
+    static func baseDirectory(of path: String) -> String {
         path.lastIndex(of: "/").map { String(path[...$0]) } ?? ""
     }
 
@@ -93,28 +98,29 @@ final class NginxImporter {
         return expanded
     }
 
-    /// Standard includes that do not affect proxying.
-    private static let ignoredIncludes: Set = [
+    /// Standard nginx include files that are skipped because they do not affect proxying.
+    private static let ignoredIncludeFileNames: Set = [
         "mime.types", "fastcgi_params", "fastcgi.conf", "uwsgi_params", "scgi_params",
     ]
 
     private func readInclude(_ include: NginxDirective) throws(Importer.Failure) -> [NginxDirective] {
         let name = include.firstArgument.split(separator: "/").last.map(String.init) ?? ""
-        if Self.ignoredIncludes.contains(name) {
-            remarks.add(.unneeded, include.text, at: include.position, "backends set their own content types")
-            // Keep a `types` marker without a block, so that adjacent `types` blocks extend the standard types.
+        if Self.ignoredIncludeFileNames.contains(name) {
+            diagnostics.add(.unneeded, include.text, at: include.position, "backends set their own content types")
+            // Replace `include mime.types` with a `types` directive that has no block. It signals that other `types`
+            // blocks extend the standard MIME types instead of replacing them.
             return name == "mime.types" ? [NginxDirective(name: "types", position: include.position)] : []
         }
         var directives: [NginxDirective] = []
         var isFound = false
         for path in includePaths(of: include.firstArgument) {
-            guard let bytes = try? environment.bytes(of: path) else { continue }
+            guard let bytes = try? environment.readFile(at: path) else { continue }
             isFound = true
-            let identity = environment.identity(of: path)
-            // A snippet may be included many times. Skip only files given on the command line.
-            guard !inputFiles.contains(identity) else { continue }
+            let identity = environment.canonicalPath(of: path)
+            // Skip files given on the command line, which are imported anyway. Any other file may be included many times.
+            guard !inputFileIdentities.contains(identity) else { continue }
             guard includedFileCount < 10_000, !includeStack.contains(identity) else {
-                remarks.add(
+                diagnostics.add(
                     .notImported,
                     include.text,
                     at: include.position,
@@ -131,7 +137,7 @@ final class NginxImporter {
             )
         }
         if !isFound, !include.firstArgument.contains("*") {
-            remarks.add(
+            diagnostics.add(
                 .notImported,
                 include.text,
                 at: include.position,
@@ -144,15 +150,18 @@ final class NginxImporter {
     /// The chain of `include` files being expanded, outermost first.
     private var includeStack: [String] = []
 
-    /// Resolves an include at its written path, or next to the first input file, which may be a copy.
+    /// Returns the files that match the path of an nginx `include`.
+    ///
+    /// If an absolute path matches nothing, the first input file's directory is tried in place of /etc/nginx, because
+    /// the configuration may have been copied from another host.
     private func includePaths(of path: String) -> [String] {
         let isRelative = !path.hasPrefix("/")
-        let wanted = isRelative ? directory + path : path
-        let copy = directory + path.replacing("/etc/nginx/", with: "")
+        let wanted = isRelative ? baseDirectory + path : path
+        let copy = baseDirectory + path.replacing("/etc/nginx/", with: "")
         for position in isRelative ? [wanted] : [wanted, copy] {
             let found = environment.paths(matching: position)
             if !found.isEmpty { return found }
-            if (try? environment.bytes(of: position)) != nil { return [position] }
+            if (try? environment.readFile(at: position)) != nil { return [position] }
         }
         return []
     }
@@ -160,66 +169,94 @@ final class NginxImporter {
     // MARK: Unsupported directives
 
     /// Adds a comment that lists the general differences from nginx.
-    private func addDifferencesComment(_ http: [NginxDirective]) {
+    private func addNginxDifferencesComment(httpBlock: [NginxDirective]) {
         let routes = importedConfig.listeners.filter { $0.kind == .http }.flatMap(\.routes)
         var all: [String] = []
-        if routes.contains(where: \.isProxied) { all.append("headers with underscores are forwarded") }
-        if routes.contains(where: { $0.target["respond.headers.content-type"] != nil }) {
-            all.append("return sends the same Content-Type regardless of the path's extension")
+        if routes.contains(where: \.isProxied) { all.append("Apus forwards headers with underscores") }
+        if routes.contains(where: { $0.actionSettings["respond.headers.content-type"] != nil }) {
+            all.append("the 'return' directive sends the same Content-Type regardless of the path's extension")
         }
-        if http.flatMap({ [$0] + $0.descendants }).contains(where: {
+        if httpBlock.flatMap({ [$0] + $0.descendants }).contains(where: {
             $0.name == "expires" && $0.firstArgument.hasPrefix("-")
         }) {
-            all.append("a negative expires gives a date in 1970")
+            all.append("a negative 'expires' value sets the Expires header to a date in 1970")
         }
-        if http.flatMap({ [$0] + $0.descendants }).contains(where: { $0.name == "expires" }),
-            routes.contains(where: { !$0.isProxied && $0.target["files"] == nil && !$0.deniesRequests })
+        if httpBlock.flatMap({ [$0] + $0.descendants }).contains(where: { $0.name == "expires" }),
+            routes.contains(where: { !$0.isProxied && $0.actionSettings["files"] == nil && !$0.deniesRequests })
         {
             all.append("on redirects and fixed responses, expires sets Cache-Control but not Expires")
         }
-        if routes.contains(where: { $0.target["files"] != nil }) {
+        if routes.contains(where: { $0.actionSettings["files"] != nil }) {
             all += [
                 "directories without an index page are treated as not found instead of 403",
                 "a path that ends in / gets its index page even if try_files has no $uri/",
-                "directory redirects are relative",
-                "files use current media types, such as text/javascript",
-                "range responses have Accept-Ranges", "a 412 has Last-Modified",
+                "directory redirects have a relative Location",
+                "static files use current media types, such as text/javascript",
+                "range responses have Accept-Ranges", "412 responses include Last-Modified",
                 "methods other than GET and HEAD get 405 for missing files, too",
             ]
-            if !http.flatMap(\.descendants).contains(where: { $0.name == "if_modified_since" }) {
-                all.append("an If-Modified-Since later than the file's date gets 304")
+            if !httpBlock.flatMap(\.descendants).contains(where: { $0.name == "if_modified_since" }) {
+                all.append("a request whose If-Modified-Since is later than the file's date gets 304")
             }
         }
-        if routes.contains(where: { $0.target["files"] != nil && $0.target.entries.count > 1 }) {
+        if routes.contains(where: { $0.actionSettings["files"] != nil && $0.actionSettings.entries.count > 1 }) {
             all.append("a POST to an existing file goes to the fallback instead of getting 405")
         }
-        if http.flatMap(\.descendants).contains(where: {
-            $0.name == "if" && NginxCondition.conditionTokens(of: $0)?.count == 1
+        if httpBlock.flatMap(\.descendants).contains(where: {
+            $0.name == "if" && NginxConditionTranslator.conditionTokens(of: $0)?.count == 1
         }) {
-            all.append("if treats a header, cookie or argument as true even if it is empty or 0")
+            all.append("an 'if' condition treats a header, cookie or argument as true even if it is empty or 0")
         }
-        let locations = http.flatMap(\.descendants).filter { $0.name == "location" }.map { NginxLocation($0) }
+        let locations = httpBlock.flatMap(\.descendants).filter { $0.name == "location" }.map { NginxLocation($0) }
         if let prefix = locations.first(where: { $0.isPrefix && !$0.pathPattern.hasSuffix("/") })?.pathPattern {
             all.append("path_prefix: \(prefix) does not match \(prefix)x")
         }
         let directories = locations.filter { $0.isPrefix && $0.pathPattern.count > 1 && $0.pathPattern.hasSuffix("/") }
-        let rewritten = http.flatMap(\.descendants).lazy.filter { $0.name == "rewrite" && $0.arguments.count > 1 }
-            .compactMap { SimplifiedRewrite($0.firstArgument, $0.arguments[1]).replacedPrefix?.withTrailingSlash }
-        if let prefix = directories.first(where: { !$0.isProxied && !$0.servesFiles })?.pathPattern ?? rewritten.first {
+        let rewritten = httpBlock.flatMap(\.descendants).lazy.filter { $0.name == "rewrite" && $0.arguments.count > 1 }
+            .compactMap { SimplifiedPathRewrite($0.firstArgument, $0.arguments[1]).replacedPrefix?.withTrailingSlash }
+        if let prefix = directories.first(where: { !$0.isProxied && !$0.servesOnlyStaticFiles })?.pathPattern
+            ?? rewritten.first
+        {
             all.append("a route for \(prefix) may also match \(prefix.dropLast())")
         }
-        if routes.contains(where: { $0.target["respond.headers.location"]?.text?.hasPrefix("/") ?? false }) {
-            all.append("a redirect to a path with a query is relative")
+        if routes.contains(where: { $0.actionSettings["respond.headers.location"]?.text?.hasPrefix("/") ?? false }) {
+            all.append("the Location of a redirect to a path with a query is relative")
         }
-        let pages = http.flatMap { [$0] + $0.descendants }.filter { $0.name == "error_page" }.compactMap(
+        let pages = httpBlock.flatMap { [$0] + $0.descendants }.filter { $0.name == "error_page" }.compactMap(
             \.arguments.last
         )
         if let page = locations.first(where: {
-            $0.kind == .exact && pages.contains($0.pathPattern) && $0.servesFiles && !$0.isInternal
+            $0.kind == .exact && pages.contains($0.pathPattern) && $0.servesOnlyStaticFiles && !$0.isInternal
         }) {
-            all.append("the error page \(page.pathPattern) has no route of its own")
+            all.append("the error page \(page.pathPattern) is routed like any other path when requested directly")
         }
+        all += behaviorDifferences(in: httpBlock.flatMap { [$0] + $0.descendants })
         if !all.isEmpty { importedConfig.comments.append("Differences from nginx: \(all.joined(separator: "; ")).") }
+    }
+
+    /// Describes how Apus differs from nginx for the directives and variables that the configuration uses.
+    private func behaviorDifferences(in directives: [NginxDirective]) -> [String] {
+        let rewrites = directives.filter { $0.name == "rewrite" && $0.arguments.count > 1 }
+        var all = Array(
+            rewrites.compactMap { SimplifiedPathRewrite($0.firstArgument, $0.arguments[1]).unanchoredRegexWarning }
+                .prefix(1)
+        )
+        let namedValue = #/\$\{?(arg|cookie)_/#
+        if directives.contains(where: { $0.text.contains("$") && $0.text.contains(namedValue) }) {
+            all.append("argument and cookie names are case-sensitive, and cookie values lose their quotes")
+        }
+        if directives.contains(where: {
+            $0.name == "if" && ["=", "!="].contains(NginxConditionTranslator.conditionTokens(of: $0)?.last)
+        }) {
+            all.append("only a missing header, cookie or argument equals \"\", not an empty one")
+        }
+        if directives.contains(where: { $0.name == "auth_request" }) {
+            all.append(
+                "the auth service gets the client's Host header, and clients see rejections that nginx turned into 500"
+            )
+        }
+        if directives.contains(where: { $0.name == "proxy_pass" }) { all.append("X-Accel-Redirect is not followed") }
+        return all
     }
 
     /// Reports the block's directives that are not imported exactly, ignoring nested blocks.
@@ -227,21 +264,22 @@ final class NginxImporter {
     /// Returns comments for the output.
     func reportUnsupportedDirectives(
         _ block: [NginxDirective],
-        in table: (String) -> DirectiveRule? = NginxDirectiveTable.rule
+        ruleForDirective: (String) -> DirectiveImportRule? = NginxDirectiveTable.rule
     )
         -> [String]
     {
-        remarks.add(
-            block.compactMap { directive in
-                let remark = DirectiveRule.remark(
-                    table(directive.name),
-                    directive.text,
-                    directive.arguments,
+        diagnostics.recordAndMakeYAMLComments(
+            for: block.compactMap { directive in
+                let diagnostic = DirectiveImportRule.diagnostic(
+                    for: ruleForDirective(directive.name),
+                    directive: directive.text,
+                    arguments: directive.arguments,
                     at: directive.position
                 )
-                // A disabled feature is also off in Apus, so it needs no remark unless its rule defines one.
-                if case .byArguments? = table(directive.name) { return remark }
-                return directive.arguments == ["off"] && remark?.kind != .unneeded ? nil : remark
+                // Do not warn about an unsupported directive that is set to `off`, since the feature is off in Apus
+                // too. A `byArguments` rule has already taken `off` into account, so keep its diagnostic.
+                if case .byArguments? = ruleForDirective(directive.name) { return diagnostic }
+                return directive.arguments == ["off"] && diagnostic?.severity != .unneeded ? nil : diagnostic
             }
         )
     }

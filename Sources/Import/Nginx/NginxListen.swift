@@ -6,7 +6,7 @@ struct NginxListen {
     var port: Int?
     var usesTLS = false
     var isDefaultServer = false
-    /// Whether connections begin with a PROXY header.
+    /// Whether connections begin with a PROXY protocol header.
     var usesProxyProtocol = false
     var isUDP = false
     /// Whether IPv4 clients can connect.
@@ -37,7 +37,7 @@ struct NginxListen {
             (host, number) = (text, "80")
         }
         let names = ["": "0.0.0.0", "*": "0.0.0.0", "localhost": "127.0.0.1", "[::0]": "[::]"]
-        // Container image templates use environment variables.
+        // The port may be an environment variable, as in the nginx configuration templates of container images.
         let written = number.hasPrefix("$") ? "${env:\(number.filter { !"${}".contains($0) })|8080}" : number
         return ("\(names[host] ?? host):\(written)", Int(number) ?? 8080)
     }

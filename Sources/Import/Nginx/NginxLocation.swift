@@ -3,12 +3,12 @@ import ApusConfiguration
 /// A parsed `location` directive.
 struct NginxLocation {
     /// The match type, in order of precedence.
-    enum Kind: Int {
+    enum MatchType: Int {
         case exact, priorityPrefix, regex, prefix, named
     }
 
     var directive: NginxDirective
-    var kind: Kind
+    var kind: MatchType
     /// The exact path, prefix or regex.
     var pathPattern: String
     var ignoresCase = false
@@ -40,7 +40,7 @@ struct NginxLocation {
     ///
     /// May be empty.
     var literalPrefix: String {
-        let start = isPrefix ? MatchBuilder.withoutTrailingSlash(pathPattern) : ""
+        let start = isPrefix ? RouteMatchBuilder.withoutTrailingSlash(pathPattern) : ""
         return start == "/" ? "" : start
     }
 
@@ -51,21 +51,22 @@ struct NginxLocation {
     var isInternal: Bool { (directive.block ?? []).contains { $0.name == "internal" } }
 
     /// Whether the location only serves static files.
-    var servesFiles: Bool {
-        exposesFiles && !(directive.block ?? []).contains { ["return", "rewrite"].contains($0.name) }
+    var servesOnlyStaticFiles: Bool {
+        servesFilesToClients && !(directive.block ?? []).contains { ["return", "rewrite"].contains($0.name) }
     }
 
-    /// Whether the location's files are public, possibly under another path, rather than executed or denied.
-    var exposesFiles: Bool {
+    /// Whether the nginx location serves its files to clients, possibly under another path, instead of executing or
+    /// denying them.
+    var servesFilesToClients: Bool {
         !(directive.block ?? []).contains { directive in
-            NginxImporter.handlerDirectives.contains(directive.name)
+            NginxImporter.contentHandlerDirectives.contains(directive.name)
                 || ["return", "rewrite", "deny"].contains(directive.name) && !directive.isRedirect
                     && directive.arguments.last != "break"
         }
     }
 
     /// Whether the location can match a path with a trailing slash.
-    var mayEndInSlash: Bool {
+    var mayMatchTrailingSlash: Bool {
         switch kind {
         case .exact: pathPattern.hasSuffix("/")
         case .regex:
@@ -86,15 +87,17 @@ struct NginxLocation {
 
     /// Whether the location's regex matches a path.
     func regexMatches(_ path: String) -> Bool {
-        Pattern(kind: .regexSearch, text: pathPattern, ignoresCase: ignoresCase).matches(path) == true
+        StringMatchPattern(kind: .regexSearch, text: pathPattern, ignoresCase: ignoresCase).matches(path) == true
     }
 
-    var condition: ConditionExpression {
+    var pathCondition: ConditionExpression {
         switch kind {
         case .exact: .condition(.path, [.exact(pathPattern)])
         case .priorityPrefix, .prefix:
-            pathPattern == "/" ? .constant(true) : .condition(.path, [Pattern(kind: .prefix, text: pathPattern)])
-        case .regex: .condition(.path, [Pattern(kind: .regexSearch, text: pathPattern, ignoresCase: ignoresCase)])
+            pathPattern == "/"
+                ? .constant(true) : .condition(.path, [StringMatchPattern(kind: .prefix, text: pathPattern)])
+        case .regex:
+            .condition(.path, [StringMatchPattern(kind: .regexSearch, text: pathPattern, ignoresCase: ignoresCase)])
         case .named: .constant(false)
         }
     }
@@ -103,7 +106,8 @@ struct NginxLocation {
     static func sortedByPrecedence(_ directives: [NginxDirective]) -> [Self] {
         var locations = directives.filter { $0.name == "location" }.map(Self.init).filter { $0.kind != .named }
         let first = locations.filter { $0.kind == .priorityPrefix }.map(\.pathPattern)
-        // A `^~` prefix precedes regexes, and so do longer prefixes under it.
+        // A `^~` location sorts before regex locations. Give the same rank to any longer prefix under it, so that the
+        // longest prefix still wins.
         for index in locations.indices where locations[index].kind == .prefix {
             let text = locations[index].pathPattern
             if first.contains(where: { text.hasPrefix($0) }) { locations[index].kind = .priorityPrefix }

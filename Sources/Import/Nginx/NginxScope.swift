@@ -5,46 +5,51 @@ struct NginxScope {
     /// The enclosing blocks, outermost first.
     private(set) var enclosingBlocks: [[NginxDirective]]
     /// The possible values of user-defined variables.
-    private(set) var variables: [String: [PossibleValue]] = [:]
+    private(set) var possibleValuesByVariable: [String: [ConditionalValue]] = [:]
     /// The Apus maps for `map` and `geo` blocks, by variable name.
     private(set) var mapsByVariable: [String: Settings] = [:]
-    /// The source of `$1` and so on, or nil if there are no captures.
+    /// The regex match that `$1`, `$2` and so on refer to, or nil if there is none.
     var captureGroups: CaptureGroups?
-    /// Maps generated for templates.
-    let generatedMaps: GeneratedMaps
+    /// The Apus `maps` entries that are generated to compute nginx variables.
+    let generatedMaps: GeneratedVariableMaps
     /// The names of generated maps, by the variable that they compute.
-    private var generatedMapNames: [String: String] = [:]
+    private var generatedMapNamesByVariable: [String: String] = [:]
 
-    /// A possible value of a variable.
+    /// A value that an nginx variable may have, with the condition under which it does.
     ///
-    /// The first whose condition is true applies.
-    struct PossibleValue: Hashable {
+    /// The first value whose condition is true applies.
+    struct ConditionalValue: Hashable {
         var text: String
         var when: ConditionExpression
     }
 
     /// The capture groups of the most recent regex match.
     enum CaptureGroups {
-        /// A regex on the path.
+        /// The capture groups come from this regex, which was matched against the request path.
         case path(String)
-        /// An Apus template and the regex that it is matched against.
+        /// The groups come from matching an Apus template (first value) against a regex (second value).
         case text(String, String)
 
         /// The name of a generated map that yields a capture group.
-        func mapName(of number: String, in generatedMaps: GeneratedMaps) -> String {
+        func mapName(of groupNumber: String, in generatedMaps: GeneratedVariableMaps) -> String {
             let (key, expression) =
                 switch self {
-                case .path(let expression): ("${path}", expression)
+                case .path(let expression): ("${path}", "^(?:\(expression))$")
                 case .text(let key, let expression): (key, expression)
                 }
-            return generatedMaps.registerMap(of: key, matching: expression, "${\(number)}", as: "group-\(number)")
+            return generatedMaps.registerMap(
+                key: key,
+                matching: expression,
+                value: "${\(groupNumber)}",
+                preferredName: "group-\(groupNumber)"
+            )
         }
     }
 
-    /// Variables with more possible values than this are not expanded.
-    private static let limit = 64
+    /// The maximum number of possible values that the importer enumerates for one nginx variable.
+    private static let maxPossibleValuesPerVariable = 64
 
-    init(enclosingBlocks: [[NginxDirective]], generatedMaps: GeneratedMaps = GeneratedMaps()) {
+    init(enclosingBlocks: [[NginxDirective]], generatedMaps: GeneratedVariableMaps = GeneratedVariableMaps()) {
         self.enclosingBlocks = enclosingBlocks
         self.generatedMaps = generatedMaps
     }
@@ -74,10 +79,10 @@ struct NginxScope {
         return found
     }
 
-    /// Resolves a named location that only rewrites to a fixed page.
+    /// Returns the fixed path that a named location such as `@app` rewrites to, if that `rewrite` is its only directive.
     ///
-    /// Other input is returned unchanged.
-    func resolveNamedPage(named text: String) -> String {
+    /// Any other argument is returned unchanged.
+    func resolvingNamedLocationToPath(_ text: String) -> String {
         guard text.hasPrefix("@") else { return text }
         let block = enclosingBlocks.joined().last { $0.name == "location" && $0.firstArgument == text }?.block ?? []
         guard block.count == 1, block[0].name == "rewrite", block[0].arguments.count > 1 else { return text }
@@ -94,18 +99,18 @@ struct NginxScope {
         return []
     }
 
-    /// The last directive of a name in the innermost block that has any.
+    /// The effective nginx directive with this name: its last occurrence in the innermost block that has one.
     func lastDirective(_ name: String) -> NginxDirective? { allDirectives(name).last }
 
     /// The `try_files` of the innermost block: inner blocks do not inherit it.
     var tryFilesDirective: NginxDirective? { enclosingBlocks.last?.last { $0.name == "try_files" } }
 
     /// The `limit_except` of the innermost block, which inner blocks do not inherit.
-    var limit: NginxDirective? { enclosingBlocks.last?.last { $0.name == "limit_except" } }
+    var limitExceptDirective: NginxDirective? { enclosingBlocks.last?.last { $0.name == "limit_except" } }
 
     /// Whether an on/off directive is on.
-    func isOn(_ name: String, otherwise: Bool = false) -> Bool {
-        lastDirective(name).map { $0.firstArgument != "off" } ?? otherwise
+    func isOn(_ directiveName: String, default defaultValue: Bool = false) -> Bool {
+        lastDirective(directiveName).map { $0.firstArgument != "off" } ?? defaultValue
     }
 
     // MARK: Variables
@@ -113,66 +118,68 @@ struct NginxScope {
     /// Records a `set` directive.
     ///
     /// `condition` is that of the enclosing `if`.
-    mutating func set(_ directive: NginxDirective, when condition: ConditionExpression = .constant(true)) {
+    mutating func applySetDirective(_ directive: NginxDirective, when condition: ConditionExpression = .constant(true))
+    {
         guard directive.arguments.count == 2 else { return }
         let name = String(directive.firstArgument.drop { $0 == "$" })
-        let new = possibleValues(bindingCaptures(directive.arguments[1])).map {
-            PossibleValue(text: $0.text, when: .all([condition, $0.when]))
+        let new = possibleExpansions(of: replacingCapturesWithVariables(directive.arguments[1])).map {
+            ConditionalValue(text: $0.text, when: .all([condition, $0.when]))
         }
         let all =
             condition == .constant(true)
-            ? new : new + (variables[name] ?? [PossibleValue(text: "", when: .constant(true))])
-        variables[name] = all.count > Self.limit ? nil : all
+            ? new : new + (possibleValuesByVariable[name] ?? [ConditionalValue(text: "", when: .constant(true))])
+        possibleValuesByVariable[name] = all.count > Self.maxPossibleValuesPerVariable ? nil : all
     }
 
-    /// Replaces capture references with generated variables, because later matches overwrite the captures.
-    private mutating func bindingCaptures(_ text: String) -> String {
+    /// Replaces `$1`, `$2` and so on with generated variables that keep their values after a later regex match.
+    private mutating func replacingCapturesWithVariables(_ text: String) -> String {
         guard let captureGroups else { return text }
         let numbers = Set(text.matches(of: #/\$\{?(\d)\}?/#).map { String($0.output.1) })
-        return numbers.sorted().reduce(text) { text, number in
-            let variable = "group_\(generatedMapNames.count)"
-            generatedMapNames[variable] = captureGroups.mapName(of: number, in: generatedMaps)
-            return text.replacing("${\(number)}", with: "${\(variable)}").replacing(
-                "$\(number)",
+        return numbers.sorted().reduce(text) { text, groupNumber in
+            let variable = "group_\(generatedMapNamesByVariable.count)"
+            generatedMapNamesByVariable[variable] = captureGroups.mapName(of: groupNumber, in: generatedMaps)
+            return text.replacing("${\(groupNumber)}", with: "${\(variable)}").replacing(
+                "$\(groupNumber)",
                 with: "${\(variable)}"
             )
         }
     }
 
-    /// Defines a variable for each named group of a regex that is matched against the template `key`.
-    mutating func defineVariables(groupsOf expression: String, in key: String) {
-        for group in RegexCaptureGroups.names(in: expression) {
-            variables[group.name] = nil
-            generatedMapNames[group.name] = generatedMaps.registerMap(
-                of: key,
-                matching: expression,
-                "${\(group.number)}",
-                as: group.name
+    /// Defines a variable for each named group of a regex that is matched against the template `keyTemplate`.
+    mutating func defineVariables(forNamedGroupsIn regex: String, matchedAgainst keyTemplate: String) {
+        for group in RegexCaptureGroups.namedGroups(in: regex) {
+            possibleValuesByVariable[group.name] = nil
+            generatedMapNamesByVariable[group.name] = generatedMaps.registerMap(
+                key: keyTemplate,
+                matching: regex,
+                value: "${\(group.number)}",
+                preferredName: group.name
             )
         }
     }
 
     /// The name of the Apus map that computes a variable, if any.
     func mapName(of variable: String) -> String? {
-        generatedMapNames[variable] ?? (mapsByVariable[variable] == nil ? nil : NginxMaps.mapName(of: variable))
+        generatedMapNamesByVariable[variable]
+            ?? (mapsByVariable[variable] == nil ? nil : NginxMapTranslator.mapName(of: variable))
     }
 
     /// Registers the Apus map for a variable.
-    mutating func add(table: Settings, for variable: String) { mapsByVariable[variable] = table }
+    mutating func addMap(_ mapSettings: Settings, for variable: String) { mapsByVariable[variable] = mapSettings }
 
     /// Adds the variables that a block defines by `map` and `geo`.
     mutating func defineVariables(_ block: [NginxDirective]) {
         defer {
-            mapsByVariable = NginxMaps.translateAll(in: block, self)
-            // Captures are unknown at import time, so such a map is evaluated at run time.
+            mapsByVariable = NginxMapTranslator.translateAll(in: block, self)
+            // Regex captures are unknown at import time, so a map that uses them is evaluated at run time.
             for name in mapsByVariable.keys
-            where variables[name]?.contains(where: { $0.text.contains(#/\$\d/#) }) ?? false {
-                variables[name] = nil
+            where possibleValuesByVariable[name]?.contains(where: { $0.text.contains(#/\$\d/#) }) ?? false {
+                possibleValuesByVariable[name] = nil
             }
         }
         for geo in block where geo.name == "geo" && geo.arguments.count == 1 {
             let networks = (geo.block ?? []).filter { $0.name.contains(".") || $0.name.contains(":") }
-            // The longest prefix wins.
+            // In a `geo` block, the network with the longest prefix wins.
             let ordered = networks.enumerated().sorted { one, other in
                 let (left, right) = (
                     CIDRNotation.prefixLength(one.element.name), CIDRNotation.prefixLength(other.element.name)
@@ -180,32 +187,49 @@ struct NginxScope {
                 return left != right ? left > right : one.offset < other.offset
             }
             let otherwise = (geo.block ?? []).last { $0.name == "default" }?.firstArgument ?? ""
-            variables[String(geo.firstArgument.drop { $0 == "$" })] =
+            possibleValuesByVariable[String(geo.firstArgument.drop { $0 == "$" })] =
                 ordered.map(\.element).map { entry in
-                    let when = ConditionExpression.condition(.client, [.exact(CIDRNotation.normalized(entry.name))])
-                    return PossibleValue(text: entry.firstArgument, when: when)
-                } + [PossibleValue(text: otherwise, when: .constant(true))]
+                    let when = ConditionExpression.condition(
+                        .client,
+                        [.exact(CIDRNotation.clearingHostBits(entry.name))]
+                    )
+                    return ConditionalValue(text: entry.firstArgument, when: when)
+                } + [ConditionalValue(text: otherwise, when: .constant(true))]
         }
         for map in block where map.name == "map" && map.arguments.count == 2 {
             let name = String(map.arguments[1].drop { $0 == "$" })
-            var entries: [(key: Int, possible: PossibleValue)] = []
+            var entries: [(key: Int, possible: ConditionalValue)] = []
             for entry in map.block ?? [] {
                 let value = entry.firstArgument
                 switch entry.name {
                 case "hostnames", "volatile": continue
-                case "default": entries.append((2, PossibleValue(text: value, when: .constant(true))))
+                case "default": entries.append((.max, ConditionalValue(text: value, when: .constant(true))))
                 default:
-                    let isRegex = entry.name.hasPrefix("~")
-                    let when = NginxVariable.condition(map.firstArgument, entry.name, in: self, isMapKey: true)
-                    entries.append((isRegex ? 1 : 0, PossibleValue(text: value, when: when)))
+                    let when = NginxBuiltinVariables.condition(
+                        that: map.firstArgument,
+                        matches: entry.name,
+                        in: self,
+                        isMapKey: true
+                    )
+                    entries.append(
+                        (Self.matchPrecedence(ofMapKey: entry.name), ConditionalValue(text: value, when: when))
+                    )
                 }
             }
-            if !entries.contains(where: { $0.key == 2 }) {
-                entries.append((2, PossibleValue(text: "", when: .constant(true))))
+            if !entries.contains(where: { $0.key == .max }) {
+                entries.append((.max, ConditionalValue(text: "", when: .constant(true))))
             }
             let ordered = entries.enumerated().sorted { ($0.element.key, $0.offset) < ($1.element.key, $1.offset) }
-            variables[name] = ordered.count > Self.limit ? nil : ordered.map(\.element.possible)
+            possibleValuesByVariable[name] =
+                ordered.count > Self.maxPossibleValuesPerVariable ? nil : ordered.map(\.element.possible)
         }
+    }
+
+    /// The lookup order of a `map` key: exact values, the longest host suffix, the longest host prefix, then regexes.
+    private static func matchPrecedence(ofMapKey key: String) -> Int {
+        if key.hasPrefix("~") { return 3_000 }
+        if key.hasPrefix("*.") || key.hasPrefix(".") { return 1_000 - key.count }
+        return key.hasSuffix(".*") ? 2_000 - key.count : 0
     }
 
     /// Expands user-defined variables to all their possible values.
@@ -214,45 +238,52 @@ struct NginxScope {
     ///
     /// `keepsMapVariables`: Also keeps variables that an Apus map computes.
     ///
-    /// `depth`: The recursion depth; variables may be cyclic.
-    func possibleValues(_ text: String, keepsMapVariables: Bool = false, depth: Int = 0) -> [PossibleValue] {
+    /// `recursionDepth`: The recursion depth; variables may be cyclic.
+    func possibleExpansions(of text: String, keepsMapVariables: Bool = false, recursionDepth: Int = 0)
+        -> [ConditionalValue]
+    {
         func shouldExpand(_ name: String) -> Bool {
-            guard let values = variables[name] else { return false }
+            guard let values = possibleValuesByVariable[name] else { return false }
             return !keepsMapVariables || mapName(of: name) == nil || values.count == 1
         }
-        guard let use = NginxVariable.first(in: text, where: shouldExpand), let known = variables[use.name]
+        guard let use = NginxBuiltinVariables.firstVariable(in: text, where: shouldExpand),
+            let known = possibleValuesByVariable[use.name]
         else {
-            return [PossibleValue(text: text, when: .constant(true))]
+            return [ConditionalValue(text: text, when: .constant(true))]
         }
         let before = text[..<use.range.lowerBound]
-        let after = possibleValues(
-            String(text[use.range.upperBound...]),
+        let after = possibleExpansions(
+            of: String(text[use.range.upperBound...]),
             keepsMapVariables: keepsMapVariables,
-            depth: depth
+            recursionDepth: recursionDepth
         )
         // The value of a map may name another map.
         let values =
-            depth > 4
+            recursionDepth > 4
             ? known
             : known.flatMap { value in
                 value.text.contains("$")
-                    ? possibleValues(value.text, keepsMapVariables: keepsMapVariables, depth: depth + 1).map {
-                        PossibleValue(text: $0.text, when: .all([value.when, $0.when]).simplified)
+                    ? possibleExpansions(
+                        of: value.text,
+                        keepsMapVariables: keepsMapVariables,
+                        recursionDepth: recursionDepth + 1
+                    ).map {
+                        ConditionalValue(text: $0.text, when: .all([value.when, $0.when]).simplified)
                     } : [value]
             }
-        guard values.count * after.count <= Self.limit else {
-            return [PossibleValue(text: text, when: .constant(true))]
+        guard values.count * after.count <= Self.maxPossibleValuesPerVariable else {
+            return [ConditionalValue(text: text, when: .constant(true))]
         }
         return values.flatMap { value in
             after.map { rest in
-                PossibleValue(text: "\(before)\(value.text)\(rest.text)", when: .all([value.when, rest.when]))
+                ConditionalValue(text: "\(before)\(value.text)\(rest.text)", when: .all([value.when, rest.when]))
             }
         }
     }
 
     /// The expanded string if it has exactly one possible value; otherwise nil.
-    func singleValue(_ text: String, keepsMapVariables: Bool = false) -> String? {
-        let all = possibleValues(text, keepsMapVariables: keepsMapVariables)
+    func uniqueExpansion(_ text: String, keepsMapVariables: Bool = false) -> String? {
+        let all = possibleExpansions(of: text, keepsMapVariables: keepsMapVariables)
         return all.count == 1 ? all[0].text : nil
     }
 }

@@ -1,13 +1,13 @@
-// Rules for nested Envoy messages.
+// Import rules for the fields of nested Envoy messages.
 
 extension EnvoyFieldTable {
-    /// The table key of the message nested in a field, or nil if its fields are not checked individually.
-    static func nestedMessage(_ field: String, of message: String) -> String? {
-        ["\(message).\(field)", field].first { supportedNestedFields[$0] != nil }
+    /// Returns the `supportedFieldsByParentField` key for the Envoy message nested in a field, or nil if that table has no entry for it.
+    static func nestedMessageKey(forField field: String, inMessageType messageType: String) -> String? {
+        ["\(messageType).\(field)", field].first { supportedFieldsByParentField[$0] != nil }
     }
 
-    /// The supported fields, by parent field or filter name.
-    static let supportedNestedFields: [String: Set<String>] = [
+    /// The supported fields of each nested Envoy message, keyed by the name of the field or filter that contains it.
+    static let supportedFieldsByParentField: [String: Set<String>] = [
         "retry_policy": ["retry_on", "num_retries", "per_try_timeout", "retriable_status_codes"],
         "hash_policy": ["header", "cookie", "query_parameter", "connection_properties"],
         "hash_policy.cookie": ["name"],
@@ -19,6 +19,10 @@ extension EnvoyFieldTable {
         ],
         "access_log": ["name", "typed_config", "config"],
 
+        "typed_extension_protocol_options": [httpProtocolOptionsTypeName],
+        httpProtocolOptionsTypeName: ["explicit_http_config", "common_http_protocol_options"],
+        "explicit_http_config": ["http_protocol_options", "http2_protocol_options"],
+        "http_protocol_options": [], "http2_protocol_options": [],
         "load_assignment": ["cluster_name", "endpoints"],
         "endpoints": ["lb_endpoints", "locality", "priority"],
         "lb_endpoints": ["endpoint", "load_balancing_weight"],
@@ -34,7 +38,7 @@ extension EnvoyFieldTable {
             "max_ejection_percent",
         ],
         "circuit_breakers": ["thresholds"],
-        "thresholds": ["max_requests", "max_pending_requests", "priority"],
+        "thresholds": ["max_requests", "max_pending_requests"],
         "common_lb_config": ["healthy_panic_threshold", "consistent_hashing_lb_config"],
         "consistent_hashing_lb_config": ["hash_balance_factor"],
         "slow_start_config": ["slow_start_window"],
@@ -58,20 +62,31 @@ extension EnvoyFieldTable {
         "jwt_authn": ["providers", "rules", "requirement_map", "filter_state_rules"],
     ]
 
+    private static let httpProtocolOptionsTypeName = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions"
+    private static let backendProtocolRule = DirectiveImportRule.notImported(
+        "backends get HTTP/1.1: set 'protocol' for the pool"
+    )
     private static let tlsContextFields: Set<String> = ["common_tls_context", "sni", "require_client_certificate"]
-    private static let cipherRule = DirectiveRule.changed("Apus uses its default ciphers and curves")
+    private static let cipherRule = DirectiveImportRule.changed("Apus uses its default ciphers and curves")
 
     /// Specific advice for unsupported fields of nested messages.
-    static let unsupportedNestedFieldRules: [String: DirectiveRule] = [
+    static let unsupportedNestedFieldRules: [String: DirectiveImportRule] = [
         "retry_policy.retry_back_off": .changed("Apus retries without backoff"),
         "retry_policy.retry_host_predicate": .changed("retries go to another backend, if there is one"),
         "hash_policy.cookie.ttl": .notImported("no cookie is generated: set 'sticky' for the pool"),
+        "\(httpProtocolOptionsTypeName).auto_config": backendProtocolRule,
+        "\(httpProtocolOptionsTypeName).use_downstream_protocol_config": backendProtocolRule,
+        "thresholds.priority": .ifFirstArgument(
+            isOneOf: ["HIGH"],
+            then: .changed("the first thresholds apply to all requests, whatever their priority"),
+            else: .handled
+        ),
         "access_log.filter": .changed("Apus logs all requests"),
         "lb_endpoints.health_status": .changed("Apus ignores this status: remove the backend or drain it"),
-        "endpoint.health_check_config": .notImported("checks go to the backend's own port: set health_check.port"),
+        "endpoint.health_check_config": .notImported("Apus checks the backend's traffic port: set health_check.port"),
         "outlier_detection.interval": .changed("Apus ejects a backend as soon as it reaches the failure limit"),
         "thresholds.max_connections": .notImported("set max_connections for the pool"),
         "tls_params.cipher_suites": cipherRule, "tls_params.ecdh_curves": cipherRule,
-        "tls_params.tls_maximum_protocol_version": .changed("TLS 1.3 is also enabled"),
+        "tls_params.tls_maximum_protocol_version": .changed("Apus also enables TLS 1.3"),
     ]
 }

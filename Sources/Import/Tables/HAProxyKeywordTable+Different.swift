@@ -5,84 +5,86 @@ extension HAProxyKeywordTable {
     private static let bodyFilterAdvice = "Apus forwards bodies unchanged"
     private static let errorPageAdvice = "clients get the default or backend error pages; set error_pages"
     private static let tcpCheckAdvice = "Apus health checks only open a connection"
-    private static let responseRulesAdvice = "set response_rules for the routes"
+    private static let responseRulesAdvice = "to modify responses, set response_rules for the routes"
     private static let cacheAdvice = "Apus has no cache: put nginx, Varnish or another cache behind Apus"
     private static let dynamicDestinationAdvice = "list the backends in a pool; their names are re-resolved"
 
     private static let keepAliveAdvice = "Apus keeps connections alive between requests"
-    private static let fullLogAdvice = "the access log records these requests like all others"
-    private static let environmentAdvice = "set the variables referenced as ${env:…} in the environment of Apus"
+    private static let unfilteredAccessLogAdvice = "the access log records these requests like all others"
+    private static let environmentVariableAdvice = "set the variables referenced as ${env:…} in the environment of Apus"
     private static let packetMarkingAdvice = "packet marking is not supported"
-    private static let headerSizeAdvice = "headers are limited to 32KiB: set limits.header_size for the listener"
-    private static let headerCaseAdvice = "the case of header names is not adjusted"
+    private static let headerSizeAdvice = "Apus limits headers to 32KiB: set limits.header_size for the listener"
+    private static let headerCaseAdvice = "Apus does not adjust the case of header names"
     static let unixSocketAdvice =
         "only the Apus user can connect to the Unix socket: use a systemd socket unit to allow others"
     static let tlsProfileAdvice =
-        "Mozilla's intermediate profile is used; set tls.ciphers and tls.minimum_version to change it"
+        "Apus uses Mozilla's intermediate TLS profile; set tls.ciphers and tls.minimum_version to change it"
 
-    /// The import rule for TLS options.
+    /// Returns the import rule for a list of HAProxy TLS options.
     ///
-    /// Options that only require TLS 1.2, or are in `alsoIgnoring`, need no action.
-    private static func tlsOptionsRule(alsoIgnoring: Set<String>) -> DirectiveRule {
-        let usual = alsoIgnoring.union([
+    /// It warns unless each option is in `extraIgnoredOptions` or only disables session tickets or versions older than TLS
+    /// 1.2.
+    private static func tlsOptionsRule(extraIgnoredOptions: Set<String>) -> DirectiveImportRule {
+        let usual = extraIgnoredOptions.union([
             "ssl-min-ver", "TLSv1.2", "no-sslv3", "no-tlsv10", "no-tlsv11", "no-tls-tickets",
         ])
         return .byArguments {
-            $0.allSatisfy(usual.contains) ? .unneeded("TLS 1.2 and 1.3 are enabled") : .changed(tlsProfileAdvice)
+            $0.allSatisfy(usual.contains) ? .unneeded("Apus enables TLS 1.2 and 1.3") : .changed(tlsProfileAdvice)
         }
     }
 
-    private static let checkConnectRule = DirectiveRule.byArguments { words in
-        let advice = "health checks use the pool's connection settings"
+    private static let healthCheckConnectRule = DirectiveImportRule.byArguments { words in
+        let advice = "Apus health checks use the pool's connection settings"
         return words.isEmpty ? .unneeded(advice) : .changed(advice)
     }
 
-    static let unsupportedKeywordRules: [String: DirectiveRule] = [
+    static let unsupportedKeywordRules: [String: DirectiveImportRule] = [
         "nbproc": .changed("Apus runs one thread per core; start more instances for more processes"),
-        "debug": .changed("set log.level: debug"), "limited-quic": .changed(ValueConversion.http3Advice),
+        "debug": .changed("set log.level: debug"), "limited-quic": .changed(DirectiveValueConverter.http3Advice),
         "log-steps": .changed("Apus logs each request once, when it completes"),
         "prealloc-fd": .changed("Apus does not preallocate file descriptors"),
         "option forceclose": .changed(keepAliveAdvice), "option httpclose": .changed(keepAliveAdvice),
-        "option dontlog-normal": .changed(fullLogAdvice),
-        "http-request set-log-level": .changed(fullLogAdvice), "http-response set-log-level": .changed(fullLogAdvice),
+        "option dontlog-normal": .changed(unfilteredAccessLogAdvice),
+        "http-request set-log-level": .changed(unfilteredAccessLogAdvice),
+        "http-response set-log-level": .changed(unfilteredAccessLogAdvice),
         "load-server-state-from-file": .changed("weights and maintenance states in the file are not imported"),
         "option http-use-htx": .changed("the HTTP parser is not configurable"),
-        "redispatch": .changed("failed connections are always retried on another backend"),
+        "redispatch": .changed("Apus always retries failed connections on another backend"),
         "unique-id-header": .handled, "unique-id-format": .changed("Apus generates random request IDs"),
         "errorfiles": .notImported(errorPageAdvice), "errorloc": .notImported(errorPageAdvice),
         "errorloc302": .notImported(errorPageAdvice),
         "errorloc303": .notImported(errorPageAdvice), "http-error": .notImported(errorPageAdvice),
         "filter": .byArguments { words in
-            // SPOE filters may make access decisions.
+            // An HAProxy SPOE filter calls an external agent that may enforce access control, so deny requests instead of ignoring it.
             ["spoe"].contains(words.first)
                 ? .denied("SPOE is not supported: set forward_auth, or handle this in the backend")
                 : words.first == "trace"
                     ? .unneeded("this filter only writes log output")
                     : words.first == "compression"
-                        ? .unneeded("the compression setting is sufficient") : .notImported(bodyFilterAdvice)
+                        ? .unneeded("Apus needs no filter for compression") : .notImported(bodyFilterAdvice)
         },
         "lua-load": .notImported(scriptingAdvice), "lua-load-per-thread": .notImported(scriptingAdvice),
         "lua-prepend-path": .notImported(scriptingAdvice),
         "log-format": .notImported("set log.access.format; the json format includes every log field"),
-        "error-log-format": .unneeded("errors are included in the access log"),
+        "error-log-format": .unneeded("Apus includes errors in the access log"),
         "option httpslog": .notImported("set log.access; it includes TLS details"),
         "option mysql-check": .changed(tcpCheckAdvice), "option pgsql-check": .changed(tcpCheckAdvice),
         "option smtpchk": .changed(tcpCheckAdvice), "option ldap-check": .changed(tcpCheckAdvice),
         "option spop-check": .changed(tcpCheckAdvice), "option external-check": .changed(tcpCheckAdvice),
         "option ssl-hello-chk": .changed(tcpCheckAdvice),
-        "http-check connect": checkConnectRule, "tcp-check connect": checkConnectRule,
-        "http-check disable-on-404": .changed("a backend that returns 404 is marked down, not drained"),
+        "http-check connect": healthCheckConnectRule, "tcp-check connect": healthCheckConnectRule,
+        "http-check disable-on-404": .changed("in Apus, a backend that returns 404 is marked down, not drained"),
         "option transparent": .notImported("Apus connects from its own address"),
         "option http_proxy": .notImported("Apus is not a forward proxy"),
-        "option checkcache": .notImported("responses with cookies are forwarded even if cacheable"),
+        "option checkcache": .notImported("Apus forwards responses with cookies even if cacheable"),
         "option accept-invalid-http-request": .changed("Apus rejects invalid requests with 400"),
         "option accept-unsafe-violations-in-http-request": .changed("Apus rejects invalid requests with 400"),
-        "option accept-invalid-http-response": .changed("invalid responses become 502"),
-        "option accept-unsafe-violations-in-http-response": .changed("invalid responses become 502"),
+        "option accept-invalid-http-response": .changed("Apus replaces invalid responses with 502"),
+        "option accept-unsafe-violations-in-http-response": .changed("Apus replaces invalid responses with 502"),
         "source": .notImported("Apus lets the kernel choose the source address"),
         "dispatch": .notImported("list the backends in a pool"),
         "disabled": .notImported("remove the disabled section and import again"),
-        "email-alert": .notImported("alert on apus_backend_up in Prometheus"),
+        "email-alert": .notImported("Apus sends no email: alert on apus_backend_up in Prometheus"),
         "rate-limit": .notImported("set rate_limit for the listener"),
         "force-persist": .notImported("in Apus, a drained backend keeps its sticky clients"),
         "ignore-persist": .notImported("add a pool without 'sticky' for these routes"),
@@ -94,15 +96,15 @@ extension HAProxyKeywordTable {
         "http-request do-resolve": .notImported(dynamicDestinationAdvice),
         "http-request set-timeout": .notImported("set 'timeouts' for the route"),
         "http-request early-hint": .notImported("send 103 Early Hints from the backend instead"),
-        "http-request set-priority-class": .notImported("queued requests are served in arrival order"),
-        "http-request set-priority-offset": .notImported("queued requests are served in arrival order"),
+        "http-request set-priority-class": .notImported("Apus serves queued requests in arrival order"),
+        "http-request set-priority-offset": .notImported("Apus serves queued requests in arrival order"),
         "http-request send-spoe-group": .denied(
             "SPOE is not supported: set forward_auth, or handle this in the backend"
         ),
         "http-response silent-drop": .denied("Apus cannot deny responses: reject in the backend"),
         "http-response send-spoe-group": .notImported("SPOE is not supported"),
         "http-request set-src-port": .notImported("Apus takes the client port from the connection"),
-        "http-send-name-header": .notImported("the server name is not sent to backends"),
+        "http-send-name-header": .notImported("Apus does not send the server name to backends"),
         "tcp-check send-lf": .changed(tcpCheckAdvice), "tcp-check send-binary-lf": .changed(tcpCheckAdvice),
         "http-request ot-group": .notImported("configure 'traces' instead"),
         "http-response ot-group": .notImported("configure 'traces' instead"),
@@ -115,13 +117,15 @@ extension HAProxyKeywordTable {
         "rsprep": .notImported(responseRulesAdvice), "rspirep": .notImported(responseRulesAdvice),
         "rspdeny": .denied("Apus cannot deny responses: reject in the backend"),
         "rspideny": .denied("Apus cannot deny responses: reject in the backend"),
-        "reqdeny": .denied("add a route with 'respond'"), "reqideny": .denied("add a route with 'respond'"),
-        "reqtarpit": .denied("add a route with 'respond'"), "reqitarpit": .denied("add a route with 'respond'"),
-        "reqallow": .notImported("add a route for these requests"),
-        "reqpass": .notImported("add a route for these requests"),
-        "setenv": .notImported(environmentAdvice), "presetenv": .notImported(environmentAdvice),
-        "resetenv": .notImported(environmentAdvice),
-        "unsetenv": .notImported(environmentAdvice),
+        "reqdeny": .denied("add a route that denies the matching requests with 'respond'"),
+        "reqideny": .denied("add a route that denies the matching requests with 'respond'"),
+        "reqtarpit": .denied("add a route that denies the matching requests with 'respond'"),
+        "reqitarpit": .denied("add a route that denies the matching requests with 'respond'"),
+        "reqallow": .notImported("add a route that allows the matching requests"),
+        "reqpass": .notImported("add a route that allows the matching requests"),
+        "setenv": .notImported(environmentVariableAdvice), "presetenv": .notImported(environmentVariableAdvice),
+        "resetenv": .notImported(environmentVariableAdvice),
+        "unsetenv": .notImported(environmentVariableAdvice),
         "default-path": .notImported("use absolute paths and import again"),
         "unix-bind": .notImported(unixSocketAdvice),
         "dispatch-timeout": .notImported("set timeouts.connect for the pool"),
@@ -130,45 +134,45 @@ extension HAProxyKeywordTable {
         "http-request set-mark": .notImported(packetMarkingAdvice),
         "http-response set-tos": .notImported(packetMarkingAdvice),
         "http-response set-mark": .notImported(packetMarkingAdvice),
-        "option prefer-last-server": .changed("each request is balanced separately; set 'sticky' for the pool"),
-        "option http-tunnel": .changed("every request on a connection is routed, not only the first"),
-        "option disable-h2-upgrade": .changed("HTTP/2 stays enabled"),
+        "option prefer-last-server": .changed("Apus balances each request separately; set 'sticky' for the pool"),
+        "option http-tunnel": .changed("Apus routes every request on a connection, not only the first"),
+        "option disable-h2-upgrade": .changed("HTTP/2 stays enabled in Apus"),
         "timeout tarpit": .changed("Apus has no tarpit and denies clients immediately"),
         "timeout client-hs": .notImported("set tls.handshakes.timeout"),
-        "http-check send-state": .notImported("health checks do not send X-Haproxy-Server-State"),
-        "option persist": .changed("sticky clients fail over when their backend is down"),
+        "http-check send-state": .notImported("Apus health checks do not send X-Haproxy-Server-State"),
+        "option persist": .changed("in Apus, sticky clients fail over when their backend is down"),
         "persist": .notImported("RDP cookies are not supported: set 'sticky'"),
         "http-request disable-l7-retry": .notImported("set retries: off for the routes"),
-        "option originalto": .notImported("X-Original-To is forwarded but not added: set request_headers"),
+        "option originalto": .notImported("Apus forwards X-Original-To but does not add it: set request_headers"),
         "http-request normalize-uri": .changed(
-            "routes match normalized paths; backends get escapes unchanged"
+            "Apus routes match normalized paths; backends receive percent-encoding unchanged"
         ),
         "http-request wait-for-body": .notImported("set request_buffering: true for the pool"),
         "http-response wait-for-body": .changed("Apus streams responses without waiting for the body"),
-        "compression offload": .changed("Accept-Encoding is forwarded, and compressed responses pass through"),
+        "compression offload": .changed("Apus forwards Accept-Encoding, and compressed responses pass through"),
         "compression direction": .changed("Apus compresses only responses"),
         "tune.bufsize": .notImported(headerSizeAdvice), "tune.http.maxhdr": .notImported(headerSizeAdvice),
-        "ssl-server-verify": .handled, "ssl-dh-param-file": .unneeded("key exchange uses elliptic curves"),
-        "ssl-default-bind-options": tlsOptionsRule(alsoIgnoring: [
+        "ssl-server-verify": .handled, "ssl-dh-param-file": .unneeded("Apus uses elliptic curves for key exchange"),
+        "ssl-default-bind-options": tlsOptionsRule(extraIgnoredOptions: [
             "TLSv1.3", "force-tlsv13", "no-tlsv12", "prefer-client-ciphers",
         ]
         ),
-        "ssl-default-server-options": tlsOptionsRule(alsoIgnoring: []),
+        "ssl-default-server-options": tlsOptionsRule(extraIgnoredOptions: []),
         "issuers-chain-path": .notImported("append the chain to the certificate file"),
-        "program": .notImported("run the program as a systemd service"),
+        "program": .notImported("Apus starts no helper programs: run the program as a systemd service"),
         "tcp-response content": .notImported(bodyFilterAdvice),
     ]
 
-    /// Rules by keyword prefix.
-    static let prefixRules: [(String, DirectiveRule)] = [
+    /// The import rules for families of HAProxy keywords that share a prefix, such as `tune.`.
+    static let rulesByKeywordPrefix: [(String, DirectiveImportRule)] = [
         ("tune.", .unneeded("Apus grows its buffers and tables as needed")),
         ("ssl-load-", .notImported("use files that contain the certificate, chain and key")),
         ("ssl-", .changed(tlsProfileAdvice)),
         ("profiling", .unneeded("only affects profiling")),
         ("httpclient.", .unneeded("Apus has no scripting, so it needs no HTTP client for scripts")),
         ("http-request lua.", .denied(scriptingAdvice)), ("http-response lua.", .notImported(scriptingAdvice)),
-        ("http-request sc-", .unneeded("counters are imported with the rules that use them")),
-        ("http-response sc-", .unneeded("counters are imported with the rules that use them")),
+        ("http-request sc-", .unneeded("stick table counters are imported with the rules that use them")),
+        ("http-response sc-", .unneeded("stick table counters are imported with the rules that use them")),
         ("http-request set-map", .notImported(scriptingAdvice)),
         ("http-request del-map", .notImported(scriptingAdvice)),
         ("http-request add-acl", .notImported(scriptingAdvice)),

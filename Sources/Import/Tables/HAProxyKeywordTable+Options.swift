@@ -2,19 +2,19 @@
 
 extension HAProxyKeywordTable {
     /// A `server` or `bind` option.
-    struct Option {
-        /// Whether the option takes a value.
+    struct OptionImportRule {
+        /// Whether the `server` or `bind` option is followed by an argument.
         var takesValue = false
-        var rule: DirectiveRule
+        var rule: DirectiveImportRule
     }
 
     private static let managedAutomaticallyAdvice = "not configurable; Apus manages this automatically"
-    private static let tlsDefaultsAdvice = "TLS follows Mozilla's recommendations, with session resumption"
+    private static let tlsDefaultsAdvice = "Apus follows Mozilla's TLS recommendations, with session resumption"
     private static let proxyHeaderAdvice = "extra PROXY v2 options are not supported by send_proxy: v2"
-    private static let alpnAdvice = "HTTP listeners offer HTTP/2 and HTTP/1.1"
+    private static let alpnAdvice = "in Apus, HTTP listeners offer HTTP/2 and HTTP/1.1"
 
-    /// The options of `server` and `default-server`.
-    static let serverOptions = options(
+    /// The import rules for the options of HAProxy `server` and `default-server` lines.
+    static let serverOptionRules = makeOptionRules(
         [
             ("weight maxconn backup disabled port inter rise fall slowstart cookie", true, .handled),
             (
@@ -23,12 +23,19 @@ extension HAProxyKeywordTable {
             ),
             ("check ssl send-proxy send-proxy-v2 check-ssl", false, .handled),
             ("send-proxy-v2-ssl send-proxy-v2-ssl-cn", false, .changed(proxyHeaderAdvice)),
-            ("check-send-proxy", false, .unneeded("health checks follow the pool's send_proxy")),
+            ("check-send-proxy", false, .unneeded("Apus health checks follow the pool's send_proxy")),
             ("fastinter downinter addr", true, .handled),
-            ("check-sni check-alpn check-proto", true, .changed("health checks use the pool's connection settings")),
+            (
+                "check-sni check-alpn check-proto", true,
+                .changed("Apus health checks use the pool's connection settings")
+            ),
             (
                 "ssl-min-ver", true,
-                .ifFirstArgument(["TLSv1.2"], .unneeded(tlsDefaultsAdvice), else: .changed(tlsProfileAdvice))
+                .ifFirstArgument(
+                    isOneOf: ["TLSv1.2"],
+                    then: .unneeded(tlsDefaultsAdvice),
+                    else: .changed(tlsProfileAdvice)
+                )
             ),
             ("npn ssl-max-ver curves sigalgs client-sigalgs ciphers ciphersuites", true, .changed(tlsProfileAdvice)),
             (
@@ -49,37 +56,40 @@ extension HAProxyKeywordTable {
                 "log-bufsize pool-conn-name check-pool-conn-name shard idle-ping guid cc", true,
                 .changed(managedAutomaticallyAdvice)
             ),
-            ("check-reuse-pool", false, .changed("health checks do not use pooled connections")),
+            ("check-reuse-pool", false, .changed("Apus health checks do not use pooled connections")),
             ("resolve-prefer resolve-net resolve-opts", true, .changed("Apus uses every resolved address")),
-            ("init-state", true, .changed("the first health check sets the initial state")),
+            ("init-state", true, .changed("in Apus, the first health check sets the initial state")),
             ("hash-key", true, .changed("Apus maps hash keys to backends differently")),
-            ("non-stick", false, .changed("sticky sessions also apply to this backend")),
-            ("strict-maxconn", false, .changed("max_connections excludes idle connections")),
+            ("non-stick", false, .changed("in Apus, sticky sessions also apply to this backend")),
+            ("strict-maxconn", false, .changed("in Apus, max_connections excludes idle connections")),
             (
                 "proxy-v2-options set-proxy-v2-tlv-fmt", true,
                 .notImported(proxyHeaderAdvice)
             ),
             ("minconn maxqueue", true, .notImported("set max_connections and queue.limit")),
-            ("on-error on-marked-up", true, .notImported("use health_check and passive_health")),
+            ("on-error on-marked-up", true, .notImported("not supported: use health_check and passive_health")),
             ("crl-file", true, .notImported("CRLs are not supported for backends")),
             ("source", true, .notImported("Apus lets the kernel choose the source address")),
             ("interface usesrc namespace", true, .notImported("Apus lets the kernel choose the source address")),
-            ("redir", true, .notImported("add a route with 'redirect'")),
+            ("redir", true, .notImported("per-server redirects are not supported: add a route with 'redirect'")),
             ("track", true, .notImported("add a health_check for the pool")),
             ("socks4", true, .notImported("Apus connects to backends directly")), ("check-via-socks4", false, .handled),
             ("agent-check", false, .notImported("agent checks are not supported: set weights through the admin API")),
             ("agent-port agent-addr agent-inter agent-send", true, .handled),
         ],
-        flags: ["backup", "disabled"]
+        valuelessOptions: ["backup", "disabled"]
     )
 
-    /// The options of `bind`.
-    static let bindOptions = options(
+    /// The import rules for the options of an HAProxy `bind` line.
+    static let bindOptionRules = makeOptionRules(
         [
             ("crt crt-list default-crt ca-file verify crl-file ssl-min-ver maxconn", true, .handled),
             ("ssl accept-proxy strict-sni force-tlsv13 no-tlsv12 v6only", false, .handled),
             ("ca-verify-file", true, .changed("used to verify client certificates only if ca-file is not set")),
-            ("alpn", true, .ifFirstArgument(["h2,http/1.1"], .unneeded(alpnAdvice), else: .changed(alpnAdvice))),
+            (
+                "alpn", true,
+                .ifFirstArgument(isOneOf: ["h2,http/1.1"], then: .unneeded(alpnAdvice), else: .changed(alpnAdvice))
+            ),
             ("no-alpn", false, .changed(alpnAdvice)), ("npn proto", true, .changed(alpnAdvice)),
             ("ssl-max-ver ciphers ciphersuites curves ecdhe client-sigalgs sigalgs", true, .changed(tlsProfileAdvice)),
             ("force-sslv3 force-tlsv10 force-tlsv11 force-tlsv12 no-tlsv13", false, .changed(tlsProfileAdvice)),
@@ -102,23 +112,30 @@ extension HAProxyKeywordTable {
             ("no-strict-sni", false, .changed("unknown SNI names are rejected only if the bind has strict-sni")),
             ("gid group uid user mode", true, .notImported(unixSocketAdvice)),
             ("tcp-md5sig", true, .denied("TCP MD5 signatures are not supported")),
-            ("interface namespace", true, .denied("listen on the address of that interface")),
+            (
+                "interface namespace", true,
+                .denied("Apus binds only by address: listen on the address of that interface")
+            ),
             (
                 "ca-ignore-err crt-ignore-err", true,
-                .notImported("invalid client certificates are always rejected")
+                .notImported("Apus always rejects invalid client certificates")
             ),
             ("accept-netscaler-cip", true, .notImported("make the downstream proxy send a PROXY header")),
             ("ca-sign-file ca-sign-pass", true, .notImported("Apus does not sign certificates")),
-            ("generate-certificates transparent", false, .notImported("Apus is not a transparent proxy")),
+            ("generate-certificates", false, .notImported("Apus does not sign certificates")),
+            ("transparent", false, .notImported("Apus is not a transparent proxy")),
         ],
-        flags: []
+        valuelessOptions: []
     )
 
-    private static func options(_ rows: [(String, Bool, DirectiveRule)], flags: Set<String>) -> [String: Option] {
-        var options: [String: Option] = [:]
+    private static func makeOptionRules(_ rows: [(String, Bool, DirectiveImportRule)], valuelessOptions: Set<String>)
+        -> [String:
+        OptionImportRule]
+    {
+        var options: [String: OptionImportRule] = [:]
         for (names, takesValue, rule) in rows {
             for name in names.split(separator: " ").map(String.init) {
-                options[name] = Option(takesValue: takesValue && !flags.contains(name), rule: rule)
+                options[name] = OptionImportRule(takesValue: takesValue && !valuelessOptions.contains(name), rule: rule)
             }
         }
         return options

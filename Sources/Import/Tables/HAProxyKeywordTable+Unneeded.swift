@@ -6,19 +6,19 @@ extension HAProxyKeywordTable {
     private static let kernelIOReason = "only tunes kernel I/O"
     private static let idleConnectionReason = "only affects when idle connections are closed"
     private static let loggingReason = "the access log records every request in full"
-    private static let stickCounterReason = "counters are imported with the rules that use them"
+    private static let stickCounterReason = "stick table counters are imported with the rules that use them"
     private static let statsPageReason = "Apus has no HAProxy stats page"
     private static let healthCheckReason = "does not affect the health check request"
 
-    static let unneededKeywordRules: [String: DirectiveRule] = Dictionary(
-        uniqueKeysWithValues: keywordsByReason.flatMap { reason, names in
+    static let unneededKeywordRules: [String: DirectiveImportRule] = Dictionary(
+        uniqueKeysWithValues: unneededKeywordsByReason.flatMap { reason, names in
             names.split(separator: "\n").flatMap { $0.split(separator: ",") }.map {
-                (String($0.trimmingPrefix(" ")), DirectiveRule.unneeded(reason))
+                (String($0.trimmingPrefix(" ")), DirectiveImportRule.unneeded(reason))
             }
         }
     )
 
-    private static let keywordsByReason: [(String, String)] = [
+    private static let unneededKeywordsByReason: [(String, String)] = [
         (
             processManagementReason,
             """
@@ -84,8 +84,8 @@ extension HAProxyKeywordTable {
             tcp-check unset-var, spread-checks
             """
         ),
-        ("failed connections are retried on another backend", "option redispatch"),
-        ("requests are read only after the TLS handshake", "http-request wait-for-handshake"),
+        ("Apus retries failed connections on another backend", "option redispatch"),
+        ("Apus reads requests only after the TLS handshake", "http-request wait-for-handshake"),
         (
             "apus check reports rules that have no effect",
             "http-request strict-mode, http-response strict-mode, http-after-response strict-mode"

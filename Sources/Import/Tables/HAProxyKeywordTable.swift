@@ -3,23 +3,25 @@ import ApusConfiguration
 /// Specifies how each HAProxy configuration keyword is imported.
 enum HAProxyKeywordTable {
     /// The first words of two-word keywords.
-    static let compoundKeywords: Set<String> = [
+    static let twoWordKeywordPrefixes: Set<String> = [
         "option", "timeout", "http-request", "http-response", "http-after-response", "tcp-request", "tcp-response",
         "stats",
         "http-check", "tcp-check", "compression", "stick",
     ]
 
     /// The import rule for a keyword such as `timeout server`, or nil if the keyword is unknown.
-    static func rule(for name: String) -> DirectiveRule? {
-        if let rule = rules[name] { return rule }
-        return prefixRules.first { name.hasPrefix($0.0) }?.1
+    static func rule(for name: String) -> DirectiveImportRule? {
+        if let rule = rulesByKeyword[name] { return rule }
+        return rulesByKeywordPrefix.first { name.hasPrefix($0.0) }?.1
     }
 
-    /// Rules by exact keyword.
-    static let rules: [String: DirectiveRule] = Dictionary(uniqueKeysWithValues: handledKeywords.map { ($0, .handled) })
-        .merging(mappedKeywords) { $1 }
-        .merging(unneededKeywordRules) { $1 }
-        .merging(unsupportedKeywordRules) { $1 }
+    /// The import rule for each HAProxy keyword that is matched in full rather than by prefix.
+    static let rulesByKeyword: [String: DirectiveImportRule] = Dictionary(
+        uniqueKeysWithValues: handledKeywords.map { ($0, .handled) }
+    )
+    .merging(directlyMappedKeywordRules) { $1 }
+    .merging(unneededKeywordRules) { $1 }
+    .merging(unsupportedKeywordRules) { $1 }
 
     /// Keywords that have dedicated import code.
     private static let handledKeywords = [
@@ -55,33 +57,38 @@ enum HAProxyKeywordTable {
     ]
 
     /// Keywords that map directly to an Apus key.
-    private static let mappedKeywords: [String: DirectiveRule] = [
-        "maxconn": .mappedKey(.listener, "max_connections", .number),
-        "timeout connect": .mappedKey(.pool, "timeouts.connect", .milliseconds),
-        "contimeout": .mappedKey(.pool, "timeouts.connect", .milliseconds),
-        "srvtimeout": .mappedKey(.pool, "timeouts", durationForBothSettings("response", "idle")),
-        "timeout server": .mappedKey(.pool, "timeouts", durationForBothSettings("response", "idle")),
-        "timeout tunnel": .mappedKey(.pool, "timeouts.tunnel", .milliseconds),
-        "option http-buffer-request": .mappedKey(.pool, "request_buffering", .always("true")),
-        "option abortonclose": .mappedKey(.pool, "abort_on_close", .always("true")),
-        "timeout queue": .mappedKey(.pool, "queue.timeout", .milliseconds),
-        // With connection-based authentication, a connection must not be shared between clients.
-        "http-reuse": .mappedKey(.pool, "keepalive", ValueConversion { $0.first == "never" ? "0" : nil }),
+    private static let directlyMappedKeywordRules: [String: DirectiveImportRule] = [
+        "maxconn": .mappedKey(.listener, "max_connections", .integer),
+        "timeout connect": .mappedKey(.pool, "timeouts.connect", .haproxyDuration),
+        "contimeout": .mappedKey(.pool, "timeouts.connect", .haproxyDuration),
+        "srvtimeout": .mappedKey(.pool, "timeouts", durationConverter(forKey: "response", andKey: "idle")),
+        "timeout server": .mappedKey(.pool, "timeouts", durationConverter(forKey: "response", andKey: "idle")),
+        "timeout tunnel": .mappedKey(.pool, "timeouts.tunnel", .haproxyDuration),
+        "option http-buffer-request": .mappedKey(.pool, "request_buffering", .constant("true")),
+        "option abortonclose": .mappedKey(.pool, "abort_on_close", .constant("true")),
+        "timeout queue": .mappedKey(.pool, "queue.timeout", .haproxyDuration),
+        // `http-reuse never` turns off backend keep-alive, because clients must not share a connection if the backend
+        // authenticates connections, as with NTLM.
+        "http-reuse": .mappedKey(.pool, "keepalive", DirectiveValueConverter { $0.first == "never" ? "0" : nil }),
         "retries": .mappedKey(
             .pool,
             "retries",
-            ValueConversion { words in
-                // HAProxy does not count the first attempt. Both programs default to three retries.
+            DirectiveValueConverter { words in
+                // HAProxy's `retries` excludes the first attempt, whereas `attempts` in Apus includes it. Omit three
+                // retries, the default in both.
                 guard let count = words.first.flatMap(Int.init), count != 3 else { return nil }
-                return count == 0 ? "off" : ["attempts": .text("\(min(count + 1, ValueConversion.maxAttempts))")]
+                return count == 0
+                    ? "off"
+                    : ["attempts": .text("\(min(count, DirectiveValueConverter.maxAttemptsPerRequest - 1) + 1)")]
             }
         ),
     ]
 
-    private static func durationForBothSettings(_ one: String, _ other: String) -> ValueConversion {
-        ValueConversion { words in
-            ValueConversion.milliseconds.convert(words).map { [(one, $0), (other, $0)] }.map(
-                Setting.init(compoundKeywords:)
+    private static func durationConverter(forKey firstKey: String, andKey secondKey: String) -> DirectiveValueConverter
+    {
+        DirectiveValueConverter { words in
+            DirectiveValueConverter.haproxyDuration.convert(words).map { [(firstKey, $0), (secondKey, $0)] }.map(
+                Setting.init(keyValuePairs:)
             )
         }
     }
@@ -89,7 +96,7 @@ enum HAProxyKeywordTable {
 
 extension Setting {
     /// Creates a mapping from key-value pairs.
-    fileprivate init(compoundKeywords: [(String, Setting)]) {
-        self = .mapping(Settings(entries: compoundKeywords.map { .init(key: $0.0, value: $0.1) }))
+    fileprivate init(keyValuePairs: [(String, Setting)]) {
+        self = .mapping(Settings(entries: keyValuePairs.map { .init(key: $0.0, value: $0.1) }))
     }
 }

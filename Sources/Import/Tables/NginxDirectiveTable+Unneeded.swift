@@ -1,24 +1,24 @@
 // nginx directives that need no equivalent, grouped by reason.
 
 extension NginxDirectiveTable {
-    static let sharedStateReason = "nodes share backend state by gossip"
+    static let sharedStateReason = "Apus nodes share backend state by gossip"
     static let idleConnectionReason = "only affects when idle connections are closed"
     private static let processManagementReason = "systemd and Apus manage processes, users and runtime files"
     private static let bufferSizingReason = "Apus grows its buffers and tables as needed"
     private static let kernelIOReason = "only tunes kernel I/O"
-    private static let loggingReason = "relevant events are in the node's log"
-    private static let tlsDefaultsReason = "TLS follows Mozilla's recommendations, with session resumption"
-    private static let fileServingReason = "only tunes static file serving; see the remarks on each location"
+    private static let loggingReason = "Apus writes relevant events to the node's log"
+    private static let tlsDefaultsReason = "Apus follows Mozilla's TLS recommendations, with session resumption"
+    private static let fileServingReason = "only tunes static file serving"
     private static let obsoleteBrowserReason = "only affects obsolete browsers"
-    private static let bufferingReason = "responses are streamed, never buffered to disk"
+    private static let bufferingReason = "Apus streams responses and never buffers them to disk"
 
-    static let unneededDirectiveRules: [String: DirectiveRule] = Dictionary(
-        uniqueKeysWithValues: directivesByReason.flatMap { reason, names in
-            names.split(separator: " ").map { (String($0), DirectiveRule.unneeded(reason)) }
+    static let unneededDirectiveRules: [String: DirectiveImportRule] = Dictionary(
+        uniqueKeysWithValues: unneededDirectivesByReason.flatMap { reason, names in
+            names.split(separator: " ").map { (String($0), DirectiveImportRule.unneeded(reason)) }
         }
     )
 
-    private static let directivesByReason: [(String, String)] = [
+    private static let unneededDirectivesByReason: [(String, String)] = [
         (
             processManagementReason,
             """
@@ -96,6 +96,6 @@ extension NginxDirectiveTable {
             """
         ),
         ("only tunes compression", "gzip_buffers gzip_hash gzip_no_buffer gzip_window"),
-        ("responses reveal no server name or version", "server_tokens"),
+        ("Apus responses reveal no server name or version", "server_tokens"),
     ]
 }

@@ -3,27 +3,27 @@ import ApusConfiguration
 /// The order of YAML keys in the generated configuration.
 enum YAMLKeyOrder {
     private static let orderedKeys = [
-        // Listeners.
+        // Keys of a listener.
         "socket", "address", "protocol", "tls", "accept_from", "accept_proxy", "trusted_proxies", "trusted_headers",
         "sessions",
         "max_connections",
         "limits", "upgrades", "request_id",
-        // Pools.
+        // Keys of a pool.
         "algorithm", "hash_key", "hash_balance_factor",
         "sticky", "send_proxy", "backends", "health_check", "slow_start", "passive_health",
         "panic_threshold",
-        // Routes.
+        // Keys of a route.
         "match", "basic_auth", "forward_auth", "jwt", "cors", "rate_limit", "client_limit", "rewrite", "rewrite_back",
         "request_headers", "response_headers", "response_rules",
         "error_pages", "intercept_errors", "compression", "mirror", "retries", "timeouts",
         "queue", "keepalive", "request_buffering", "abort_on_close", "on_down",
         "files", "pool", "pools", "split_key", "redirect", "respond", "routes",
-        // Timeouts.
+        // Keys under `timeouts`.
         "head", "connect", "body", "response", "idle", "tunnel",
     ]
     private static let positionsByKey = Dictionary(uniqueKeysWithValues: orderedKeys.enumerated().map { ($1, $0) })
 
-    /// Sorts the settings if all keys are known; otherwise keeps their order.
+    /// Sorts settings into the standard YAML key order, or leaves them unchanged if any key is not in `orderedKeys`.
     static func sorted(_ settings: Settings) -> Settings {
         guard settings.entries.allSatisfy({ positionsByKey[$0.key] != nil }) else { return settings }
         return Settings(

@@ -6,31 +6,31 @@ struct YAMLWriter {
     private static let maxFlowWidth = 100
     private static let commentWidth = 118
 
-    private var text = ""
-    private var anchors: YAMLAnchors
+    private var output = ""
+    private var anchors: YAMLAnchorAssigner
 
     /// Renders a configuration and its comments.
-    static func render(of site: ImportedConfig) -> String {
-        var writer = Self(anchors: YAMLAnchors(site.writtenRoutes))
-        writer.writeComment(site.comments, indent: 0)
-        if !site.comments.isEmpty { writer.text += "\n" }
-        writer.text += "listeners:\n"
-        for index in site.listeners.indices { writer.writeListener(index, of: site.listeners) }
-        writer.text += "\npools:\n"
-        for pool in site.pools {
+    static func render(_ config: ImportedConfig) -> String {
+        var writer = Self(anchors: YAMLAnchorAssigner(config.routesInGeneratedYAML))
+        writer.writeComment(config.comments, indent: 0)
+        if !config.comments.isEmpty { writer.output += "\n" }
+        writer.output += "listeners:\n"
+        for index in config.listeners.indices { writer.writeListener(index, of: config.listeners) }
+        writer.output += "\npools:\n"
+        for pool in config.pools {
             writer.writeComment(pool.comments, indent: 2)
-            writer.writeLine(2, YAMLScalar.formatted(pool.name, isInFlow: false) + ":")
+            writer.writeLine(2, YAMLScalarFormatter.formatted(pool.name, isInFlowCollection: false) + ":")
             writer.writeEntries(YAMLKeyOrder.sorted(pool.settings), indent: 4)
         }
-        for entry in site.settings.entries {
-            writer.text += "\n"
+        for entry in config.settings.entries {
+            writer.output += "\n"
             writer.writeEntry(entry.key, entry.value, indent: 0)
         }
-        return writer.text
+        return writer.output
     }
 
     private mutating func writeLine(_ indent: Int, _ text: String) {
-        self.text += String(repeating: " ", count: indent) + text + "\n"
+        self.output += String(repeating: " ", count: indent) + text + "\n"
     }
 
     // MARK: Listeners
@@ -38,35 +38,35 @@ struct YAMLWriter {
     private mutating func writeListener(_ index: Int, of listeners: [ImportedConfig.Listener]) {
         let listener = listeners[index]
         writeComment(listener.comments, indent: 2)
-        writeLine(2, YAMLScalar.formatted(listener.name, isInFlow: false) + ":")
+        writeLine(2, YAMLScalarFormatter.formatted(listener.name, isInFlowCollection: false) + ":")
         var settings = listener.settings
         settings["address"] = .text(listener.address)
         if listener.kind != .http { settings["protocol"] = .text(listener.kind.rawValue) }
         writeEntries(YAMLKeyOrder.sorted(settings), indent: 4)
-        if let route = listener.routes.first, listener.routes.count == 1, route.isPoolOnly {
+        if let route = listener.routes.first, listener.routes.count == 1, route.isPlainCatchAllToPool {
             writeComment(route.comments, indent: 4)
-            return writeEntries(route.target, indent: 4)
+            return writeEntries(route.actionSettings, indent: 4)
         }
-        if let twin = listeners[..<index].first(where: { $0.hasSameRoutes(of: listener) }) {
-            return writeLine(4, "routes: *\(Self.anchor(twin))")
+        if let twin = listeners[..<index].first(where: { $0.hasSameRoutes(as: listener) }) {
+            return writeLine(4, "routes: *\(Self.routesAnchorName(twin))")
         }
-        let hasTwin = listeners[(index + 1)...].contains { $0.hasSameRoutes(of: listener) }
-        writeLine(4, hasTwin ? "routes: &\(Self.anchor(listener))" : "routes:")
+        let hasTwin = listeners[(index + 1)...].contains { $0.hasSameRoutes(as: listener) }
+        writeLine(4, hasTwin ? "routes: &\(Self.routesAnchorName(listener))" : "routes:")
         for route in listener.routes { self.writeRoute(route) }
     }
 
-    private static func anchor(_ listener: ImportedConfig.Listener) -> String {
+    private static func routesAnchorName(_ listener: ImportedConfig.Listener) -> String {
         String(listener.name.map { $0.isLetter || $0.isNumber || $0 == "-" ? $0 : "-" })
     }
 
     private mutating func writeRoute(_ route: ImportedRoute) {
         writeComment(route.comments, indent: 6)
         var all = Settings()
-        let replacesPrefix = route.settings["rewrite.path_prefix"] ?? route.target["redirect.path_prefix"]
-        let match = route.match.settings(replacesPrefix: replacesPrefix != nil)
+        let replacesPrefix = route.settings["rewrite.path_prefix"] ?? route.actionSettings["redirect.path_prefix"]
+        let match = route.match.settings(routeRewritesPrefix: replacesPrefix != nil)
         if !match.isEmpty { all["match"] = .mapping(match) }
-        all.entries += route.settings.entries + route.target.entries
-        writeElement(.mapping(YAMLKeyOrder.sorted(all)), indent: 6, isBlock: true)
+        all.entries += route.settings.entries + route.actionSettings.entries
+        writeElement(.mapping(YAMLKeyOrder.sorted(all)), indent: 6, forcesBlockStyle: true)
     }
 
     // MARK: Values
@@ -76,12 +76,14 @@ struct YAMLWriter {
     }
 
     private mutating func writeEntry(_ key: String, _ value: Setting, indent: Int) {
-        var name = YAMLScalar.formatted(key, isInFlow: false) + ":"
-        if let mark = anchors.anchor(value) {
+        var name = YAMLScalarFormatter.formatted(key, isInFlowCollection: false) + ":"
+        if let mark = anchors.anchorOrAlias(value) {
             name += " " + mark.text
             if mark.isReference { return writeLine(indent, name) }
         }
-        let flow = value.text.map { YAMLScalar.formatted($0, isInFlow: false) } ?? Self.flowStyle(value)
+        let flow =
+            value.text.map { YAMLScalarFormatter.formatted($0, isInFlowCollection: false) }
+            ?? Self.renderInFlowStyle(value)
         let isList = key == "backends" && value.elements.count > 1
         if !isList && indent + name.count + flow.count < Self.maxFlowWidth || value.text != nil {
             return writeLine(indent, "\(name) \(flow)")
@@ -96,28 +98,30 @@ struct YAMLWriter {
 
     /// Writes a list element.
     ///
-    /// `isBlock` forces block style.
-    private mutating func writeElement(_ value: Setting, indent: Int, isBlock: Bool = false) {
-        let flow = value.text.map { YAMLScalar.formatted($0, isInFlow: false) } ?? Self.flowStyle(value)
-        guard case .mapping(let settings) = value, isBlock || indent + flow.count >= Self.maxFlowWidth else {
+    /// If `forcesBlockStyle` is set, a mapping is always written in block style.
+    private mutating func writeElement(_ value: Setting, indent: Int, forcesBlockStyle: Bool = false) {
+        let flow =
+            value.text.map { YAMLScalarFormatter.formatted($0, isInFlowCollection: false) }
+            ?? Self.renderInFlowStyle(value)
+        guard case .mapping(let settings) = value, forcesBlockStyle || indent + flow.count >= Self.maxFlowWidth else {
             return writeLine(indent, "- \(flow)")
         }
-        // The first key follows the dash, which takes the place of its indentation.
-        let before = text
-        text = ""
+        // Put the first key of a YAML list item on the same line as its dash, which replaces that key's indentation.
+        let before = output
+        output = ""
         writeEntries(settings, indent: indent + 2)
-        text = before + String(repeating: " ", count: indent) + "- " + text.dropFirst(indent + 2)
+        output = before + String(repeating: " ", count: indent) + "- " + output.dropFirst(indent + 2)
     }
 
     /// Renders a value in flow style, on one line.
-    static func flowStyle(_ value: Setting) -> String {
+    static func renderInFlowStyle(_ value: Setting) -> String {
         switch value {
-        case .text(let text): YAMLScalar.formatted(text, isInFlow: true)
-        case .list(let elements): "[" + elements.map(flowStyle).joined(separator: ", ") + "]"
+        case .text(let text): YAMLScalarFormatter.formatted(text, isInFlowCollection: true)
+        case .list(let elements): "[" + elements.map(renderInFlowStyle).joined(separator: ", ") + "]"
         case .mapping(let settings):
             "{"
                 + YAMLKeyOrder.sorted(settings).entries.map {
-                    "\(YAMLScalar.formatted($0.key, isInFlow: true)): \(flowStyle($0.value))"
+                    "\(YAMLScalarFormatter.formatted($0.key, isInFlowCollection: true)): \(renderInFlowStyle($0.value))"
                 }
                 .joined(separator: ", ") + "}"
         }
@@ -141,8 +145,10 @@ struct YAMLWriter {
 }
 
 extension ImportedRoute {
-    /// Whether the route only names a pool.
-    fileprivate var isPoolOnly: Bool { match.matchesAllRequests && settings.isEmpty && target["pool"] != nil }
+    /// Whether the route sends all requests to one pool and has no other settings.
+    fileprivate var isPlainCatchAllToPool: Bool {
+        match.matchesAllRequests && settings.isEmpty && actionSettings["pool"] != nil
+    }
 
     /// The route without its comments and origin.
     fileprivate var withoutComments: Self {
@@ -153,17 +159,17 @@ extension ImportedRoute {
 }
 
 extension ImportedConfig.Listener {
-    fileprivate func hasSameRoutes(of other: Self) -> Bool {
+    fileprivate func hasSameRoutes(as other: Self) -> Bool {
         kind == other.kind && routes.map(\.withoutComments) == other.routes.map(\.withoutComments)
     }
 }
 
 extension ImportedConfig {
-    /// The routes to write.
+    /// The routes that appear in the generated YAML.
     ///
-    /// Listeners with identical routes alias the first.
-    fileprivate var writtenRoutes: [ImportedRoute] {
-        listeners.indices.filter { index in !listeners[..<index].contains { $0.hasSameRoutes(of: listeners[index]) } }
+    /// A listener with the same routes as an earlier one uses a YAML alias instead.
+    fileprivate var routesInGeneratedYAML: [ImportedRoute] {
+        listeners.indices.filter { index in !listeners[..<index].contains { $0.hasSameRoutes(as: listeners[index]) } }
             .flatMap { listeners[$0].routes }
     }
 }

@@ -4,34 +4,36 @@ import Base
 /// Finds the BackendTLSPolicy of a Service port, and computes the statuses of all policies.
 struct BackendTLSPolicyIndex {
     /// The TLS settings that a valid policy requires.
-    struct Requirement: Equatable, Sendable {
+    struct RequiredTLSSettings: Equatable, Sendable {
         var serverName: String
-        var trust: SuppliedBackendTLS
+        var trust: InMemoryBackendTLSMaterial
     }
 
     private struct Policy {
         let object: GatewayObject<BackendTLSPolicy>
-        var requirement: Requirement
+        var requirement: RequiredTLSSettings
         var rejection: GatewayError?
         var referenceError: GatewayError?
-        /// Set if a target is missing or belongs to an older policy; the other targets are unaffected.
+        /// The error if one of the policy's target Services is missing or already has an older policy.
+        ///
+        /// Its other targets are unaffected.
         var targetError: GatewayError?
     }
 
     /// A Service's `namespace/name`, and a port name or nil for all ports.
-    private struct Target: Hashable {
+    private struct TargetServicePort: Hashable {
         var service: String
         var portName: String?
     }
 
     private var policies: [Policy] = []
-    private var policyIndexByTarget: [Target: Int] = [:]
+    private var policyIndexByTarget: [TargetServicePort: Int] = [:]
     /// The Gateways that route to each Service.
     private var gatewaysByService: [String: Set<ObjectReference>] = [:]
 
     init(_ resolver: TLSReferenceResolver) {
         let all = resolver.objects.backendTLSPolicies.values
-        for object in all.sorted(by: { $0.metadata.creationOrder < $1.metadata.creationOrder }) {
+        for object in all.sorted(by: { $0.metadata.creationSortKey < $1.metadata.creationSortKey }) {
             var policy = Self.validate(object, resolver)
             for target in Self.targets(of: object) {
                 if let older = policyIndexByTarget[target], older < policies.count {
@@ -52,9 +54,9 @@ struct BackendTLSPolicyIndex {
         }
     }
 
-    private static func targets(of object: GatewayObject<BackendTLSPolicy>) -> [Target] {
-        object.spec.targetRefs.filter { $0.isOf(kind: "Service") }.map {
-            Target(service: "\(object.metadata.effectiveNamespace)/\($0.name)", portName: $0.sectionName)
+    private static func targets(of object: GatewayObject<BackendTLSPolicy>) -> [TargetServicePort] {
+        object.spec.targetRefs.filter { $0.refersTo(kind: "Service") }.map {
+            TargetServicePort(service: "\(object.metadata.effectiveNamespace)/\($0.name)", portName: $0.sectionName)
         }
     }
 
@@ -62,9 +64,9 @@ struct BackendTLSPolicyIndex {
     {
         let spec = object.spec.validation ?? .init()
         let (hostname, references) = (spec.hostname ?? "", spec.caCertificateRefs ?? [])
-        var trust = SuppliedBackendTLS(name: object.origin)
+        var trust = InMemoryBackendTLSMaterial(name: object.kindAndNamespacedName)
         trust.subjectAltNames = (spec.subjectAltNames ?? []).map { ($0.type == "URI" ? $0.uri : $0.hostname) ?? "" }
-        var policy = Policy(object: object, requirement: Requirement(serverName: hostname, trust: trust))
+        var policy = Policy(object: object, requirement: RequiredTLSSettings(serverName: hostname, trust: trust))
         if !references.isEmpty {
             let bundle = resolver.caBundle(
                 references,
@@ -76,7 +78,10 @@ struct BackendTLSPolicyIndex {
                 policy.rejection = bundle.error.map { GatewayError("NoValidCACertificate", $0.message) }
             }
         } else if spec.wellKnownCACertificates != "System" {
-            policy.rejection = GatewayError("Invalid", "set caCertificateRefs, or wellKnownCACertificates: System")
+            policy.rejection = GatewayError(
+                "Invalid",
+                "no CA is specified: set caCertificateRefs, or wellKnownCACertificates: System"
+            )
         }
         if !NameSyntax.isDomain(hostname) || IPAddress(hostname) != nil {
             policy.rejection = GatewayError("Invalid", "validation.hostname must be a DNS name")
@@ -85,17 +90,18 @@ struct BackendTLSPolicyIndex {
     }
 
     /// The TLS settings for a Service port, or nil without a policy; throws if the policy is invalid.
-    func requirement(ofService service: String, portName: String?) throws(GatewayError) -> Requirement? {
-        let ofPort = policyIndexByTarget[Target(service: service, portName: portName)]
-        guard let index = ofPort ?? policyIndexByTarget[Target(service: service)] else { return nil }
+    func requiredTLSSettings(ofService service: String, portName: String?) throws(GatewayError) -> RequiredTLSSettings?
+    {
+        let ofPort = policyIndexByTarget[TargetServicePort(service: service, portName: portName)]
+        guard let index = ofPort ?? policyIndexByTarget[TargetServicePort(service: service)] else { return nil }
         let policy = policies[index]
         guard let error = policy.rejection ?? policy.referenceError else { return policy.requirement }
         let name = policy.object.metadata.namespacedName
         throw GatewayError("UnsupportedProtocol", "the BackendTLSPolicy \(name) is invalid: \(error.message)")
     }
 
-    /// Records a Gateway as an ancestor of the policies of a route's Services.
-    mutating func recordAncestor(_ gateway: ObjectMetadata, of route: ServedRoute) {
+    /// Records that a Gateway reaches a route's Services, so that their BackendTLSPolicies list it in `status.ancestors`.
+    mutating func recordAncestor(_ gateway: ObjectMetadata, of route: ResolvedGatewayRoute) {
         guard !policies.isEmpty else { return }
         let ancestor = ObjectReference(
             group: GatewayAPI.group,
@@ -103,15 +109,15 @@ struct BackendTLSPolicyIndex {
             namespace: gateway.namespace,
             name: gateway.name
         )
-        for (reference, result) in route.backends {
+        for (reference, result) in route.backendsByReference {
             if case .failure(let error) = result, error.reason == "RefNotPermitted" { continue }
-            let service = reference.namespacedName(from: route.metadata.effectiveNamespace)
+            let service = reference.namespacedName(defaultNamespace: route.metadata.effectiveNamespace)
             gatewaysByService[service, default: []].insert(ancestor)
         }
     }
 
-    /// Adds the policies' statuses and warnings to the outcome.
-    func report(as controller: String, to outcome: inout GatewayTranslator.Outcome) {
+    /// Adds the status and warnings of each BackendTLSPolicy to the translation result.
+    func reportStatuses(controllerName: String, to result: inout GatewayTranslator.TranslationResult) {
         for policy in policies {
             let object = policy.object
             let gateways = Set(Self.targets(of: object).flatMap { gatewaysByService[$0.service] ?? [] })
@@ -119,15 +125,39 @@ struct BackendTLSPolicyIndex {
                 StatusCondition("Accepted", unless: policy.targetError ?? policy.rejection),
                 StatusCondition("ResolvedRefs", unless: policy.referenceError),
             ]
-            let ancestors = gateways.sorted { $0.namespacedName(from: "") < $1.namespacedName(from: "") }.map {
-                PolicyStatus.Ancestor(ancestorRef: $0, controllerName: controller, conditions: conditions)
+            let ancestors = gateways.sorted {
+                $0.namespacedName(defaultNamespace: "") < $1.namespacedName(defaultNamespace: "")
+            }.map {
+                BackendTLSPolicyStatus.Ancestor(ancestorRef: $0, controllerName: controllerName, conditions: conditions)
             }
-            outcome.writes.append(
-                StatusWrite<BackendTLSPolicy>(PolicyStatus(ancestors: ancestors), of: object.metadata, by: controller)
+            result.pendingAPIWrites.append(
+                PendingStatusUpdate<BackendTLSPolicy>(
+                    BackendTLSPolicyStatus(ancestors: ancestors),
+                    of: object.metadata,
+                    by: controllerName
+                )
             )
+            let current = object.status ?? BackendTLSPolicyStatus(ancestors: [])
+            for gateway in current.gatewaysOverAncestorLimit(
+                among: ancestors.map(\.ancestorRef),
+                controllerName: controllerName
+            ) {
+                let name = gateway.namespacedName(defaultNamespace: "")
+                let message =
+                    "the BackendTLSPolicy \(object.metadata.namespacedName) applies to the Gateway \(name), "
+                    + "but its status is full; route at most \(BackendTLSPolicyStatus.maxAncestors) Gateways to its Services"
+                result.config.diagnostics += [object.kindAndNamespacedName, "gateway \(name)"].map {
+                    DynamicConfigDiagnostic(origin: $0, keyPath: "", message: message, isWarning: true)
+                }
+            }
             if !gateways.isEmpty, object.spec.options?.isEmpty == false {
-                outcome.config.diagnostics.append(
-                    FragmentError(origin: object.origin, path: "", message: "options has no effect", isWarning: true)
+                result.config.diagnostics.append(
+                    DynamicConfigDiagnostic(
+                        origin: object.kindAndNamespacedName,
+                        keyPath: "",
+                        message: "'options' has no effect",
+                        isWarning: true
+                    )
                 )
             }
         }

@@ -1,22 +1,23 @@
 import ApusConfiguration
 
 extension [GatewayListener] {
-    /// The certificates of the listeners of one port, each once with the SNI names that select it.
+    /// The distinct certificates of the Gateway listeners on one port, each with the SNI names that select it.
     ///
-    /// An SNI name selects the most specific listener, then its certificate for that name, or else its first.
-    var certificatesBySNI: [SuppliedCertificate] {
-        var all: [SuppliedCertificate] = []
+    /// An SNI name selects the most specific listener, then that listener's certificate for the name, or else its first
+    /// certificate.
+    var certificatesBySNI: [InMemoryCertificate] {
+        var all: [InMemoryCertificate] = []
         for listener in self where listener.canServe {
             let narrower = map(\.host).filter { !$0.covers(listener.host) }
             var own = listener.certificates
             for index in own.indices {
                 own[index].hosts = own[index].hosts.compactMap(listener.host.sniName).filter { name in
-                    !narrower.contains { $0.covers(GatewayHost(name)) }
+                    !narrower.contains { $0.covers(GatewayHostnamePattern(name)) }
                 }
             }
             guard !own.isEmpty else { continue }
             let remainingNames = String(listener.host.hostname.trimmingPrefix("*"))
-            if listener.host.matchesAll {
+            if listener.host.matchesAllHosts {
                 own[0].isFallback = true
             } else if !own.contains(where: { $0.hosts.contains(remainingNames) }) {
                 own[0].hosts.append(remainingNames)
@@ -34,11 +35,11 @@ extension [GatewayListener] {
     }
 }
 
-extension GatewayHost {
-    /// The part of this hostname that a name in a certificate covers, if any.
-    fileprivate func sniName(coveredBy name: String) -> String? {
-        if covers(GatewayHost(name)) { return name }
+extension GatewayHostnamePattern {
+    /// Returns the narrower of this listener hostname and a certificate's DNS name, or nil if neither covers the other.
+    fileprivate func sniName(coveredBy certificateName: String) -> String? {
+        if covers(GatewayHostnamePattern(certificateName)) { return certificateName }
         // A wildcard in a certificate stands for exactly one label.
-        return name == "*\(hostname.drop { $0 != "." })" ? hostname : nil
+        return certificateName == "*\(hostname.drop { $0 != "." })" ? hostname : nil
     }
 }

@@ -3,26 +3,26 @@ import ApusConfiguration
 /// A Gateway listener and its validation errors.
 struct GatewayListener {
     let spec: Gateway.Listener
-    let host: GatewayHost
-    /// The configured listener whose settings are copied, or nil for an unsupported protocol.
+    let host: GatewayHostnamePattern
+    /// The name of the Apus listener whose settings this Gateway listener copies, or nil for an unsupported protocol.
     let templateListenerName: String?
     /// The route kinds that the listener accepts.
     private(set) var allowedRouteKinds: [String] = []
-    private(set) var certificates: [SuppliedCertificate] = []
+    private(set) var certificates: [InMemoryCertificate] = []
     /// The reason why the listener is not accepted, if any.
-    private var rejection: GatewayError?
+    private var rejectionError: GatewayError?
     private var conflictError: GatewayError?
     private var routeKindError: GatewayError?
     private var certificateError: GatewayError?
     /// The CAs that verify client certificates, or nil if clients need none.
-    private(set) var clientCAs: [UInt8]?
+    private(set) var clientCAsPEM: [UInt8]?
     private var clientCAError: GatewayError?
-    /// Whether the Gateway asks for validation but admits clients that fail it.
-    private(set) var allowsInsecureFallback = false
+    /// Whether the Gateway requests client certificate validation but admits clients that fail it.
+    private(set) var admitsUnverifiedClients = false
     /// Set if another TLS listener on the port matches some of the same hosts.
-    private var overlap: GatewayError?
+    private var hostnameOverlapWarning: GatewayError?
     /// Identifies the routes attached to this listener, by their `origin` strings.
-    var attachedRoutes: Set<String> = []
+    var attachedRouteIDs: Set<String> = []
 
     /// Validates a listener and checks for conflicts within its Gateway.
     ///
@@ -37,50 +37,54 @@ struct GatewayListener {
         templates: [IngressRouteBuilder.Listener],
         resolver: TLSReferenceResolver
     ) {
-        (self.spec, host) = (spec, GatewayHost(spec.hostname))
+        (self.spec, host) = (spec, GatewayHostnamePattern(spec.hostname))
         let template =
-            templates.first { $0.isSecure == spec.carriesTLS }
-            ?? (spec.isSecure || spec.transport == .http ? nil : templates.first)
+            templates.first { $0.isSecure == spec.clientsUseTLS }
+            ?? (spec.terminatesTLS || spec.transport == .http ? nil : templates.first)
         let unsupported =
             spec.unsupportedReason(in: resolver.objects)
-            ?? (template == nil ? "no Apus listener uses this protocol" : nil)
+            ?? (template == nil ? "no listener that Apus provides for Gateways uses this protocol" : nil)
         templateListenerName = unsupported == nil ? template?.name : nil
         if let unsupported {
-            rejection = GatewayError("UnsupportedProtocol", "\(spec.protocol) is not served: \(unsupported)")
+            rejectionError = GatewayError("UnsupportedProtocol", "\(spec.protocol) is not served: \(unsupported)")
             return
         }
         readAllowedRouteKinds()
-        findConflicts(among: gateway.spec.listeners.filter { $0.unsupportedReason(in: resolver.objects) == nil })
-        rejection = conflictError
-        if !host.matchesAll, !NameSyntax.isDomain(String(host.hostname.trimmingPrefix("*."))) {
-            rejection = .unsupported("invalid hostname")
+        recordConflicts(with: gateway.spec.listeners.filter { $0.unsupportedReason(in: resolver.objects) == nil })
+        rejectionError = conflictError
+        if !host.matchesAllHosts, !NameSyntax.isDomain(String(host.hostname.trimmingPrefix("*."))) {
+            rejectionError = .unsupported("invalid hostname")
         }
-        if let template, let setting = bypassedSetting(of: template, in: gateway.spec) {
+        if let template, let setting = bypassedAccessControlSetting(of: template, in: gateway.spec) {
             let (cause, remedy) =
                 spec.transport == .http ? ("tls.frontend", "remove one") : (spec.protocol, "use HTTP or HTTPS")
-            rejection = .unsupported(
+            rejectionError = .unsupported(
                 "\(cause) would bypass \(setting) on the Apus listener \(template.name); \(remedy)"
             )
             return
         }
-        guard spec.isSecure else { return }
+        guard spec.terminatesTLS else { return }
         if spec.tls?.frontendValidation != nil {
-            rejection = .unsupported("frontendValidation is not supported; use the Gateway's tls.frontend")
+            rejectionError = .unsupported("frontendValidation is not supported; use the Gateway's tls.frontend")
         }
-        resolveCertificates(in: gateway.metadata.effectiveNamespace, by: resolver)
-        if spec.transport == .http { resolveClientValidation(of: gateway, by: resolver) }
+        resolveCertificates(in: gateway.metadata.effectiveNamespace, using: resolver)
+        if spec.transport == .http { resolveClientValidation(of: gateway, using: resolver) }
     }
 
-    /// The template's access control that this listener would not enforce, if any.
+    /// The access control setting of the configured Apus listener that this Gateway listener would bypass, if any.
     ///
     /// A Gateway's owner must not be able to admit clients that the operator's configuration rejects.
-    private func bypassedSetting(of template: IngressRouteBuilder.Listener, in gateway: Gateway.Spec) -> String? {
-        if template.authenticatesRequests, spec.transport != .http { return "authentication" }
-        let replacesCAs = spec.transport == .http && gateway.tls?.frontend?.validation(onPort: spec.port) != nil
-        return template.verifiesClients && (replacesCAs || !spec.isSecure) ? "client_certificates" : nil
+    private func bypassedAccessControlSetting(
+        of templateListener: IngressRouteBuilder.Listener,
+        in gateway: Gateway.Spec
+    ) -> String? {
+        if templateListener.authenticatesRequests, spec.transport != .http { return "authentication" }
+        let replacesCAs = spec.transport == .http && gateway.tls?.frontend?.clientValidation(onPort: spec.port) != nil
+        return templateListener.verifiesClientCertificates && (replacesCAs || !spec.terminatesTLS)
+            ? "client_certificates" : nil
     }
 
-    private mutating func findConflicts(among listeners: [Gateway.Listener]) {
+    private mutating func recordConflicts(with listeners: [Gateway.Listener]) {
         let others = listeners.filter { $0.sharesSocket(with: spec) && $0.name != spec.name }
         if let other = others.first(where: { $0.protocol != spec.protocol || $0.transport != spec.transport }) {
             conflictError = GatewayError(
@@ -89,69 +93,90 @@ struct GatewayListener {
             )
         } else if let other = others.first(where: { $0.hostname == spec.hostname }) {
             conflictError = GatewayError("HostnameConflict", "the listener \(other.name) has the same port and host")
-        } else if spec.carriesTLS,
-            let other = others.first(where: { host.intersection(with: GatewayHost($0.hostname)) != nil })
+        } else if spec.clientsUseTLS,
+            let other = others.first(where: { host.intersection(with: GatewayHostnamePattern($0.hostname)) != nil })
         {
-            overlap = GatewayError("OverlappingHostnames", "the listener \(other.name) matches some of the same hosts")
+            hostnameOverlapWarning = GatewayError(
+                "OverlappingHostnames",
+                "the listener \(other.name) matches some of the same hosts"
+            )
         }
     }
 
-    private mutating func resolveCertificates(in namespace: String, by resolver: TLSReferenceResolver) {
+    private mutating func resolveCertificates(in namespace: String, using resolver: TLSReferenceResolver) {
         let (references, reason) = (spec.tls?.certificateRefs ?? [], "InvalidCertificateRef")
-        if references.isEmpty { certificateError = GatewayError(reason, "certificateRefs is empty") }
+        if references.isEmpty { certificateError = GatewayError(reason, "tls.certificateRefs is empty") }
         for reference in references {
             do throws(GatewayError) {
-                certificates.append(try resolver.certificate(reference, from: namespace, invalidReason: reason))
+                certificates.append(
+                    try resolver.resolveCertificate(
+                        reference,
+                        gatewayNamespace: namespace,
+                        statusReasonIfInvalid: reason
+                    )
+                )
             } catch {
                 certificateError = certificateError ?? error
             }
         }
     }
 
-    private mutating func resolveClientValidation(of gateway: GatewayObject<Gateway>, by resolver: TLSReferenceResolver)
-    {
+    private mutating func resolveClientValidation(
+        of gateway: GatewayObject<Gateway>,
+        using resolver: TLSReferenceResolver
+    ) {
         let frontend = gateway.spec.tls?.frontend
-        // An older cluster member passes on `frontend` without its content, which must not open the port.
-        if frontend == Gateway.FrontendTLS() { rejection = .unsupported("tls.frontend has no default") }
-        guard let validation = frontend?.validation(onPort: spec.port) else { return }
+        // `tls.frontend` is empty if the Gateway was copied from a cluster member whose older Apus release drops that
+        // field's contents. Reject the listener, or it would accept clients without verifying their certificates.
+        if frontend == Gateway.FrontendTLS() {
+            rejectionError = .unsupported("the Gateway's 'tls.frontend' lacks the required 'default' field")
+        }
+        guard let validation = frontend?.clientValidation(onPort: spec.port) else { return }
         let bundle = resolver.caBundle(
             validation.caCertificateRefs ?? [],
             of: Gateway.name,
             in: gateway.metadata.effectiveNamespace
         )
-        allowsInsecureFallback = validation.mode == "AllowInsecureFallback"
-        (clientCAs, clientCAError) = (allowsInsecureFallback ? nil : bundle.pem, bundle.error)
-        if bundle.pem.isEmpty { rejection = GatewayError("NoValidCACertificate", bundle.error?.message ?? "") }
+        admitsUnverifiedClients = validation.mode == "AllowInsecureFallback"
+        (clientCAsPEM, clientCAError) = (admitsUnverifiedClients ? nil : bundle.pem, bundle.error)
+        if bundle.pem.isEmpty { rejectionError = GatewayError("NoValidCACertificate", bundle.error?.message ?? "") }
     }
 
     private mutating func readAllowedRouteKinds() {
         let named = spec.allowedRoutes?.kinds ?? []
         let own = named.filter { $0.group ?? GatewayAPI.group == GatewayAPI.group }.map(\.kind)
-        allowedRouteKinds = spec.routeKinds.filter { named.isEmpty || own.contains($0) }
-        if own.count < named.count || !own.allSatisfy(spec.routeKinds.contains) {
+        allowedRouteKinds = spec.supportedRouteKinds.filter { named.isEmpty || own.contains($0) }
+        if own.count < named.count || !own.allSatisfy(spec.supportedRouteKinds.contains) {
             routeKindError = GatewayError(
                 "InvalidRouteKinds",
-                "the protocol \(spec.protocol) serves only \(spec.routeKinds.joined(separator: " and "))"
+                "the protocol \(spec.protocol) serves only \(spec.supportedRouteKinds.joined(separator: " and "))"
             )
         }
     }
 
-    var isAccepted: Bool { rejection == nil }
+    var isAccepted: Bool { rejectionError == nil }
 
     /// Whether the listener can serve requests once it has a port.
-    var canServe: Bool { rejection == nil && !(spec.isSecure && certificates.isEmpty) }
+    var canServe: Bool { rejectionError == nil && !(spec.terminatesTLS && certificates.isEmpty) }
 
     /// The listener's first validation error, if any.
-    var validationError: GatewayError? { rejection ?? referenceError }
+    var validationError: GatewayError? { rejectionError ?? referenceError }
     var referenceError: GatewayError? { certificateError ?? clientCAError ?? routeKindError }
 
     /// Whether `allowedRoutes` admits a route of this kind and namespace.
-    func allows(_ kind: String, of namespace: String, in objects: KubernetesObjects, localNamespace: String) -> Bool {
+    func allowsRoute(
+        ofKind kind: String,
+        fromNamespace namespace: String,
+        in objects: KubernetesObjects,
+        gatewayNamespace: String
+    )
+        -> Bool
+    {
         guard allowedRouteKinds.contains(kind) else { return false }
         let rule = spec.allowedRoutes?.namespaces
         switch rule?.from ?? "Same" {
         case "All": return true
-        case "Same": return namespace == localNamespace
+        case "Same": return namespace == gatewayNamespace
         case "Selector":
             guard let object = objects.namespaces[namespace] else { return false }
             return rule?.selector?.selects(object.metadata.labels ?? [:]) == true
@@ -164,13 +189,14 @@ struct GatewayListener {
     /// `pendingReason` explains why it has no port yet.
     func status(pendingReason: GatewayError?) -> GatewayStatus.Listener {
         let unusable = canServe ? nil : validationError.map { GatewayError("Invalid", $0.message) }
-        let overlapping = overlap.map { [StatusCondition("OverlappingTLSConfig", isTrue: true, $0)] } ?? []
+        let overlapping =
+            hostnameOverlapWarning.map { [StatusCondition("OverlappingTLSConfig", isTrue: true, $0)] } ?? []
         return GatewayStatus.Listener(
             name: spec.name,
             supportedKinds: allowedRouteKinds.map { .init(group: GatewayAPI.group, kind: $0) },
-            attachedRoutes: attachedRoutes.count,
+            attachedRoutes: attachedRouteIDs.count,
             conditions: [
-                StatusCondition("Accepted", unless: rejection),
+                StatusCondition("Accepted", unless: rejectionError),
                 StatusCondition("Programmed", unless: unusable ?? pendingReason),
                 StatusCondition("ResolvedRefs", unless: referenceError),
                 StatusCondition(
@@ -184,20 +210,20 @@ struct GatewayListener {
 }
 
 extension Gateway.FrontendTLS {
-    fileprivate func validation(onPort port: Int) -> Gateway.ClientValidation? {
+    fileprivate func clientValidation(onPort port: Int) -> Gateway.ClientValidation? {
         (perPort?.first { $0.port == port }?.tls ?? self.default)?.validation
     }
 }
 
 extension Gateway.Listener {
     /// Whether clients connect with TLS, which Apus terminates or passes through.
-    fileprivate var carriesTLS: Bool { isSecure || transport == .tlsPassthrough }
+    fileprivate var clientsUseTLS: Bool { terminatesTLS || transport == .tlsPassthrough }
 
     /// Whether Apus terminates TLS.
-    var isSecure: Bool { self.protocol == "HTTPS" || transport == .tlsTermination }
+    var terminatesTLS: Bool { self.protocol == "HTTPS" || transport == .tlsTermination }
 
-    /// The traffic that the listener accepts, or nil for an unknown protocol.
-    var transport: DynamicListener.Transport? {
+    /// The transport protocol that the Gateway listener accepts, or nil if its protocol is unknown.
+    var transport: DynamicGatewayListener.Transport? {
         switch self.protocol {
         case "HTTP", "HTTPS": .http
         case "TLS": tls?.mode == "Passthrough" ? .tlsPassthrough : .tlsTermination
@@ -212,14 +238,14 @@ extension Gateway.Listener {
 
     func sharesSocket(with other: Self) -> Bool { port == other.port && serviceProtocol == other.serviceProtocol }
 
-    fileprivate var routeKinds: [String] {
+    fileprivate var supportedRouteKinds: [String] {
         transport == .http ? [HTTPRoute.name, GRPCRoute.name] : ["\(self.protocol)Route"]
     }
 
     fileprivate func unsupportedReason(in objects: KubernetesObjects) -> String? {
         guard let transport else { return "Apus serves HTTP, HTTPS, TLS, TCP and UDP" }
         let resource = "\(self.protocol.lowercased())routes"
-        guard transport != .http, objects.unlistedKinds[resource] != nil else { return nil }
+        guard transport != .http, objects.listFailureStatusByKind[resource] != nil else { return nil }
         return "Apus cannot list \(resource); install the CRD and update the ClusterRole of Apus"
     }
 }

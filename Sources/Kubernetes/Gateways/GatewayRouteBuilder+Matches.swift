@@ -1,12 +1,12 @@
 import ApusConfiguration
 
-/// Translates the matches of a rule.
+/// Translates the `matches` of a Gateway API route rule.
 extension GatewayRouteBuilder {
     /// Translates a Gateway API match into a route's `match` settings, excluding hostnames.
-    func conditions(of spec: RouteSpec.Match) throws(GatewayError) -> Settings {
+    func matchSettings(of spec: RouteSpec.Match) throws(GatewayError) -> Settings {
         var match = Settings()
         if case .call(let call) = spec.method {
-            try addPath(of: call, to: &match)
+            try addGRPCPath(of: call, to: &match)
         } else {
             let type = spec.path?.type ?? "PathPrefix"
             let keys = ["Exact": "path", "PathPrefix": "path_prefix", "RegularExpression": "path_regex"]
@@ -19,7 +19,7 @@ extension GatewayRouteBuilder {
                 let name = key == "headers" ? comparison.name?.lowercased() ?? "" : comparison.name ?? ""
                 // If a header or query parameter is matched more than once, only the first condition applies.
                 guard match[[key, name]] == nil else { continue }
-                let test = try Self.isRegex(comparison.type) ? "regex" : "exact"
+                let test = try Self.isRegexMatchType(comparison.type) ? "regex" : "exact"
                 match[[key, name, test]] = .text(comparison.value ?? "")
             }
         }
@@ -27,20 +27,21 @@ extension GatewayRouteBuilder {
     }
 
     /// Translates a gRPC method match into a match on the path `/SERVICE/METHOD`.
-    private func addPath(of call: RouteSpec.GRPCMethod, to match: inout Settings) throws(GatewayError) {
-        if try Self.isRegex(call.type) {
+    private func addGRPCPath(of call: RouteSpec.GRPCMethod, to match: inout Settings) throws(GatewayError) {
+        if try Self.isRegexMatchType(call.type) {
             match["path_regex"] = "/(?:\(call.service ?? "[^/]+"))/(?:\(call.method ?? "[^/]+"))"
         } else if let service = call.service {
             match[call.method == nil ? "path_prefix" : "path"] = "/\(service)\(call.method.map { "/\($0)" } ?? "")"
         } else {
-            let regex = "/[^/]+/\(call.method.map(Pattern.escaped) ?? "[^/]+")"
+            let regex = "/[^/]+/\(call.method.map(StringMatchPattern.escaped) ?? "[^/]+")"
             match["path_regex"] = .text(regex)
-            // Rank this after rules that name a service and before catch-all rules.
-            originalPaths[regex] = "*"
+            // Routes are ordered by their original path. The placeholder `*` sorts this method-only gRPC match after
+            // rules that name a service and before catch-all rules.
+            originalPathsByRegex[regex] = "*"
         }
     }
 
-    private static func isRegex(_ type: String?) throws(GatewayError) -> Bool {
+    private static func isRegexMatchType(_ type: String?) throws(GatewayError) -> Bool {
         guard let type, type != "Exact" else { return false }
         guard type == "RegularExpression" else { throw unsupportedMatchType(type) }
         return true

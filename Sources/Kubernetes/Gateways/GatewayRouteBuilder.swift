@@ -5,108 +5,118 @@ import Base
 ///
 /// An invalid rule responds with 500, so that its requests do not fall through to a broader rule.
 final class GatewayRouteBuilder {
-    struct Outcome: Sendable {
+    struct TranslatedRoute: Sendable {
         var fragment: ConfigurationFragment
-        var diagnostics: [FragmentError]
+        var diagnostics: [DynamicConfigDiagnostic]
         /// The Service ports whose endpoints the pools need.
         var servicePorts: [ServicePort]
         /// The error message for each dropped rule.
         var droppedRuleErrors: [String]
-        /// For a TLS, TCP or UDP route, the weights by full pool name on each port; nil stands for invalid backends.
-        var layer4Weights: [ServedGateway.Port: [String?: Int]]
+        /// The pool weights of a TLS, TCP or UDP route, by Gateway port and then pool name.
+        ///
+        /// The nil name holds the weight of invalid backend references.
+        var layer4PoolWeightsByPort: [ManagedGateway.Port: [String?: Int]]
     }
 
-    /// A rule translated into route settings.
-    struct Rule: Sendable {
+    /// A Gateway API route rule, translated into Apus route settings.
+    struct TranslatedRule: Sendable {
         var matches: [Settings] = []
         /// All settings except `match` and `redirect`.
         var routeSettings = Settings()
-        var redirect: RouteSpec.Destination?
-        /// The backends by pool name.
-        var backends: [String: ServedRoute.Backend] = [:]
+        var redirect: RouteSpec.RedirectOrRewriteTarget?
+        /// The Service port behind each of the rule's pools, by pool name.
+        var backendsByPoolName: [String: ResolvedGatewayRoute.Backend] = [:]
         /// Warnings about ignored features.
         var warnings: [String] = []
-        /// The settings for each share of the requests, if the backends have different filters.
-        var shares: [Share] = []
-        /// The weights by pool name; nil stands for invalid backends.
-        var weights: [String?: Int] = [:]
+        /// The route settings for each weighted backend, if the rule's backends have different filters.
+        var weightedBackends: [WeightedBackend] = []
+        /// The traffic weight of each of the rule's pools; the nil key holds the weight of invalid backend references.
+        var weightsByPoolName: [String?: Int] = [:]
     }
 
     /// The part of a rule's requests that goes to one backend.
-    struct Share: Sendable {
-        var rule: Rule
+    struct WeightedBackend: Sendable {
+        var rule: TranslatedRule
         var weight: Int
     }
 
     /// A placeholder listener used to validate rules.
-    private static let validationPort = ServedGateway.Port(
+    private static let placeholderPortForValidation = ManagedGateway.Port(
         listenerName: "trial",
         template: "trial",
         isSecure: false,
         number: 80
     )
 
-    let route: ServedRoute
-    /// See ``ConfigurationFragment/originalPaths``.
-    var originalPaths: [String: String] = [:]
-    private let checkRegex: (String) -> String?
+    let route: ResolvedGatewayRoute
+    /// Maps each generated path regex to the path in the Gateway API route, which is used to order routes and detect conflicts.
+    var originalPathsByRegex: [String: String] = [:]
+    private let findRegexError: (String) -> String?
     /// The backend TLS options of the ports for which rules are being translated.
-    private var backendTLS = ServedGateway.BackendTLSOptions()
+    private var backendTLS = ManagedGateway.BackendTLSOptions()
 
     /// Creates a builder.
     ///
-    /// `checkRegex` returns the error in a PCRE2 regex, if any.
-    init(_ route: ServedRoute, checkRegex: @escaping (String) -> String?) {
-        (self.route, self.checkRegex) = (route, checkRegex)
+    /// `findRegexError` returns the error in a PCRE2 regex, if any.
+    init(_ route: ResolvedGatewayRoute, checkRegex: @escaping (String) -> String?) {
+        (self.route, self.findRegexError) = (route, checkRegex)
     }
 
     /// The status for invalid rules and backends.
     ///
     /// Gateway API requires UNAVAILABLE for gRPC, which clients derive from 503.
-    var failureStatus: Setting { route.isGRPC ? 503 : 500 }
+    var invalidRuleStatusCode: Setting { route.isGRPC ? 503 : 500 }
 
-    func translate() -> Outcome {
-        var (rules, droppedRuleErrors, diagnostics) = ([Rule](), [String](), [FragmentError]())
+    func translate() -> TranslatedRoute {
+        var (rules, droppedRuleErrors, diagnostics) = ([TranslatedRule](), [String](), [DynamicConfigDiagnostic]())
         for (index, spec) in (route.spec.rules ?? []).enumerated() {
-            let (rule, problem) = validated(spec)
+            let (rule, problem) = translateAndValidate(spec)
             let specPath = "spec.rules[\(index)]"
             rules.append(rule)
             diagnostics += rule.warnings.map {
-                FragmentError(origin: route.origin, path: specPath, message: $0, isWarning: true)
+                DynamicConfigDiagnostic(
+                    origin: route.kindAndNamespacedName,
+                    keyPath: specPath,
+                    message: $0,
+                    isWarning: true
+                )
             }
             guard let problem else { continue }
             droppedRuleErrors.append("\(specPath): \(problem)")
-            diagnostics.append(FragmentError(origin: route.origin, path: specPath, message: problem))
+            diagnostics.append(
+                DynamicConfigDiagnostic(origin: route.kindAndNamespacedName, keyPath: specPath, message: problem)
+            )
         }
         var rulesByOptions = [backendTLS: rules]
         for port in route.hostsByPort.keys where rulesByOptions[port.backendTLS] == nil {
             backendTLS = port.backendTLS
-            rulesByOptions[backendTLS] = (route.spec.rules ?? []).map { validated($0).rule }
+            rulesByOptions[backendTLS] = (route.spec.rules ?? []).map { translateAndValidate($0).rule }
         }
-        var layer4Weights: [ServedGateway.Port: [String?: Int]] = [:]
+        var layer4PoolWeightsByPort: [ManagedGateway.Port: [String?: Int]] = [:]
         for port in route.hostsByPort.keys where route.isLayer4 {
-            for (name, weight) in rulesByOptions[port.backendTLS, default: []].flatMap(\.weights) {
-                layer4Weights[port, default: [:]][name.map { "\($0)@\(poolNameSuffix)" }, default: 0] += weight
+            for (name, weight) in rulesByOptions[port.backendTLS, default: []].flatMap(\.weightsByPoolName) {
+                layer4PoolWeightsByPort[port, default: [:]][name.map { "\($0)@\(poolNameSuffix)" }, default: 0] +=
+                    weight
             }
         }
-        let fragment = fragment(at: route.hostsByPort) { rulesByOptions[$0.backendTLS] ?? [] }
-        let ports = route.hostsByPort.isEmpty ? [] : rules.flatMap { $0.backends.values.map(\.port) }
-        return Outcome(
+        let fragment = configurationFragment(hostsByPort: route.hostsByPort) { rulesByOptions[$0.backendTLS] ?? [] }
+        let ports = route.hostsByPort.isEmpty ? [] : rules.flatMap { $0.backendsByPoolName.values.map(\.port) }
+        return TranslatedRoute(
             fragment: fragment,
             diagnostics: diagnostics,
             servicePorts: ports,
             droppedRuleErrors: droppedRuleErrors,
-            layer4Weights: layer4Weights
+            layer4PoolWeightsByPort: layer4PoolWeightsByPort
         )
     }
 
     /// Translates and validates a rule.
     ///
     /// An invalid rule keeps only its valid matches.
-    private func validated(_ spec: RouteSpec.Rule) -> (rule: Rule, problem: String?) {
+    private func translateAndValidate(_ spec: RouteSpec.Rule) -> (rule: TranslatedRule, problem: String?) {
         var (matches, problem) = ([Settings](), String?.none)
         for match in spec.matches.flatMap({ $0.isEmpty ? nil : $0 }) ?? [RouteSpec.Match()] {
-            do throws(GatewayError) { matches.append(try conditions(of: match)) } catch { problem = error.message }
+            do throws(GatewayError) { matches.append(try matchSettings(of: match)) } catch { problem = error.message }
         }
         do throws(GatewayError) {
             var rule = try translateActions(of: spec)
@@ -116,18 +126,22 @@ final class GatewayRouteBuilder {
         } catch {
             problem = error.message
         }
-        let keys: Setting = ["respond": ["status": failureStatus]]
-        matches.removeAll { self.validationError(of: Rule(matches: [$0], routeSettings: keys.settings)) != nil }
-        return (Rule(matches: matches, routeSettings: keys.settings), problem)
+        let keys: Setting = ["respond": ["status": invalidRuleStatusCode]]
+        matches.removeAll {
+            self.validationError(of: TranslatedRule(matches: [$0], routeSettings: keys.settings)) != nil
+        }
+        return (TranslatedRule(matches: matches, routeSettings: keys.settings), problem)
     }
 
-    private func validationError(of rule: Rule) -> String? {
-        fragment(at: [Self.validationPort: Set(route.hosts)]) { _ in [rule] }
-            .errors(onListeners: [Self.validationPort.listenerName], checkRegex: checkRegex).first?.userMessage
+    private func validationError(of rule: TranslatedRule) -> String? {
+        configurationFragment(hostsByPort: [Self.placeholderPortForValidation: Set(route.hosts)]) { _ in [rule] }
+            .errors(onListeners: [Self.placeholderPortForValidation.listenerName], checkRegex: findRegexError).first?
+            .userMessage
     }
 
     private var poolNameSuffix: String {
-        // An Ingress or another route kind may have the same name. Kubernetes names contain no underscore.
+        // Append the route kind, because an Ingress or another kind of route may have the same name. The underscore is
+        // a safe separator, since Kubernetes names cannot contain one.
         let kind = route.kind.dropLast("Route".count).lowercased()
         return IngressRouteBuilder.truncatedName(
             "\(route.metadata.name).\(route.metadata.effectiveNamespace)_\(kind)",
@@ -135,12 +149,17 @@ final class GatewayRouteBuilder {
         )
     }
 
-    private func fragment(at hostsByPort: [ServedGateway.Port: Set<GatewayHost>], rules: (ServedGateway.Port) -> [Rule])
+    private func configurationFragment(
+        hostsByPort: [ManagedGateway.Port: Set<GatewayHostnamePattern>],
+        rulesForPort: (ManagedGateway.Port) -> [TranslatedRule]
+    )
         -> ConfigurationFragment
     {
-        var (settings, lists, trust) = (Settings(), [String: String](), [String: SuppliedBackendTLS]())
+        var (settings, lists, trust) = (Settings(), [String: String](), [String: InMemoryBackendTLSMaterial]())
         var routeWeights: [String: [Int: [Int]]] = [:]
-        for (name, backend) in hostsByPort.keys.flatMap(rules).flatMap(\.backends).sorted(by: { $0.key < $1.key }) {
+        for (name, backend) in hostsByPort.keys.flatMap(rulesForPort).flatMap(\.backendsByPoolName).sorted(by: {
+            $0.key < $1.key
+        }) {
             let pool: Setting = ["algorithm": "least_connections", "protocol": backend.usesHTTP2 ? "h2" : "http1"]
             (settings[["pools", name]], lists[name]) = (pool, backend.port.backendListName)
             guard let tls = backend.tls else { continue }
@@ -149,34 +168,39 @@ final class GatewayRouteBuilder {
         for (port, hosts) in hostsByPort.sorted(by: { $0.key.listenerName < $1.key.listenerName }) where !route.isLayer4
         {
             var routes: [Setting] = []
-            for rule in rules(port) {
-                for match in Self.matches(of: rule, for: hosts) {
-                    if !rule.shares.isEmpty {
-                        routeWeights[port.listenerName, default: [:]][routes.count] = rule.shares.map(\.weight)
+            for rule in rulesForPort(port) {
+                for match in Self.hostScopedMatches(of: rule, for: hosts) {
+                    if !rule.weightedBackends.isEmpty {
+                        routeWeights[port.listenerName, default: [:]][routes.count] = rule.weightedBackends.map(
+                            \.weight
+                        )
                     }
-                    for share in rule.shares.isEmpty ? [rule] : rule.shares.map(\.rule) {
+                    for share in rule.weightedBackends.isEmpty ? [rule] : rule.weightedBackends.map(\.rule) {
                         var keys = share.routeSettings
-                        keys["redirect"] = share.redirect.map { Self.redirect(to: $0, at: port) }
-                        routes.append(.mapping(IngressRouteBuilder.route(match, .mapping(keys))))
+                        keys["redirect"] = share.redirect.map { Self.redirectSetting(to: $0, at: port) }
+                        routes.append(.mapping(IngressRouteBuilder.makeRoute(match: match, settings: .mapping(keys))))
                     }
                 }
             }
             if !routes.isEmpty { settings[["listeners", port.listenerName, "routes"]] = .list(routes) }
         }
         var fragment = ConfigurationFragment(
-            origin: route.origin,
-            creationTime: route.metadata.creationTime,
+            origin: route.kindAndNamespacedName,
+            createdAtUnixSeconds: route.metadata.creationUnixSeconds,
             settings: settings
         )
         fragment.explicitPoolNameSuffix = poolNameSuffix
-        (fragment.backendTLSByPool, fragment.routeWeights) = (trust, routeWeights)
-        (fragment.source, fragment.backendLists, fragment.originalPaths) = (.kubernetes, lists, originalPaths)
-        for port in hostsByPort.keys { fragment.listenerTemplates[port.listenerName] = port.template }
+        (fragment.backendTLSByPool, fragment.splitWeightsByListener) = (trust, routeWeights)
+        (fragment.source, fragment.backendListNamesByPool, fragment.originalPathsByRegex) = (
+            .kubernetes, lists, originalPathsByRegex
+        )
+        for port in hostsByPort.keys { fragment.templateListenerNamesByListener[port.listenerName] = port.template }
         return fragment
     }
 
-    private static func matches(of rule: Rule, for hosts: Set<GatewayHost>) -> [Settings] {
-        let named = hosts.filter { !$0.matchesAll }.sorted().map { Setting.text($0.hostname) }
+    private static func hostScopedMatches(of rule: TranslatedRule, for hosts: Set<GatewayHostnamePattern>) -> [Settings]
+    {
+        let named = hosts.filter { !$0.matchesAllHosts }.sorted().map { Setting.text($0.hostname) }
         let conditions: [Setting?] = (named.isEmpty ? [] : [.list(named)]) + (named.count < hosts.count ? [nil] : [])
         return conditions.flatMap { host in
             rule.matches.map { match in
@@ -190,50 +214,54 @@ final class GatewayRouteBuilder {
     // MARK: Backends
 
     /// Adds the pool for a backend reference and returns its name, or nil if the reference is unresolved.
-    func addPool(for reference: ObjectReference, to rule: inout Rule) -> String? {
-        guard case .success(var backend)? = route.backends[reference] else { return nil }
+    func addPool(for reference: ObjectReference, to rule: inout TranslatedRule) -> String? {
+        guard case .success(var backend)? = route.backendsByReference[reference] else { return nil }
         let namespace = reference.namespace.flatMap { $0 == route.metadata.effectiveNamespace ? nil : "\($0)." } ?? ""
         var name = "\(reference.name).\(namespace)\(backend.port.port.text)"
-        // One route may need several pools for a Service, because its Gateway ports differ in backend TLS.
-        if backend.tls != nil, !backendTLS.appliesPolicies {
+        // Give each backend TLS variant its own pool name, because the route may attach to Gateway ports that reach the
+        // same Service with different TLS settings.
+        if backend.tls != nil, !backendTLS.appliesBackendTLSPolicies {
             (backend.tls, name) = (nil, "\(name)_passthrough")
         } else if backend.tls != nil, let certificate = backendTLS.clientCertificate {
-            backend.tls?.trust.certificate = certificate
+            backend.tls?.trust.clientCertificate = certificate
             name += "_\(String(HashMixer.hash(certificate.name), radix: 16))"
         }
-        backend.tls?.trust.carriesRawTCP = route.isLayer4
+        backend.tls?.trust.isUsedByTCPListener = route.isLayer4
         name = IngressRouteBuilder.truncatedName(name, to: 64)
-        if let unknown = backend.unknownProtocol, rule.backends[name] == nil {
-            rule.warnings.append("the appProtocol \(unknown) of the Service \(backend.port.service) has no effect")
+        if let unknown = backend.unknownAppProtocol, rule.backendsByPoolName[name] == nil {
+            rule.warnings.append("the appProtocol \(unknown) of the Service \(backend.port.serviceKey) has no effect")
         }
-        rule.backends[name] = backend
+        rule.backendsByPoolName[name] = backend
         return name
     }
 
     /// Splits a rule's traffic among backends with positive weights.
     ///
     /// The share of invalid backends gets an error response.
-    func addBackends(_ rule: inout Rule, to backends: [RouteSpec.Backend]) {
+    func addBackends(to rule: inout TranslatedRule, from backends: [RouteSpec.Backend]) {
         var weights: [String?: Int] = [:]
         for backend in backends {
             weights[addPool(for: backend.reference, to: &rule), default: 0] += backend.weight ?? 1
         }
-        rule.weights = weights
+        rule.weightsByPoolName = weights
         guard weights.count > 1 else {
             let name = weights.keys.first.flatMap(\.self)
             if let name {
                 rule.routeSettings["pool"] = .text(name)
             } else {
-                rule.routeSettings["respond.status"] = failureStatus
+                rule.routeSettings["respond.status"] = invalidRuleStatusCode
             }
             return
         }
-        // The summed weight of a repeated backend may exceed the maximum.
+        // Scale the weights down, because the sum for a backend that is listed several times may exceed the limit of
+        // 1,000,000.
         let divisor = ((weights.values.max() ?? 1) - 1) / 1_000_000 + 1
         rule.routeSettings["pools"] = .list(
             weights.sorted { $0.key ?? "" < $1.key ?? "" }.map { name, weight in
                 let share: Setting = "\(max(1, weight / divisor))"
-                return name.map { ["pool": .text($0), "weight": share] } ?? ["status": failureStatus, "weight": share]
+                return name.map { ["pool": .text($0), "weight": share] } ?? [
+                    "status": invalidRuleStatusCode, "weight": share,
+                ]
             }
         )
     }

@@ -2,9 +2,9 @@ import ApusConfiguration
 
 /// Resolves the references of Gateway API objects to certificates and CAs, for one translation.
 final class TLSReferenceResolver {
-    /// Validation results, which the next translation reuses because parsing is slow.
-    struct Cache: Sendable {
-        fileprivate var namesByCertificate: [SuppliedCertificate: [String]?] = [:]
+    /// Cached certificate and CA validation results, kept between configuration updates because parsing is slow.
+    struct ValidationCache: Sendable {
+        fileprivate var hostnamesByCertificate: [InMemoryCertificate: [String]?] = [:]
         fileprivate var validityByCABundle: [[UInt8]: Bool] = [:]
     }
 
@@ -12,40 +12,52 @@ final class TLSReferenceResolver {
     struct CABundle {
         /// The valid CAs in PEM format; empty if there are none.
         var pem: [UInt8] = []
-        /// The error of the first invalid reference.
+        /// The error for the first invalid CA certificate reference, if any.
         var error: GatewayError?
     }
 
     let objects: KubernetesObjects
     let grants: ReferenceGrantIndex
     private let validators: IngressController.Validators
-    private let previous: Cache
-    private(set) var cache = Cache()
+    private let previousCache: ValidationCache
+    private(set) var cache = ValidationCache()
 
-    init(_ objects: KubernetesObjects, validators: IngressController.Validators, previous: Cache) {
-        (self.objects, self.validators, self.previous) = (objects, validators, previous)
+    init(_ objects: KubernetesObjects, validators: IngressController.Validators, previousCache: ValidationCache) {
+        (self.objects, self.validators, self.previousCache) = (objects, validators, previousCache)
         grants = ReferenceGrantIndex(objects)
     }
 
     /// Resolves a Gateway's certificate, whose `hosts` are the names that it covers.
-    func certificate(_ reference: ObjectReference, from namespace: String, invalidReason: String) throws(GatewayError)
-        -> SuppliedCertificate
+    func resolveCertificate(_ reference: ObjectReference, gatewayNamespace: String, statusReasonIfInvalid: String)
+        throws(GatewayError)
+        -> InMemoryCertificate
     {
-        guard reference.isOf(kind: "Secret") else {
-            throw GatewayError(invalidReason, "the certificate \(reference.name) is not a Secret")
+        guard reference.refersTo(kind: "Secret") else {
+            throw GatewayError(statusReasonIfInvalid, "the certificate \(reference.name) is not a Secret")
         }
-        let key = try grants.permittedTargetName(of: reference, to: "Secret", from: Gateway.name, in: namespace)
-        guard var certificate = objects.secrets[key]?.certificate, let names = names(of: certificate) else {
-            throw GatewayError(invalidReason, "the Secret \(key) is missing, or has no usable tls.crt and tls.key")
+        let key = try grants.permittedTargetName(
+            of: reference,
+            targetKind: "Secret",
+            referrerKind: Gateway.name,
+            referrerNamespace: gatewayNamespace
+        )
+        guard var certificate = objects.secrets[key]?.certificate, let names = coveredHostnames(of: certificate) else {
+            throw GatewayError(
+                statusReasonIfInvalid,
+                "the Secret \(key) is missing, or has no usable tls.crt and tls.key"
+            )
         }
         certificate.hosts = names
         return certificate
     }
 
-    private func names(of certificate: SuppliedCertificate) -> [String]? {
-        if let names = cache.namesByCertificate[certificate] { return names }
-        let names = previous.namesByCertificate[certificate, default: validators.certificateNames(certificate)]
-        cache.namesByCertificate.updateValue(names, forKey: certificate)
+    private func coveredHostnames(of certificate: InMemoryCertificate) -> [String]? {
+        if let names = cache.hostnamesByCertificate[certificate] { return names }
+        let names = previousCache.hostnamesByCertificate[
+            certificate,
+            default: validators.certificateHostnames(certificate)
+        ]
+        cache.hostnamesByCertificate.updateValue(names, forKey: certificate)
         return names
     }
 
@@ -66,15 +78,21 @@ final class TLSReferenceResolver {
     private func caCertificates(_ reference: ObjectReference, of referrerKind: String, in namespace: String)
         throws(GatewayError) -> [UInt8]
     {
-        guard let kind = ["ConfigMap", "Secret"].first(where: { reference.isOf(kind: $0) }) else {
+        guard let kind = ["ConfigMap", "Secret"].first(where: { reference.refersTo(kind: $0) }) else {
             let reason = referrerKind == Gateway.name ? "InvalidCACertificateKind" : "InvalidKind"
             throw GatewayError(reason, "the CA \(reference.name) is neither a ConfigMap nor a Secret")
         }
-        let key = try grants.permittedTargetName(of: reference, to: kind, from: referrerKind, in: namespace)
+        let key = try grants.permittedTargetName(
+            of: reference,
+            targetKind: kind,
+            referrerKind: referrerKind,
+            referrerNamespace: namespace
+        )
         let inConfigMap = objects.caConfigMaps[key]?.data?.certificates.map { Array($0.utf8) }
         if let pem = kind == "Secret" ? objects.secrets[key]?["ca.crt"] : inConfigMap {
             let isValid =
-                cache.validityByCABundle[pem] ?? previous.validityByCABundle[pem] ?? validators.isCABundleUsable(pem)
+                cache.validityByCABundle[pem] ?? previousCache.validityByCABundle[pem]
+                ?? validators.isCABundleUsable(pem)
             cache.validityByCABundle[pem] = isValid
             if isValid { return pem }
         }

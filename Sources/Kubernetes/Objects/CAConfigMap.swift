@@ -1,5 +1,5 @@
 /// A ConfigMap in any namespace, reduced to the CA certificates that Gateway API objects may reference.
-struct CAConfigMap: APIObject {
+struct CAConfigMap: KubernetesObject {
     static let resource = ConfigMap.resource
     static let cacheName = "ca-configmaps"
     static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: Self]> { \.caConfigMaps }
@@ -16,6 +16,6 @@ struct CAConfigMap: APIObject {
     }
 
     static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
-        if old?.data?.certificates != new?.data?.certificates { objects.changes.affectsGateways = true }
+        if old?.data?.certificates != new?.data?.certificates { objects.pendingChanges.affectsGateways = true }
     }
 }

@@ -2,7 +2,7 @@ import ApusConfiguration
 import Base
 
 /// A Kubernetes Service.
-struct ServiceObject: APIObject {
+struct KubernetesService: KubernetesObject {
     static let resource = (group: "api/v1", name: "services")
     static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: Self]> { \.services }
 
@@ -18,8 +18,8 @@ struct ServiceObject: APIObject {
         var clusterIP: String?
         var externalIPs: [String]?
         var externalName: String?
-        var ipFamilies: [String]?
         // The Services that Apus creates for Gateways copy these fields from the template Service.
+        var ipFamilies: [String]?
         var selector: [String: String]?
         var ipFamilyPolicy: String?
         var externalTrafficPolicy: String?
@@ -40,31 +40,42 @@ struct ServiceObject: APIObject {
     }
 
     /// The target of an ExternalName Service, or nil for other types.
-    var externalHost: String? {
+    var externalNameHost: String? {
         guard spec.type == "ExternalName", let name = spec.externalName?.lowercased() else { return nil }
         return name.hasSuffix(".") ? String(name.dropLast()) : name
     }
 
     /// The Service fields that Ingress translation uses.
-    struct Summary: Equatable, Sendable {
-        var externalHost: String?
+    struct RoutingInfo: Equatable, Sendable {
+        var externalNameHost: String?
         var ports: [NamedPort]
 
+        /// Finds a Service's TCP port by number or name.
+        ///
+        /// As in ingress-nginx, a name that matches no port is compared with each `targetPort`.
         func port(_ wanted: Ingress.Port) -> NamedPort? {
             ports.first { $0.isTCP && (wanted.name == nil ? $0.port == wanted.number : $0.name == wanted.name) }
+                ?? wanted.name.flatMap { name in ports.first { $0.isTCP && $0.targetPortName == name } }
+        }
+
+        /// Finds the Service port that an Ingress backend refers to.
+        ///
+        /// As in ingress-nginx, a number that matches no port is compared with each `targetPort`.
+        func ingressBackendPort(_ wanted: Ingress.Port) -> NamedPort? {
+            port(wanted) ?? wanted.number.flatMap { number in ports.first { $0.isTCP && $0.targetPort == number } }
         }
     }
 
-    var summary: Summary { Summary(externalHost: externalHost, ports: spec.ports ?? []) }
+    var routingInfo: RoutingInfo { RoutingInfo(externalNameHost: externalNameHost, ports: spec.ports ?? []) }
 
-    func port(_ wanted: Ingress.Port) -> NamedPort? { summary.port(wanted) }
+    func port(matching ingressPort: Ingress.Port) -> NamedPort? { routingInfo.port(ingressPort) }
 
     static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
         guard let metadata = (new ?? old)?.metadata else { return }
-        objects.changedServices.insert(metadata.namespacedName)
-        if old?.spec != new?.spec { objects.changes.services.insert(metadata.namespacedName) }
-        if old?.spec != new?.spec || metadata.labels?[GatewayServices.templateLabel] != nil {
-            objects.changes.affectsGateways = true
+        objects.servicesWithBackendChanges.insert(metadata.namespacedName)
+        if old?.spec != new?.spec { objects.pendingChanges.changedServiceKeys.insert(metadata.namespacedName) }
+        if old?.spec != new?.spec || metadata.labels?[GatewayServiceReconciler.templateServiceLabelKey] != nil {
+            objects.pendingChanges.affectsGateways = true
         }
     }
 }
@@ -79,6 +90,7 @@ struct NamedPort: Codable, Equatable {
     var appProtocol: String?
     /// The numeric target port, or nil if the Service refers to it by name.
     var targetPort: Int?
+    var targetPortName: String?
 
     private enum CodingKeys: String, CodingKey { case name, port, `protocol`, appProtocol, targetPort }
 
@@ -93,10 +105,21 @@ extension NamedPort {
         self.protocol = try fields.decodeIfPresent(String.self, forKey: .protocol)
         appProtocol = try fields.decodeIfPresent(String.self, forKey: .appProtocol)
         targetPort = try? fields.decodeIfPresent(Int.self, forKey: .targetPort)
+        if targetPort == nil { targetPortName = try? fields.decodeIfPresent(String.self, forKey: .targetPort) }
+    }
+
+    func encode(to encoder: any Encoder) throws {
+        var fields = encoder.container(keyedBy: CodingKeys.self)
+        try fields.encodeIfPresent(name, forKey: .name)
+        try fields.encodeIfPresent(port, forKey: .port)
+        try fields.encodeIfPresent(self.protocol, forKey: .protocol)
+        try fields.encodeIfPresent(appProtocol, forKey: .appProtocol)
+        try fields.encodeIfPresent(targetPort, forKey: .targetPort)
+        try fields.encodeIfPresent(targetPortName, forKey: .targetPort)
     }
 }
 
-struct EndpointSlice: APIObject {
+struct EndpointSlice: KubernetesObject {
     static let resource = (group: "apis/discovery.k8s.io/v1", name: "endpointslices")
     static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: Self]> { \.endpointSlices }
 
@@ -142,13 +165,15 @@ struct EndpointSlice: APIObject {
 
     static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
         if let old, let service = old.owningServiceName {
-            objects.slicesByService[service]?.remove(old.metadata.namespacedName)
-            if objects.slicesByService[service]?.isEmpty == true { objects.slicesByService[service] = nil }
-            objects.changedServices.insert(service)
+            objects.endpointSliceKeysByService[service]?.remove(old.metadata.namespacedName)
+            if objects.endpointSliceKeysByService[service]?.isEmpty == true {
+                objects.endpointSliceKeysByService[service] = nil
+            }
+            objects.servicesWithBackendChanges.insert(service)
         }
         if let new, let service = new.owningServiceName {
-            objects.slicesByService[service, default: []].insert(new.metadata.namespacedName)
-            objects.changedServices.insert(service)
+            objects.endpointSliceKeysByService[service, default: []].insert(new.metadata.namespacedName)
+            objects.servicesWithBackendChanges.insert(service)
         }
     }
 }
@@ -165,21 +190,21 @@ extension EndpointSlice {
     }
 }
 
-struct Secret: APIObject {
+struct Secret: KubernetesObject {
     static let resource = (group: "api/v1", name: "secrets")
     static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: Self]> { \.secrets }
 
     var metadata: ObjectMetadata
-    /// The Base64 values of certificates, keys and password hashes.
+    /// The Secret's Base64-encoded certificates, keys and password hashes.
     ///
-    /// Other secrets are not kept in memory.
+    /// Its other entries are not kept in memory.
     private var data: [String: String]?
 
     private enum CodingKeys: String, CodingKey { case metadata, data }
 
     static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
-        if let key = (new ?? old)?.metadata.namespacedName { objects.changes.secrets.insert(key) }
-        objects.changes.affectsGateways = true
+        if let key = (new ?? old)?.metadata.namespacedName { objects.pendingChanges.changedSecretKeys.insert(key) }
+        objects.pendingChanges.affectsGateways = true
     }
 
     init(from decoder: any Decoder) throws {
@@ -194,16 +219,21 @@ struct Secret: APIObject {
 
     var dataKeys: [String] { data?.keys.sorted() ?? [] }
 
-    /// The certificate with no hosts assigned, or nil without `tls.crt` and `tls.key`.
-    var certificate: SuppliedCertificate? {
+    /// The Secret's certificate, not yet assigned to any hostname, or nil without `tls.crt` and `tls.key`.
+    var certificate: InMemoryCertificate? {
         guard let chain = self["tls.crt"], let key = self["tls.key"], !chain.isEmpty else { return nil }
-        return SuppliedCertificate(name: "secret \(metadata.namespacedName)", chain: chain, key: key, hosts: [])
+        return InMemoryCertificate(
+            name: "secret \(metadata.namespacedName)",
+            chainPEM: chain,
+            privateKeyPEM: key,
+            hosts: []
+        )
     }
 
     subscript(key: String) -> [UInt8]? { data?[key].flatMap { Base64.decode(Array($0.utf8)) } }
 }
 
-struct ConfigMap: APIObject {
+struct ConfigMap: KubernetesObject {
     static let resource = (group: "api/v1", name: "configmaps")
     static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: Self]> { \.configMaps }
 
@@ -213,7 +243,7 @@ struct ConfigMap: APIObject {
     private enum CodingKeys: String, CodingKey { case metadata, data }
 }
 
-struct Namespace: APIObject {
+struct Namespace: KubernetesObject {
     static let resource = (group: "api/v1", name: "namespaces")
     static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: Self]> { \.namespaces }
 
@@ -222,8 +252,8 @@ struct Namespace: APIObject {
     private enum CodingKeys: String, CodingKey { case metadata }
 
     static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
-        if let key = (new ?? old)?.metadata.namespacedName { objects.changes.namespaces.insert(key) }
-        objects.changes.affectsGateways = true
+        if let key = (new ?? old)?.metadata.namespacedName { objects.pendingChanges.changedNamespaces.insert(key) }
+        objects.pendingChanges.affectsGateways = true
     }
 
     private struct MetadataLabels: Decodable {
@@ -235,7 +265,7 @@ struct Namespace: APIObject {
     init(from decoder: any Decoder) throws {
         let fields = try decoder.container(keyedBy: CodingKeys.self)
         metadata = try fields.decode(ObjectMetadata.self, forKey: .metadata)
-        // Gateway listeners select namespaces by label.
+        // Keep a Namespace's labels, because Gateway listeners select namespaces by label.
         metadata.labels = try fields.decode(MetadataLabels.self, forKey: .metadata).labels
     }
 }

@@ -1,4 +1,4 @@
-enum GatewayClass: GatewayKind {
+enum GatewayClass: GatewayResourceKind {
     typealias Status = GatewayClassStatus
 
     static let name = "GatewayClass"
@@ -13,7 +13,7 @@ enum GatewayClass: GatewayKind {
     }
 }
 
-enum Gateway: GatewayKind {
+enum Gateway: GatewayResourceKind {
     typealias Status = GatewayStatus
 
     static let name = "Gateway"
@@ -131,7 +131,7 @@ enum Gateway: GatewayKind {
 }
 
 /// Additional listeners for a Gateway, which Apus reads only to reject them.
-enum ListenerSet: GatewayKind {
+enum ListenerSet: GatewayResourceKind {
     typealias Status = GatewayStatus
 
     static let name = "ListenerSet"

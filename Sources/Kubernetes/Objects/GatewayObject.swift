@@ -1,5 +1,5 @@
 /// A Gateway API resource kind.
-protocol GatewayKind: Sendable {
+protocol GatewayResourceKind: Sendable {
     associatedtype Spec: Codable, Equatable, Sendable
     associatedtype Status: GatewayAPIStatus
 
@@ -8,32 +8,32 @@ protocol GatewayKind: Sendable {
     /// The version and resource name in API paths.
     static var resource: (version: String, name: String) { get }
     /// The versions under which older CRDs serve the kind, newest first.
-    static var olderVersions: [String] { get }
+    static var fallbackAPIVersions: [String] { get }
     static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { get }
 }
 
-extension GatewayKind {
-    static var olderVersions: [String] { [] }
+extension GatewayResourceKind {
+    static var fallbackAPIVersions: [String] { [] }
 }
 
 enum GatewayAPI {
     static let group = "gateway.networking.k8s.io"
-    /// The cache names of the kinds that HTTP routing can do without.
+    /// The names of the resource kinds, such as TCPRoute, that a Gateway does not need for HTTP routing.
     ///
-    /// Older CRDs, RBAC rules and Apus cluster members lack these kinds.
-    static let supplementaryKinds: Set<String> = [
+    /// They may be unavailable with older CRDs or RBAC rules, or from cluster members that run an older Apus release.
+    static let kindsNotRequiredForHTTP: Set<String> = [
         TLSRoute.resource.name, TCPRoute.resource.name, UDPRoute.resource.name, BackendTLSPolicy.resource.name,
-        ListenerSet.resource.name, CAConfigMap.cacheName,
+        ListenerSet.resource.name, CAConfigMap.cacheName, CRDSummary.cacheName,
     ]
 }
 
 /// A Gateway API object.
-struct GatewayObject<Kind: GatewayKind>: APIObject {
+struct GatewayObject<Kind: GatewayResourceKind>: KubernetesObject {
     static var resource: (group: String, name: String) {
         ("apis/\(GatewayAPI.group)/\(Kind.resource.version)", Kind.resource.name)
     }
     static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: Self]> { Kind.cacheKeyPath }
-    static var olderGroups: [String] { Kind.olderVersions.map { "apis/\(GatewayAPI.group)/\($0)" } }
+    static var fallbackGroupVersions: [String] { Kind.fallbackAPIVersions.map { "apis/\(GatewayAPI.group)/\($0)" } }
 
     var apiVersion: String?
     var metadata: ObjectMetadata
@@ -42,10 +42,10 @@ struct GatewayObject<Kind: GatewayKind>: APIObject {
     /// The `resourceVersion`, which guards status writes against conflicts.
     ///
     /// Nil if the object was copied from another Apus cluster member.
-    var version: String?
+    var resourceVersion: String?
 
     /// Identifies the object in messages, such as `httproute shop/web`.
-    var origin: String { "\(Kind.name.lowercased()) \(metadata.namespacedName)" }
+    var kindAndNamespacedName: String { "\(Kind.name.lowercased()) \(metadata.namespacedName)" }
 
     private enum CodingKeys: CodingKey { case apiVersion, metadata, spec, status }
     private struct VersionMetadata: Decodable {
@@ -58,13 +58,18 @@ struct GatewayObject<Kind: GatewayKind>: APIObject {
         let fields = try decoder.container(keyedBy: CodingKeys.self)
         apiVersion = try fields.decodeIfPresent(String.self, forKey: .apiVersion)
         metadata = try fields.decode(ObjectMetadata.self, forKey: .metadata)
-        version = try fields.decode(VersionMetadata.self, forKey: .metadata).resourceVersion
+        resourceVersion = try fields.decode(VersionMetadata.self, forKey: .metadata).resourceVersion
         spec = try fields.decode(Kind.Spec.self, forKey: .spec)
         status = try fields.decodeIfPresent(Kind.Status.self, forKey: .status)
     }
 
     static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
-        if old?.metadata != new?.metadata || old?.spec != new?.spec { objects.changes.affectsGateways = true }
+        if old?.metadata != new?.metadata || old?.spec != new?.spec { objects.pendingChanges.affectsGateways = true }
+        // Translate again if a BackendTLSPolicy's status changes: another controller may have taken or freed an entry
+        // in its size-limited `ancestors` list.
+        if Kind.Status.self == BackendTLSPolicyStatus.self, old?.status != new?.status {
+            objects.pendingChanges.affectsGateways = true
+        }
     }
 }
 
@@ -83,10 +88,12 @@ struct ObjectReference: Codable, Hashable, Sendable {
     private enum CodingKeys: String, CodingKey { case group, kind, namespace, name, sectionName, port }
 
     /// Whether the reference is to this kind, which is assumed if the kind is omitted.
-    func isOf(kind: String, group: String = "") -> Bool { self.kind ?? kind == kind && self.group ?? group == group }
+    func refersTo(kind: String, group: String = "") -> Bool {
+        self.kind ?? kind == kind && self.group ?? group == group
+    }
 
     /// The target's `NAMESPACE/NAME`, defaulting to the namespace of the referring object.
-    func namespacedName(from localNamespace: String) -> String { "\(namespace ?? localNamespace)/\(name)" }
+    func namespacedName(defaultNamespace: String) -> String { "\(namespace ?? defaultNamespace)/\(name)" }
 }
 
 /// The reason and message of a failed status condition.

@@ -5,7 +5,7 @@ protocol GatewayAPIStatus: Codable, Equatable, Sendable {
     /// Merges this status into the current one.
     ///
     /// Returns nil if nothing changes.
-    func replacing(_ current: Self?, with stamp: StatusUpdateContext) -> Self?
+    func mergedStatus(_ current: Self?, with context: GatewayStatusUpdateContext) -> Self?
 }
 
 struct StatusCondition: Codable, Equatable, Sendable {
@@ -20,7 +20,7 @@ struct StatusCondition: Codable, Equatable, Sendable {
         case type, status, reason, message, observedGeneration, lastTransitionTime
     }
 
-    /// A condition that is true unless there is an error.
+    /// Creates a Gateway API status condition that is true unless there is an error.
     init(_ type: String, unless validationError: GatewayError?) {
         self.init(type, isTrue: validationError == nil, validationError ?? GatewayError(type, ""))
     }
@@ -30,17 +30,17 @@ struct StatusCondition: Codable, Equatable, Sendable {
     }
 }
 
-/// The controller name, observed generation and time to record in conditions.
-struct StatusUpdateContext {
-    var controller: String
+/// The controller name, observed generation and time to record in Gateway API status conditions.
+struct GatewayStatusUpdateContext {
+    var controllerName: String
     var generation: Int?
-    /// The time in RFC 3339 format.
-    var time: String
+    /// The RFC 3339 timestamp to record as `lastTransitionTime` in conditions that change.
+    var timestamp: String
 
-    /// The conditions that Apus writes; it leaves all others as they are.
+    /// The status condition types that Apus writes; all other conditions are left unchanged.
     private static let managedConditionTypes = [
         "Accepted", "Programmed", "ResolvedRefs", "Conflicted", "PartiallyInvalid", "OverlappingTLSConfig",
-        "InsecureFrontendValidationMode",
+        "InsecureFrontendValidationMode", "SupportedVersion",
     ]
 
     /// Replaces the current conditions, keeping the transition time of those whose status is unchanged.
@@ -49,7 +49,7 @@ struct StatusUpdateContext {
             var condition = condition
             let same = current?.first { $0.type == condition.type && $0.status == condition.status }
             (condition.observedGeneration, condition.lastTransitionTime) = (
-                generation, same?.lastTransitionTime ?? time
+                generation, same?.lastTransitionTime ?? timestamp
             )
             return condition
         }
@@ -59,6 +59,27 @@ struct StatusUpdateContext {
             Self.managedConditionTypes.contains(old.type) ? own.first { $0.type == old.type } : old
         }
         return kept + own.filter { new in !current.contains { $0.type == new.type } }
+    }
+
+    /// Replaces this controller's entries in a shared status list, and appends those that are new.
+    ///
+    /// Entries keep their order, or Apus and a controller that sorts the list would rewrite it forever.
+    func mergedEntries<Entry>(
+        _ wanted: [Entry],
+        into current: [Entry],
+        controller: (Entry) -> String,
+        reference: (Entry) -> ObjectReference
+    ) -> [Entry] {
+        var merged: [Entry] = []
+        var remaining = wanted
+        for entry in current {
+            if controller(entry) != controllerName {
+                merged.append(entry)
+            } else if let index = remaining.firstIndex(where: { reference($0) == reference(entry) }) {
+                merged.append(remaining.remove(at: index))
+            }
+        }
+        return merged + remaining
     }
 }
 
@@ -74,9 +95,9 @@ struct GatewayClassStatus: GatewayAPIStatus {
         private enum CodingKeys: String, CodingKey { case name }
     }
 
-    func replacing(_ current: Self?, with stamp: StatusUpdateContext) -> Self? {
+    func mergedStatus(_ current: Self?, with context: GatewayStatusUpdateContext) -> Self? {
         var next = self
-        next.conditions = stamp.mergedConditions(conditions ?? [], replacing: current?.conditions)
+        next.conditions = context.mergedConditions(conditions ?? [], replacing: current?.conditions)
         // Older Gateway API CRDs discard `supportedFeatures`, so its absence does not count as a change.
         let hasFeatures = current?.supportedFeatures ?? supportedFeatures == supportedFeatures
         return next.conditions == current?.conditions && hasFeatures ? nil : next
@@ -106,13 +127,13 @@ struct GatewayStatus: GatewayAPIStatus {
         private enum CodingKeys: String, CodingKey { case name, supportedKinds, attachedRoutes, conditions }
     }
 
-    func replacing(_ current: Self?, with stamp: StatusUpdateContext) -> Self? {
+    func mergedStatus(_ current: Self?, with context: GatewayStatusUpdateContext) -> Self? {
         var next = self
-        next.conditions = stamp.mergedConditions(conditions ?? [], replacing: current?.conditions)
+        next.conditions = context.mergedConditions(conditions ?? [], replacing: current?.conditions)
         next.listeners = listeners?.map { listener in
             var listener = listener
             let known = current?.listeners?.first { $0.name == listener.name }
-            listener.conditions = stamp.mergedConditions(listener.conditions, replacing: known?.conditions)
+            listener.conditions = context.mergedConditions(listener.conditions, replacing: known?.conditions)
             return listener
         }
         return next == current ? nil : next
@@ -132,15 +153,16 @@ struct RouteStatus: GatewayAPIStatus {
         private enum CodingKeys: String, CodingKey { case parentRef, controllerName, conditions }
     }
 
-    func replacing(_ current: Self?, with stamp: StatusUpdateContext) -> Self? {
+    func mergedStatus(_ current: Self?, with context: GatewayStatusUpdateContext) -> Self? {
         let all = current?.parents ?? []
-        let known = all.filter { $0.controllerName == stamp.controller }
+        let known = all.filter { $0.controllerName == context.controllerName }
         let own = parents.map { parent in
             var parent = parent
             let same = known.first { $0.parentRef == parent.parentRef }
-            parent.conditions = stamp.mergedConditions(parent.conditions ?? [], replacing: same?.conditions)
+            parent.conditions = context.mergedConditions(parent.conditions ?? [], replacing: same?.conditions)
             return parent
         }
-        return own == known ? nil : Self(parents: all.filter { $0.controllerName != stamp.controller } + own)
+        let next = context.mergedEntries(own, into: all, controller: \.controllerName, reference: \.parentRef)
+        return next == all ? nil : Self(parents: next)
     }
 }

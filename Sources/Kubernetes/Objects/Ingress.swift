@@ -1,4 +1,4 @@
-struct Ingress: APIObject {
+struct Ingress: KubernetesObject {
     static let resource = (group: "apis/networking.k8s.io/v1", name: "ingresses")
     static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: Self]> { \.ingresses }
 
@@ -74,7 +74,7 @@ struct Ingress: APIObject {
 
     static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
         if let old, let new, old.isSameIgnoringStatus(as: new) { return }
-        if let key = (new ?? old)?.metadata.namespacedName { objects.changes.ingresses.insert(key) }
+        if let key = (new ?? old)?.metadata.namespacedName { objects.pendingChanges.changedIngressKeys.insert(key) }
     }
 }
 
@@ -100,11 +100,11 @@ struct LoadBalancerStatus: Codable, Equatable {
     var addresses: [Address] { loadBalancer?.ingress ?? [] }
 }
 
-struct IngressClass: APIObject {
+struct IngressClass: KubernetesObject {
     static let resource = (group: "apis/networking.k8s.io/v1", name: "ingressclasses")
     static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: Self]> { \.ingressClasses }
-    /// A class with this label set to `true` is served only by nodes whose `kubernetes.class` names it.
-    static let dedicatedLabel = ObjectMetadata.apusLabelPrefix + "dedicated"
+    /// An IngressClass with this label set to `true` is served only by nodes whose `kubernetes.class` names it.
+    static let dedicatedClassLabelKey = ObjectMetadata.apusLabelPrefix + "dedicated"
 
     var metadata: ObjectMetadata
     var spec: Spec

@@ -1,5 +1,5 @@
 /// Permits references from other namespaces to objects in the grant's namespace.
-struct ReferenceGrant: APIObject {
+struct ReferenceGrant: KubernetesObject {
     /// Uses `v1beta1`: Gateway API before 1.5 has no `v1`, and later releases serve both.
     static let resource = (group: "apis/\(GatewayAPI.group)/v1beta1", name: "referencegrants")
     static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: Self]> { \.referenceGrants }
@@ -10,7 +10,7 @@ struct ReferenceGrant: APIObject {
     private enum CodingKeys: String, CodingKey { case metadata, spec }
 
     static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
-        objects.changes.affectsGateways = true
+        objects.pendingChanges.affectsGateways = true
     }
 
     struct Spec: Codable, Equatable {
@@ -42,7 +42,6 @@ struct ReferenceGrant: APIObject {
 
 /// Checks references to Secrets and Services against ReferenceGrants.
 struct ReferenceGrantIndex {
-    /// The grants by namespace.
     private let grantsByNamespace: [String?: [ReferenceGrant]]
 
     init(_ objects: KubernetesObjects) {
@@ -54,26 +53,30 @@ struct ReferenceGrantIndex {
     /// Throws if the reference is not permitted.
     func permittedTargetName(
         of reference: ObjectReference,
-        to kind: String,
-        from referrerKind: String,
-        in localNamespace: String
+        targetKind: String,
+        referrerKind: String,
+        referrerNamespace: String
     )
         throws(GatewayError)
         -> String
     {
-        let key = reference.namespacedName(from: localNamespace)
-        guard let namespace = reference.namespace, namespace != localNamespace else { return key }
-        let referrer = ReferenceGrant.Referrer(group: GatewayAPI.group, kind: referrerKind, namespace: localNamespace)
+        let key = reference.namespacedName(defaultNamespace: referrerNamespace)
+        guard let namespace = reference.namespace, namespace != referrerNamespace else { return key }
+        let referrer = ReferenceGrant.Referrer(
+            group: GatewayAPI.group,
+            kind: referrerKind,
+            namespace: referrerNamespace
+        )
         let isGranted = grantsByNamespace[namespace]?.contains { grant in
             grant.spec.from.contains(referrer)
                 && grant.spec.to.contains {
-                    $0.group.isEmpty && $0.kind == kind && $0.name ?? reference.name == reference.name
+                    $0.group.isEmpty && $0.kind == targetKind && $0.name ?? reference.name == reference.name
                 }
         }
         guard isGranted == true else {
             throw GatewayError(
                 "RefNotPermitted",
-                "no ReferenceGrant lets \(referrerKind)s in \(localNamespace) use the \(kind) \(key)"
+                "no ReferenceGrant lets \(referrerKind)s in \(referrerNamespace) use the \(targetKind) \(key)"
             )
         }
         return key

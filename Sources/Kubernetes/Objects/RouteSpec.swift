@@ -1,4 +1,4 @@
-enum HTTPRoute: GatewayKind {
+enum HTTPRoute: GatewayResourceKind {
     typealias Spec = RouteSpec
     typealias Status = RouteStatus
 
@@ -7,7 +7,7 @@ enum HTTPRoute: GatewayKind {
     static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { \.httpRoutes }
 }
 
-enum GRPCRoute: GatewayKind {
+enum GRPCRoute: GatewayResourceKind {
     typealias Spec = RouteSpec
     typealias Status = RouteStatus
 
@@ -16,33 +16,33 @@ enum GRPCRoute: GatewayKind {
     static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { \.grpcRoutes }
 }
 
-enum TLSRoute: GatewayKind {
+enum TLSRoute: GatewayResourceKind {
     typealias Spec = RouteSpec
     typealias Status = RouteStatus
 
     static let name = "TLSRoute"
     static let resource = (version: "v1", name: "tlsroutes")
-    static let olderVersions = ["v1alpha3", "v1alpha2"]
+    static let fallbackAPIVersions = ["v1alpha3", "v1alpha2"]
     static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { \.tlsRoutes }
 }
 
-enum TCPRoute: GatewayKind {
+enum TCPRoute: GatewayResourceKind {
     typealias Spec = RouteSpec
     typealias Status = RouteStatus
 
     static let name = "TCPRoute"
     static let resource = (version: "v1", name: "tcproutes")
-    static let olderVersions = ["v1alpha2"]
+    static let fallbackAPIVersions = ["v1alpha2"]
     static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { \.tcpRoutes }
 }
 
-enum UDPRoute: GatewayKind {
+enum UDPRoute: GatewayResourceKind {
     typealias Spec = RouteSpec
     typealias Status = RouteStatus
 
     static let name = "UDPRoute"
     static let resource = (version: "v1", name: "udproutes")
-    static let olderVersions = ["v1alpha2"]
+    static let fallbackAPIVersions = ["v1alpha2"]
     static var cacheKeyPath: WritableKeyPath<KubernetesObjects, [String: GatewayObject<Self>]> { \.udpRoutes }
 }
 
@@ -139,8 +139,8 @@ struct RouteSpec: Codable, Equatable, Sendable {
         var type: String
         var requestHeaderModifier: HeaderModifier?
         var responseHeaderModifier: HeaderModifier?
-        var requestRedirect: Destination?
-        var urlRewrite: Destination?
+        var requestRedirect: RedirectOrRewriteTarget?
+        var urlRewrite: RedirectOrRewriteTarget?
         var requestMirror: Mirror?
         var cors: CORS?
 
@@ -167,7 +167,7 @@ struct RouteSpec: Codable, Equatable, Sendable {
     /// The target of a redirect or rewrite.
     ///
     /// A rewrite uses only the host and path.
-    struct Destination: Codable, Equatable {
+    struct RedirectOrRewriteTarget: Codable, Equatable {
         var scheme: String?
         var hostname: String?
         var port: Int?

@@ -1,6 +1,6 @@
 import Base
 
-/// Requests that an Apus pod makes before its node starts.
+/// Kubernetes API requests that an Apus pod makes before the load balancer starts.
 extension KubernetesClient {
     private struct ClusterKeySecret: Codable {
         var metadata: VersionMetadata
@@ -15,29 +15,33 @@ extension KubernetesClient {
         private enum CodingKeys: String, CodingKey { case resourceVersion }
     }
 
-    /// Reads the cluster keys from an existing Secret.
+    /// Reads the Apus cluster's encryption keys from an existing Kubernetes Secret.
     ///
-    /// The first pod to find it empty stores `newKey`.
-    package func clusterKeys(inSecret name: String, of namespace: String, newKey: String) async throws(APIFailure)
+    /// The first pod to find the Secret empty stores `keyIfMissing` in it.
+    package func clusterKeys(inSecret name: String, namespace: String, keyIfMissing: String)
+        async throws(KubernetesAPIError)
         -> [UInt8]
     {
-        let (path, entry) = ("\(Secret.path(in: namespace))/\(name)", "cluster.key")
+        let (path, entry) = ("\(Secret.collectionPath(in: namespace))/\(name)", "cluster.key")
         for _ in 0..<3 {
             var secret: ClusterKeySecret = try await get(path)
             if let keys = secret.data?[entry].flatMap({ Base64.decode(Array($0.utf8)) }), !keys.isEmpty { return keys }
-            secret.data = [entry: Base64.text(of: Array("\(newKey)\n".utf8))]
-            do throws(APIFailure) {
-                // The patch includes the resourceVersion, so only one pod wins.
+            secret.data = [entry: Base64.encodedString(of: Array("\(keyIfMissing)\n".utf8))]
+            do throws(KubernetesAPIError) {
+                // The patch includes the resourceVersion, so if several pods race to store a cluster key, only one
+                // succeeds.
                 try await write("PATCH", path, secret)
             } catch {
                 if error.status != 409 { throw error }
             }
         }
-        throw APIFailure("did not store the key in the Secret \(name)")
+        throw KubernetesAPIError(
+            "returned no cluster key in the Secret \(name) after 3 attempts; check whether another controller overwrites it"
+        )
     }
 
     /// The zone label of a Kubernetes Node, if any.
-    package func zone(ofNode name: String) async throws(APIFailure) -> String? {
+    package func zone(ofNode name: String) async throws(KubernetesAPIError) -> String? {
         struct MetadataLabels: Decodable {
             var labels: [String: String]?
 

@@ -3,19 +3,19 @@ import Base
 import FoundationEssentials
 
 /// A request to the API server, to be sent by an HTTPS transport.
-package struct APIRequest: Sendable {
+package struct KubernetesAPIRequest: Sendable {
     package var method = "GET"
     package var url: String
     package var headers: [(name: String, value: String)]
     package var body: [UInt8] = []
     package var timeout: Duration
     /// If set, receives the body of a 200 response as it streams in, and the returned body is empty.
-    package var onChunk: (@Sendable ([UInt8]) -> Void)?
+    package var onResponseChunk: (@Sendable ([UInt8]) -> Void)?
 }
 
 /// A failed request to the API server.
-package struct APIFailure: Error, Equatable {
-    /// A one-line message that follows the words "the API server".
+package struct KubernetesAPIError: Error, Equatable {
+    /// A one-line description of the failure, written to complete a sentence that begins with "the API server".
     package var message: String
     /// The HTTP status, or nil if there was no response.
     package var status: Int?
@@ -24,41 +24,48 @@ package struct APIFailure: Error, Equatable {
 }
 
 /// Sends a request and returns the response, whatever its status.
-package typealias APITransport = @Sendable (APIRequest) async throws(APIFailure) -> (status: Int, body: [UInt8])
+package typealias KubernetesAPITransport =
+    @Sendable (KubernetesAPIRequest) async throws(KubernetesAPIError) -> (status: Int, body: [UInt8])
 
 /// A client for the Kubernetes API server.
 ///
 /// It rereads the token file for each request.
 package struct KubernetesClient: Sendable {
-    private let url: String
+    private let apiServerURL: String
     private let tokenFile: String
-    private let transport: APITransport
+    private let transport: KubernetesAPITransport
 
     /// Creates a client.
     ///
     /// `variable` reads the environment, which has the in-cluster server address.
-    package init(_ source: KubernetesSource, variable: (String) -> String?, transport: @escaping APITransport) {
+    package init(
+        _ source: KubernetesSourceSettings,
+        variable: (String) -> String?,
+        transport: @escaping KubernetesAPITransport
+    ) {
         let host = variable("KUBERNETES_SERVICE_HOST").map { $0.contains(":") ? "[\($0)]" : $0 }
-        url =
-            source.server
+        apiServerURL =
+            source.apiServerURL
             ?? "https://\(host ?? "kubernetes.default.svc"):\(variable("KUBERNETES_SERVICE_PORT") ?? "443")"
         (self.tokenFile, self.transport) = (source.tokenFile, transport)
     }
 
-    func get<Value: Decodable>(_ path: String, as type: Value.Type = Value.self) async throws(APIFailure) -> Value {
+    func get<Value: Decodable>(_ path: String, as type: Value.Type = Value.self) async throws(KubernetesAPIError)
+        -> Value
+    {
         try Self.decode(await send("GET", path), from: path)
     }
 
     /// Decodes the response to a GET of `path`.
-    static func decode<Value: Decodable>(_ body: [UInt8], from path: String) throws(APIFailure) -> Value {
+    static func decode<Value: Decodable>(_ body: [UInt8], from path: String) throws(KubernetesAPIError) -> Value {
         guard let value = try? JSONDecoder().decode(Value.self, from: Data(body)) else {
-            throw APIFailure("sent an invalid response to GET \(Self.pathWithoutQuery(path))")
+            throw KubernetesAPIError("sent an invalid response to GET \(Self.pathWithoutQuery(path))")
         }
         return value
     }
 
     /// Creates an object by POST, or merges fields into one by PATCH.
-    func write(_ method: String, _ path: String, _ value: some Encodable) async throws(APIFailure) {
+    func write(_ method: String, _ path: String, _ value: some Encodable) async throws(KubernetesAPIError) {
         _ = try await send(method, path, body: Array((try? JSONEncoder().encode(value)) ?? Data()))
     }
 
@@ -67,32 +74,34 @@ package struct KubernetesClient: Sendable {
         _ method: String,
         _ path: String,
         body: [UInt8] = [],
+        accept: String = "application/json",
         timeout: Duration = .seconds(30),
-        onChunk: (@Sendable ([UInt8]) -> Void)? = nil
-    ) async throws(APIFailure) -> [UInt8] {
+        onResponseChunk: (@Sendable ([UInt8]) -> Void)? = nil
+    ) async throws(KubernetesAPIError) -> [UInt8] {
         let token: String
         do throws(FileReadError) {
-            token = String(decoding: try FileContents(path: tokenFile, maxSize: 1 << 16).bytes, as: UTF8.self).trimmed
+            let bytes = try FileContents(path: tokenFile, maxSize: 1 << 16).bytes
+            token = String(decoding: TextFileNormalizer.normalized(bytes), as: UTF8.self).trimmed
         } catch {
-            throw APIFailure("requires a token: \(tokenFile): \(error.text)")
+            throw KubernetesAPIError("requires a token: \(tokenFile): \(error.reason)")
         }
-        var headers = [(name: "Authorization", value: "Bearer \(token)"), (name: "Accept", value: "application/json")]
+        var headers = [(name: "Authorization", value: "Bearer \(token)"), (name: "Accept", value: accept)]
         if !body.isEmpty {
             headers.append(("Content-Type", method == "PATCH" ? "application/merge-patch+json" : "application/json"))
         }
-        let request = APIRequest(
+        let request = KubernetesAPIRequest(
             method: method,
-            url: url + path,
+            url: apiServerURL + path,
             headers: headers,
             body: body,
             timeout: timeout,
-            onChunk: onChunk
+            onResponseChunk: onResponseChunk
         )
         let (status, response) = try await transport(request)
         guard !(200..<300).contains(status) else { return response }
-        let serverMessage = (try? JSONDecoder().decode(APIStatus.self, from: Data(response)))?.message
+        let serverMessage = (try? JSONDecoder().decode(KubernetesErrorStatus.self, from: Data(response)))?.message
         let reason = serverMessage.map { ": " + TextSanitizer.sanitize($0, maxBytes: 400) } ?? ""
-        throw APIFailure(
+        throw KubernetesAPIError(
             "responded to \(method) \(Self.pathWithoutQuery(path)) with status \(status)\(reason)",
             status: status
         )
@@ -102,7 +111,7 @@ package struct KubernetesClient: Sendable {
 }
 
 /// The Kubernetes `Status` object in an error response.
-struct APIStatus: Decodable {
+struct KubernetesErrorStatus: Decodable {
     var code: Int?
     var message: String?
 

@@ -3,40 +3,41 @@ import Base
 
 /// Parses the ingress-nginx annotations of one Ingress and collects errors and warnings.
 final class IngressAnnotations {
-    static let prefix = "nginx.ingress.kubernetes.io/"
+    static let annotationPrefix = "nginx.ingress.kubernetes.io/"
     static let ingressClassAnnotation = "kubernetes.io/ingress.class"
     /// Prefixes of similar annotations that ingress-nginx does not read.
     private static let otherControllerPrefixes = ["ingress.kubernetes.io/", "nginx.org/"]
 
-    private let origin: String
+    private let ingressDisplayName: String
     private let valuesByKey: [String: String]
-    /// Defaults from the ConfigMap.
+    /// Default annotation values from the ingress-nginx ConfigMap, by annotation name.
     private let configMapDefaults: [String: String]
-    private(set) var diagnostics: [FragmentError] = []
+    private(set) var diagnostics: [DynamicConfigDiagnostic] = []
     /// Whether all routes are disabled because an access rule cannot be applied.
     private(set) var routesAreDisabled = false
 
     init(_ valuesByKey: [String: String], of origin: String, configMapDefaults: [String: String]) {
-        (self.valuesByKey, self.origin, self.configMapDefaults) = (valuesByKey, origin, configMapDefaults)
+        (self.valuesByKey, self.ingressDisplayName, self.configMapDefaults) = (valuesByKey, origin, configMapDefaults)
     }
 
     /// Whether an annotation is relevant to an Ingress controller.
-    static func isRelevant(_ key: String) -> Bool {
-        key == ingressClassAnnotation || key.hasPrefix(prefix) || otherControllerPrefixes.contains(where: key.hasPrefix)
+    static func isIngressControllerKey(_ key: String) -> Bool {
+        key == ingressClassAnnotation || key.hasPrefix(annotationPrefix)
+            || otherControllerPrefixes.contains(where: key.hasPrefix)
             || key.hasPrefix("cert-manager.io/") || key == "kubernetes.io/tls-acme"
     }
 
-    /// The annotation's value, ignoring the ConfigMap.
+    /// The annotation's value on the Ingress itself, ignoring ConfigMap defaults.
     ///
     /// Nil if it is missing or empty.
-    func explicitValue(_ name: String) -> String? {
-        (valuesByKey[Self.prefix + name]?.trimmed).flatMap { $0.isEmpty ? nil : $0 }
+    func valueIgnoringDefaults(forAnnotation name: String) -> String? {
+        (valuesByKey[Self.annotationPrefix + name]?.trimmed).flatMap { $0.isEmpty ? nil : $0 }
     }
 
-    subscript(name: String) -> String? { explicitValue(name) ?? configMapDefaults[name] }
+    subscript(name: String) -> String? { valueIgnoringDefaults(forAnnotation: name) ?? configMapDefaults[name] }
 
     /// Parses a boolean like Go's `strconv.ParseBool`.
-    static func bool(_ text: String?) -> Bool? {
+    static func parseBool(_ text: String?) -> Bool? {
         switch text?.trimmed {
         case "1", "t", "T", "true", "TRUE", "True": true
         case "0", "f", "F", "false", "FALSE", "False": false
@@ -44,10 +45,11 @@ final class IngressAnnotations {
         }
     }
 
-    func bool(_ name: String) -> Bool? { read(name, expecting: "true or false", Self.bool) }
+    func bool(forAnnotation name: String) -> Bool? { parseAnnotation(name, expecting: "true or false", Self.parseBool) }
 
-    func integer(_ name: String, in range: ClosedRange<Int>) -> Int? {
-        read(name, expecting: "a number from \(range.lowerBound) to \(range.upperBound), without a unit") { text in
+    func integer(forAnnotation name: String, in range: ClosedRange<Int>) -> Int? {
+        parseAnnotation(name, expecting: "a number from \(range.lowerBound) to \(range.upperBound), without a unit") {
+            text in
             Int(text).flatMap { range.contains($0) ? $0 : nil }
         }
     }
@@ -55,36 +57,42 @@ final class IngressAnnotations {
     /// Parses a comma-separated list.
     ///
     /// Empty if the annotation is missing.
-    func list(_ name: String) -> [String] {
+    func commaSeparatedValues(forAnnotation name: String) -> [String] {
         self[name]?.split(separator: ",").map(\.trimmed).filter { !$0.isEmpty } ?? []
     }
 
-    /// Parses a value.
+    /// Parses an annotation's value.
     ///
-    /// An invalid one is reported, and ignored as in ingress-nginx.
-    func read<Value>(_ name: String, expecting expected: String, _ parse: (String) -> Value?) -> Value? {
+    /// An invalid value is reported, and ignored as in ingress-nginx.
+    func parseAnnotation<Value>(_ name: String, expecting formatDescription: String, _ parse: (String) -> Value?)
+        -> Value?
+    {
         guard let text = self[name] else { return nil }
         let value = parse(text)
-        if value == nil { warn(name, "is ignored; expected \(expected)") }
+        if value == nil { warn(name, "is ignored; expected \(formatDescription)") }
         return value
     }
 
     /// Reports a warning about an annotation or a field of the Ingress.
-    func warn(_ subject: String, _ message: String) { record(subject, message, isWarning: true) }
+    func warn(_ annotationOrField: String, _ message: String) {
+        recordDiagnostic(annotationOrField, message, isWarning: true)
+    }
 
     /// Reports an access rule that cannot be applied, and disables the routes.
-    func failClosed(_ subject: String, _ message: String) {
+    func reportErrorAndDisableRoutes(_ annotationOrField: String, _ message: String) {
         routesAreDisabled = true
-        record(subject, "\(message); until then the routes return 503", isWarning: false)
+        recordDiagnostic(annotationOrField, "\(message); until then the routes return 503", isWarning: false)
     }
 
     /// Reports an error that affects only part of the Ingress.
-    func reportError(_ subject: String, _ message: String) { record(subject, message, isWarning: false) }
+    func reportError(_ annotationOrField: String, _ message: String) {
+        recordDiagnostic(annotationOrField, message, isWarning: false)
+    }
 
-    private func record(_ subject: String, _ message: String, isWarning: Bool) {
-        let diagnostic = FragmentError(
-            origin: origin,
-            path: TextSanitizer.sanitize(subject, maxBytes: 128),
+    private func recordDiagnostic(_ annotationOrField: String, _ message: String, isWarning: Bool) {
+        let diagnostic = DynamicConfigDiagnostic(
+            origin: ingressDisplayName,
+            keyPath: TextSanitizer.sanitize(annotationOrField, maxBytes: 128),
             message: TextSanitizer.sanitize(message, maxBytes: 768),
             isWarning: isWarning
         )
@@ -95,16 +103,16 @@ final class IngressAnnotations {
     func reportUnsupported() {
         for (key, value) in valuesByKey.sorted(by: { $0.key < $1.key }) {
             if Self.otherControllerPrefixes.contains(where: key.hasPrefix) {
-                warn(key, "has no effect, as in ingress-nginx, whose annotations begin with \(Self.prefix)")
+                warn(key, "has no effect: like ingress-nginx, Apus expects the prefix \(Self.annotationPrefix)")
             }
-            guard key.hasPrefix(Self.prefix) else { continue }
-            let name = String(key.dropFirst(Self.prefix.count))
-            let isOff = value.trimmed.isEmpty || value.trimmed == "off" || Self.bool(value) == false
-            switch AnnotationTable.supportByName[name] {
+            guard key.hasPrefix(Self.annotationPrefix) else { continue }
+            let name = String(key.dropFirst(Self.annotationPrefix.count))
+            let isOff = value.trimmed.isEmpty || value.trimmed == "off" || Self.parseBool(value) == false
+            switch IngressAnnotationSupportTable.supportByName[name] {
             case .applied, .unneeded: break
             case .ignored(let consequence): if !isOff { warn(name, "has no effect: \(consequence)") }
             case .ignoredIfOff(let consequence): if isOff { warn(name, "has no effect: \(consequence)") }
-            case .failsClosed(let remedy): if !isOff { failClosed(name, remedy) }
+            case .failsClosed(let remedy): if !isOff { reportErrorAndDisableRoutes(name, remedy) }
             case nil:
                 let hint = name.contains("limit") ? "; no limit applies unless you set limit-rps or limit-rpm" : ""
                 warn(name, "is not an ingress-nginx annotation and has no effect\(hint)")

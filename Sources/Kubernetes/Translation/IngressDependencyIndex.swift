@@ -7,37 +7,42 @@ struct IngressDependencyIndex: Sendable {
     }
 
     /// The `namespace/name` of the Ingresses that reference each Service or Secret.
-    private var dependents: [Dependency: Set<String>] = [:]
+    private var ingressKeysByDependency: [Dependency: Set<String>] = [:]
     /// How many Ingresses have routes for a wildcard or for all hosts.
     private var wildcardIngressCount = 0
 
     /// Whether any catch-all or wildcard routes exist.
     var hasWildcardRoutes: Bool { wildcardIngressCount > 0 }
 
-    mutating func add(_ served: ServedIngress) {
-        for subject in dependencies(of: served) { dependents[subject, default: []].insert(served.namespacedName) }
-        if served.hasWildcardRoutes { wildcardIngressCount += 1 }
+    mutating func add(_ ingress: ManagedIngress) {
+        for subject in dependencies(of: ingress) {
+            ingressKeysByDependency[subject, default: []].insert(ingress.namespacedName)
+        }
+        if ingress.hasWildcardRoutes { wildcardIngressCount += 1 }
     }
 
-    mutating func remove(_ served: ServedIngress) {
-        for subject in dependencies(of: served) {
-            dependents[subject]?.remove(served.namespacedName)
-            if dependents[subject]?.isEmpty == true { dependents[subject] = nil }
+    mutating func remove(_ ingress: ManagedIngress) {
+        for subject in dependencies(of: ingress) {
+            ingressKeysByDependency[subject]?.remove(ingress.namespacedName)
+            if ingressKeysByDependency[subject]?.isEmpty == true { ingressKeysByDependency[subject] = nil }
         }
-        if served.hasWildcardRoutes { wildcardIngressCount -= 1 }
+        if ingress.hasWildcardRoutes { wildcardIngressCount -= 1 }
     }
 
     /// The `namespace/name` of each Ingress that references any of the given Services or Secrets.
-    func dependentIngresses(of subjects: some Sequence<Dependency>) -> Set<String> {
-        Set(subjects).reduce(into: []) { keys, subject in keys.formUnion(dependents[subject] ?? []) }
+    func dependentIngresses(of dependencies: some Sequence<Dependency>) -> Set<String> {
+        Set(dependencies).reduce(into: []) { keys, subject in keys.formUnion(ingressKeysByDependency[subject] ?? []) }
     }
 
-    private func dependencies(of served: ServedIngress) -> [Dependency] {
-        served.serviceNames.map { .service(served.namespacedName(of: $0)) }
-            + served.secretNames.map { .secret(served.namespacedName(of: $0)) }
+    private func dependencies(of ingress: ManagedIngress) -> [Dependency] {
+        let serviceKeys: [String] =
+            ingress.serviceNames.map { ingress.namespacedName(ofServiceOrSecret: $0) }
+            + ingress.authAndMirrorServiceKeys
+        return serviceKeys.map(Dependency.service)
+            + ingress.secretNames.map { .secret(ingress.namespacedName(ofServiceOrSecret: $0)) }
     }
 }
 
-extension ServedIngress {
+extension ManagedIngress {
     fileprivate var hasWildcardRoutes: Bool { !isCanary && allHosts.contains { $0.isEmpty || $0.hasPrefix("*") } }
 }

@@ -4,192 +4,230 @@ import Base
 /// Indexes Ingresses by host and path, to find how they interact and which ones a change affects.
 struct IngressHostIndex: Sendable {
     /// A lookup key made of a hostname and either an Ingress path or an auth URL's path and query.
-    private struct HostPath: Hashable {
+    private struct HostAndPath: Hashable {
         let host: String
         let path: String
     }
 
-    /// The maximum length in bytes of a URL target for longest-prefix lookups.
-    private static let maxTargetLength = 2_048
+    /// The maximum length in bytes of a URL's path and query that is used in a longest-prefix lookup.
+    private static let maxPrefixLookupPathBytes = 2_048
 
-    private let source: KubernetesSource
-    private let defaults: IngressDefaults
-    private var hosts: [String: IngressHost] = [:]
-    /// The primary and canary Ingresses for each path, oldest first.
-    private var primariesByPath: [HostPath: [ServedIngress]] = [:]
-    private var canariesByPath: [HostPath: [ServedIngress]] = [:]
+    private let sourceSettings: KubernetesSourceSettings
+    let defaults: IngressDefaults
+    private var hostsByName: [String: IngressesSharingHostname] = [:]
+    /// The non-canary Ingresses for each host and path, oldest first; the canary index below has the same order.
+    private var primaryIngressesByPath: [HostAndPath: [ManagedIngress]] = [:]
+    private var canaryIngressesByPath: [HostAndPath: [ManagedIngress]] = [:]
     /// The `namespace/name` of the Ingresses that use each `auth-url`, by the URL's host and then its path and query.
     private var ingressesByAuthURL: [String: [String: Set<String>]] = [:]
-    /// The hosts that changed since the last ``recompute()``.
+    /// The hosts that changed since the last ``recomputeChangedHosts()``.
     private var changedHosts: Set<String> = []
 
-    init(source: KubernetesSource, defaults: IngressDefaults) { (self.source, self.defaults) = (source, defaults) }
+    init(source: KubernetesSourceSettings, defaults: IngressDefaults) {
+        (self.sourceSettings, self.defaults) = (source, defaults)
+    }
 
-    static func wildcard(above host: String) -> String { "*" + host.drop { $0 != "." } }
+    static func wildcardHost(covering host: String) -> String { "*" + host.drop { $0 != "." } }
 
     // MARK: Changes
 
-    mutating func add(_ served: ServedIngress) {
-        for hostPath in Self.hostPaths(of: served) {
-            func insert(_ list: inout [ServedIngress]) {
-                list.insert(served, at: list.partitionPoint { served.isOlder(than: $0) })
+    mutating func add(_ ingress: ManagedIngress) {
+        for hostPath in Self.hostPaths(of: ingress) {
+            func insert(_ list: inout [ManagedIngress]) {
+                list.insert(ingress, at: list.partitionPoint { ingress.isOlder(than: $0) })
             }
-            if served.isCanary {
-                insert(&canariesByPath[hostPath, default: []])
+            if ingress.isCanary {
+                insert(&canaryIngressesByPath[hostPath, default: []])
             } else {
-                insert(&primariesByPath[hostPath, default: []])
+                insert(&primaryIngressesByPath[hostPath, default: []])
             }
         }
-        for (host, use) in Self.hostClaims(of: served) {
-            hosts[host, default: IngressHost()].insert(use)
+        for (host, use) in Self.hostClaims(of: ingress) {
+            hostsByName[host, default: IngressesSharingHostname()].insert(use)
             changedHosts.insert(host)
         }
-        if let url = authEndpoint(of: served) {
-            ingressesByAuthURL[url.host, default: [:]][url.path, default: []].insert(served.namespacedName)
+        if let url = authURLHostAndPath(of: ingress) {
+            ingressesByAuthURL[url.host, default: [:]][url.path, default: []].insert(ingress.namespacedName)
         }
     }
 
-    /// Removes an Ingress that was added.
-    mutating func remove(_ served: ServedIngress) {
-        for hostPath in Self.hostPaths(of: served) {
-            func remove(_ list: inout [ServedIngress]?) {
-                list?.removeAll { $0 === served }
+    /// Removes an Ingress from the index, which must contain it.
+    mutating func remove(_ ingress: ManagedIngress) {
+        for hostPath in Self.hostPaths(of: ingress) {
+            func remove(_ list: inout [ManagedIngress]?) {
+                list?.removeAll { $0 === ingress }
                 if list?.isEmpty == true { list = nil }
             }
-            if served.isCanary { remove(&canariesByPath[hostPath]) } else { remove(&primariesByPath[hostPath]) }
+            if ingress.isCanary {
+                remove(&canaryIngressesByPath[hostPath])
+            } else {
+                remove(&primaryIngressesByPath[hostPath])
+            }
         }
-        for (host, use) in Self.hostClaims(of: served) {
-            hosts[host]?.remove(use)
+        for (host, use) in Self.hostClaims(of: ingress) {
+            hostsByName[host]?.remove(use)
             changedHosts.insert(host)
         }
-        guard let url = authEndpoint(of: served) else { return }
-        ingressesByAuthURL[url.host]?[url.path]?.remove(served.namespacedName)
+        guard let url = authURLHostAndPath(of: ingress) else { return }
+        ingressesByAuthURL[url.host]?[url.path]?.remove(ingress.namespacedName)
         if ingressesByAuthURL[url.host]?[url.path]?.isEmpty == true { ingressesByAuthURL[url.host]?[url.path] = nil }
         if ingressesByAuthURL[url.host]?.isEmpty == true { ingressesByAuthURL[url.host] = nil }
     }
 
-    /// The `namespace/name` of the Ingress's canaries or primaries, and of Ingresses whose `auth-url` it serves.
-    func relatedIngresses(of served: ServedIngress) -> [String] {
-        Self.hostPaths(of: served).flatMap { hostPath in
-            let asking = (ingressesByAuthURL[hostPath.host] ?? [:]).filter { target, _ in
+    /// Returns the `namespace/name` of each Ingress whose translation depends on this one's paths.
+    ///
+    /// These are its canaries (or, for a canary, its primary Ingresses) and the Ingresses whose `auth-url` points to
+    /// one of its paths.
+    func ingressKeys(dependingOnPathsOf ingress: ManagedIngress) -> [String] {
+        Self.hostPaths(of: ingress).flatMap { hostPath in
+            let authDependents = (ingressesByAuthURL[hostPath.host] ?? [:]).filter { target, _ in
                 guard target.hasPrefix(hostPath.path) else { return false }
-                // Ignore this path if a longer one in the same namespace matches the URL.
-                let longest = longestPath(for: HostPath(host: hostPath.host, path: target), in: served.namespace)
+                // Skip this Ingress path if a longer path in the same namespace matches the auth URL.
+                let longest = longestPrefixMatch(
+                    for: HostAndPath(host: hostPath.host, path: target),
+                    in: ingress.namespace
+                )
                 return longest?.path.text.count ?? 0 <= hostPath.path.count
             }
-            return ((served.isCanary ? primariesByPath[hostPath] : canariesByPath[hostPath]) ?? []).map(
+            return ((ingress.isCanary ? primaryIngressesByPath[hostPath] : canaryIngressesByPath[hostPath]) ?? []).map(
                 \.namespacedName
             )
-                + asking.flatMap(\.value)
+                + authDependents.flatMap(\.value)
         }
     }
 
     /// The `namespace/name` of the Ingresses that depend on the `auth-tls-secret` of this one.
-    func ingressesSharingClientAuth(of served: ServedIngress) -> [String] {
-        guard served.clientAuth != nil else { return [] }
-        return served.hosts.flatMap { hosts[$0]?.claims ?? [] }.map(\.served.namespacedName)
+    func ingressesSharingClientAuth(with ingress: ManagedIngress) -> [String] {
+        guard ingress.clientAuth != nil else { return [] }
+        return ingress.hosts.flatMap { hostsByName[$0]?.claims ?? [] }.map(\.served.namespacedName)
     }
 
-    /// Recomputes the summaries of changed hosts.
+    /// Recomputes the combined settings of each hostname whose Ingresses changed.
     ///
-    /// Returns the keys of the affected Ingresses.
-    mutating func recompute() -> Set<String> {
+    /// Returns the `namespace/name` of the affected Ingresses.
+    mutating func recomputeChangedHosts() -> Set<String> {
         var (affected, others) = (Set<String>(), changedHosts.filter { !$0.hasPrefix("*") })
         var wildcards: Set<String> = []
         for wildcard in changedHosts.subtracting(others) {
-            let first = hosts[wildcard]?.summary.firstClaim
-            recompute(wildcard, affected: &affected)
-            if hosts[wildcard]?.summary.firstClaim != first { wildcards.insert(wildcard) }
+            let first = hostsByName[wildcard]?.combinedSettings.winningClaim
+            recomputeHost(named: wildcard, affectedIngresses: &affected)
+            if hostsByName[wildcard]?.combinedSettings.winningClaim != first { wildcards.insert(wildcard) }
         }
-        if source.hasExclusiveHosts, !wildcards.isEmpty {
-            others.formUnion(hosts.keys.filter { wildcards.contains(Self.wildcard(above: $0)) })
+        if sourceSettings.restrictsHostToOneNamespace, !wildcards.isEmpty {
+            others.formUnion(hostsByName.keys.filter { wildcards.contains(Self.wildcardHost(covering: $0)) })
         }
-        for host in others { recompute(host, affected: &affected) }
+        for host in others { recomputeHost(named: host, affectedIngresses: &affected) }
         changedHosts = []
         return affected
     }
 
-    private mutating func recompute(_ name: String, affected: inout Set<String>) {
-        guard var host = hosts.removeValue(forKey: name) else { return }
-        let before = host.summary
-        let wildcard = name.isEmpty ? nil : hosts[Self.wildcard(above: name)]?.summary.firstClaim
-        host.summarize(isExclusive: source.hasExclusiveHosts, wildcard: wildcard)
-        if !host.claims.isEmpty { hosts[name] = host }
-        let after = host.summary
+    private mutating func recomputeHost(named name: String, affectedIngresses: inout Set<String>) {
+        guard var host = hostsByName.removeValue(forKey: name) else { return }
+        let before = host.combinedSettings
+        let wildcard =
+            name.isEmpty ? nil : hostsByName[Self.wildcardHost(covering: name)]?.combinedSettings.winningClaim
+        host.recomputeCombinedSettings(
+            restrictsToOneNamespace: sourceSettings.restrictsHostToOneNamespace,
+            wildcardClaim: wildcard
+        )
+        if !host.claims.isEmpty { hostsByName[name] = host }
+        let after = host.combinedSettings
         guard before != after else { return }
         let hasOtherOwner = before.ownerNamespace != after.ownerNamespace
-        if hasOtherOwner { for keys in (ingressesByAuthURL[name] ?? [:]).values { affected.formUnion(keys) } }
+        if hasOtherOwner { for keys in (ingressesByAuthURL[name] ?? [:]).values { affectedIngresses.formUnion(keys) } }
         for use in host.claims {
-            if hasOtherOwner, source.hasExclusiveHosts {
-                affected.formUnion([use.served.namespacedName] + relatedIngresses(of: use.served))
+            if hasOtherOwner, sourceSettings.restrictsHostToOneNamespace {
+                affectedIngresses.formUnion([use.served.namespacedName] + ingressKeys(dependingOnPathsOf: use.served))
             } else if before.hostInfo(for: use.served, hasTLS: use.hasTLS)
                 != after.hostInfo(for: use.served, hasTLS: use.hasTLS)
             {
-                affected.insert(use.served.namespacedName)
+                affectedIngresses.insert(use.served.namespacedName)
             }
         }
     }
 
-    private static func hostClaims(of served: ServedIngress) -> [(host: String, use: IngressHost.Claim)] {
-        guard !served.isCanary else { return [] }
-        return served.hosts.map { ($0, IngressHost.Claim($0, by: served, isAlias: false)) }
-            + Set(served.extraHosts).map { ($0, IngressHost.Claim($0, by: served, isAlias: true)) }
+    private static func hostClaims(of ingress: ManagedIngress) -> [(
+        host: String, use: IngressesSharingHostname.HostnameClaim
+    )] {
+        guard !ingress.isCanary else { return [] }
+        return ingress.hosts.map { ($0, IngressesSharingHostname.HostnameClaim($0, by: ingress, isAlias: false)) }
+            + Set(ingress.aliasAndRedirectHosts).map {
+                ($0, IngressesSharingHostname.HostnameClaim($0, by: ingress, isAlias: true))
+            }
     }
 
     /// The Ingress's paths, plus the root of each host if it has a default backend.
-    private static func hostPaths(of served: ServedIngress) -> Set<HostPath> {
+    private static func hostPaths(of ingress: ManagedIngress) -> Set<HostAndPath> {
         let roots =
-            served.hasDefaultBackend && !served.isCanary ? served.hosts.map { HostPath(host: $0, path: "/") } : []
-        return Set(served.paths.map { HostPath(host: $0.host, path: $0.text) } + roots)
+            ingress.hasDefaultBackend && !ingress.isCanary ? ingress.hosts.map { HostAndPath(host: $0, path: "/") } : []
+        return Set(ingress.paths.map { HostAndPath(host: $0.host, path: $0.text) } + roots)
     }
 
-    /// The host and target of the Ingress's auth URL, if any.
-    private func authEndpoint(of served: ServedIngress) -> HostPath? {
-        served.authService(defaults: defaults).map {
-            HostPath(host: $0.usesRequestHost ? served.hosts[0] : $0.host, path: $0.target)
+    /// The hostname, path and query of the Ingress's auth URL, if it has one.
+    private func authURLHostAndPath(of ingress: ManagedIngress) -> HostAndPath? {
+        ingress.authServiceURL(defaults: defaults).map {
+            HostAndPath(host: $0.usesRequestHost ? ingress.hosts[0] : $0.host, path: $0.pathAndQuery)
         }
     }
 
-    // MARK: Queries, valid after `recompute()`
+    // MARK: Queries, valid after `recomputeChangedHosts()`
 
     /// The other namespace that owns the host exclusively, or nil if this namespace may use it.
-    private func otherOwner(of host: String, than namespace: String) -> String? {
-        let owner = source.hasExclusiveHosts ? hosts[host]?.summary.ownerNamespace : nil
+    private func conflictingOwnerNamespace(of host: String, excluding namespace: String) -> String? {
+        let owner =
+            sourceSettings.restrictsHostToOneNamespace ? hostsByName[host]?.combinedSettings.ownerNamespace : nil
         return owner == namespace ? nil : owner
     }
 
-    /// The translation context of an Ingress, except for Services and Secrets.
+    /// Collects the inputs for translating an Ingress, except for the Services and Secrets that it references.
     ///
-    /// `hasWildcardRoutes`: Whether any catch-all or wildcard routes exist.
-    func context(of served: ServedIngress, hasWildcardRoutes: Bool) -> IngressContext {
-        var context = IngressContext(served: served, defaults: defaults)
-        guard !served.isCanary else {
-            context.hasPrimary = Self.hostPaths(of: served).contains { path(at: $0, in: served.namespace) != nil }
+    /// `hasWildcardRoutes` says whether any Ingress has catch-all or wildcard routes.
+    func translationInputs(for ingress: ManagedIngress, hasWildcardRoutes: Bool) -> IngressTranslationInputs {
+        var context = IngressTranslationInputs(managedIngress: ingress, defaults: defaults)
+        guard !ingress.isCanary else {
+            context.canaryHasPrimaryIngress = Self.hostPaths(of: ingress).contains {
+                oldestIngress(defining: $0, in: ingress.namespace) != nil
+            }
             return context
         }
         func addHostInfo(_ host: String) {
-            context.hosts[host] = hosts[host]?.summary.hostInfo(for: served, hasTLS: served.tls(for: host) != nil)
+            context.sharedSettingsByHost[host] = hostsByName[host]?.combinedSettings.hostInfo(
+                for: ingress,
+                hasTLS: ingress.tlsEntry(for: host) != nil
+            )
         }
-        for host in served.hosts {
-            context.ownersOfDeniedHosts[host] = otherOwner(of: host, than: served.namespace)
-            if context.ownersOfDeniedHosts[host] == nil { addHostInfo(host) }
+        for host in ingress.hosts {
+            context.ownerNamespacesByDeniedHost[host] = conflictingOwnerNamespace(
+                of: host,
+                excluding: ingress.namespace
+            )
+            if context.ownerNamespacesByDeniedHost[host] == nil { addHostInfo(host) }
         }
-        for alias in served.extraHosts
-        where hosts[alias]?.summary.firstClaim?.served.namespacedName == served.namespacedName { addHostInfo(alias) }
+        for alias in ingress.aliasAndRedirectHosts
+        where hostsByName[alias]?.combinedSettings.winningClaim?.served.namespacedName == ingress.namespacedName {
+            addHostInfo(alias)
+        }
         var seen: Set<String> = []
-        context.canaries = Self.hostPaths(of: served).filter { context.ownersOfDeniedHosts[$0.host] == nil }
-            .flatMap { canariesByPath[$0] ?? [] }
-            .filter { $0.namespace == served.namespace && seen.insert($0.namespacedName).inserted }
-            .sorted { $0.isOlder(than: $1) }
-        context.authService = authEndpoint(of: served).flatMap { service(at: $0, for: served) }
+        context.canaryIngresses = Self.hostPaths(of: ingress).filter {
+            context.ownerNamespacesByDeniedHost[$0.host] == nil
+        }
+        .flatMap { canaryIngressesByPath[$0] ?? [] }
+        .filter { $0.namespace == ingress.namespace && seen.insert($0.namespacedName).inserted }
+        .sorted { $0.isOlder(than: $1) }
+        context.authServicePort = authURLHostAndPath(of: ingress).flatMap {
+            servicePort(forAuthURL: $0, usableBy: ingress)
+        }
         context.hasWildcardRoutes = hasWildcardRoutes
         return context
     }
 
-    /// The oldest Ingress in the namespace that has the path and may use its host.
-    private func path(at hostPath: HostPath, in namespace: String) -> (served: ServedIngress, path: ServedIngress.Path)?
-    {
-        guard let all = primariesByPath[hostPath], otherOwner(of: hostPath.host, than: namespace) == nil else {
+    /// The oldest Ingress in the namespace that defines this path and is allowed to use its hostname.
+    private func oldestIngress(defining hostPath: HostAndPath, in namespace: String) -> (
+        served: ManagedIngress, path: ManagedIngress.Path
+    )? {
+        guard let all = primaryIngressesByPath[hostPath],
+            conflictingOwnerNamespace(of: hostPath.host, excluding: namespace) == nil
+        else {
             return nil
         }
         for served in all where served.namespace == namespace {
@@ -201,40 +239,49 @@ struct IngressHostIndex: Sendable {
         return nil
     }
 
-    /// The longest path in the namespace that is a prefix of the URL.
-    private func longestPath(for url: HostPath, in namespace: String) -> (
-        served: ServedIngress, path: ServedIngress.Path
+    /// The longest Ingress path in the namespace that is a prefix of the URL's path.
+    private func longestPrefixMatch(for url: HostAndPath, in namespace: String) -> (
+        served: ManagedIngress, path: ManagedIngress.Path
     )? {
-        guard url.path.utf8.count <= Self.maxTargetLength else { return nil }
+        guard url.path.utf8.count <= Self.maxPrefixLookupPathBytes else { return nil }
         for end in url.path.indices.reversed() {
-            if let found = path(at: HostPath(host: url.host, path: String(url.path[...end])), in: namespace) {
+            if let found = oldestIngress(
+                defining: HostAndPath(host: url.host, path: String(url.path[...end])),
+                in: namespace
+            ) {
                 return found
             }
         }
         return nil
     }
 
-    /// The Service behind a URL, if `served` may use it and its Ingress forwards requests unchanged.
-    private func service(at url: HostPath, for served: ServedIngress) -> ServicePort? {
-        guard let owner = hosts[url.host]?.summary.ownerNamespace else { return nil }
-        // Other namespaces with a path on that host must not be able to hijack authentication.
-        let namespace = served.authURL == nil || source.allowsExternalHost(url.host) ? owner : served.namespace
-        guard let (other, path) = longestPath(for: url, in: namespace), other.namespacedName != served.namespacedName,
+    /// Returns the Service port behind an auth URL that another Ingress serves.
+    ///
+    /// Returns nil if the given Ingress may not use that Service, or if the other Ingress does not forward requests
+    /// unchanged.
+    private func servicePort(forAuthURL url: HostAndPath, usableBy ingress: ManagedIngress) -> ServicePort? {
+        guard let owner = hostsByName[url.host]?.combinedSettings.ownerNamespace else { return nil }
+        // For an `auth-url`, search only the Ingress's own namespace unless the host is allowed as an external host.
+        // Otherwise another namespace could hijack authentication.
+        let namespace =
+            ingress.authURL == nil || sourceSettings.allowsExternalHost(url.host) ? owner : ingress.namespace
+        guard let (other, path) = longestPrefixMatch(for: url, in: namespace),
+            other.namespacedName != ingress.namespacedName,
             other.passesRequestsUnchanged, let service = path.backend.service
         else { return nil }
-        return ServicePort(service: "\(other.namespace)/\(service.name)", port: service.port)
+        return ServicePort(serviceKey: "\(other.namespace)/\(service.name)", port: service.port)
     }
 }
 
-extension ServedIngress {
-    /// This Ingress's path that equals a path of another Ingress.
-    func path(like other: Path) -> Path? { paths.first { $0.host == other.host && $0.text == other.text } }
+extension ManagedIngress {
+    /// Returns the path of this Ingress that has the same host and path as `other`, if any.
+    func path(matching other: Path) -> Path? { paths.first { $0.host == other.host && $0.text == other.text } }
 
     /// Whether requests reach the backends over plain HTTP, without rewriting or authentication.
     fileprivate var passesRequestsUnchanged: Bool {
         let annotations = ingress.metadata.annotations ?? [:]
         return ["rewrite-target", "backend-protocol", "auth-url", "auth-type", "auth-tls-secret"].allSatisfy {
-            annotations[IngressAnnotations.prefix + $0] == nil
+            annotations[IngressAnnotations.annotationPrefix + $0] == nil
         }
     }
 }

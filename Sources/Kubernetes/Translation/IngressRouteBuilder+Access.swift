@@ -3,7 +3,7 @@ import Base
 import Import
 
 /// The access rules and rate limits of an Ingress.
-struct IngressAccess {
+struct IngressAccessRules {
     /// The client networks from `denylist-source-range`.
     var deniedNetworks: [Setting] = []
     /// The client networks from `allowlist-source-range`.
@@ -11,35 +11,38 @@ struct IngressAccess {
     /// Empty allows all clients.
     var allowedNetworks: [Setting] = []
     /// The route's authentication setting.
-    var auth = Settings()
-    /// Whether either an allowed address or valid credentials are sufficient.
-    var satisfiesAny = false
-    var limits = Settings()
+    var authSettings = Settings()
+    /// Whether a client needs only an allowed IP address or valid credentials, rather than both.
+    var allowsAddressOrCredentials = false
+    var rateLimitSettings = Settings()
 
-    /// Applies the access rules to the target routes.
+    /// Returns the routes for one Ingress path with the IP restrictions, authentication and rate limits applied.
     ///
-    /// `isACMEChallenge`: ACME challenge paths are exempt from authentication.
-    func routes(_ targets: [Settings], at match: Settings, isACMEChallenge: Bool) -> [Settings] {
+    /// An ACME challenge path (`isACMEChallenge`) is exempt from authentication.
+    func accessControlledRoutes(for targets: [Settings], match: Settings, isACMEChallenge: Bool) -> [Settings] {
         func denyRoute(of clients: Setting) -> Settings {
-            IngressRouteBuilder.route(match, ["match": ["client": clients], "respond": ["status": 403]])
+            IngressRouteBuilder.makeRoute(
+                match: match,
+                settings: ["match": ["client": clients], "respond": ["status": 403]]
+            )
         }
-        func protectedRoutes(by keys: Settings) -> [Settings] {
+        func protectedRoutes(with keys: Settings) -> [Settings] {
             targets.map { target in
                 var route = target
                 guard route["respond"] == nil else { return route }
                 route.addMissingEntries(from: keys)
-                route.addMissingEntries(from: limits)
+                route.addMissingEntries(from: rateLimitSettings)
                 return route
             }
         }
-        let auth = isACMEChallenge ? Settings() : auth
+        let auth = isACMEChallenge ? Settings() : authSettings
         let rejections = deniedNetworks.isEmpty ? [] : [denyRoute(of: .list(deniedNetworks))]
-        guard !allowedNetworks.isEmpty else { return rejections + protectedRoutes(by: auth) }
-        guard satisfiesAny, !auth.isEmpty else {
-            return rejections + [denyRoute(of: ["not": .list(allowedNetworks)])] + protectedRoutes(by: auth)
+        guard !allowedNetworks.isEmpty else { return rejections + protectedRoutes(with: auth) }
+        guard allowsAddressOrCredentials, !auth.isEmpty else {
+            return rejections + [denyRoute(of: ["not": .list(allowedNetworks)])] + protectedRoutes(with: auth)
         }
         let known: Setting = ["match": ["client": .list(allowedNetworks)]]
-        return rejections + protectedRoutes(by: known.settings) + protectedRoutes(by: auth)
+        return rejections + protectedRoutes(with: known.settings) + protectedRoutes(with: auth)
     }
 }
 
@@ -47,48 +50,60 @@ extension IngressRouteBuilder {
     /// Reads all access rules.
     ///
     /// One that cannot be applied disables the Ingress.
-    func readAccessRules() -> IngressAccess {
-        var access = IngressAccess()
-        access.deniedNetworks = networks("denylist-source-range") + networks("block-cidrs")
-        let isNew = annotations.explicitValue("allowlist-source-range") != nil
-        access.allowedNetworks = networks(isNew ? "allowlist-source-range" : "whitelist-source-range")
-        access.satisfiesAny = annotations["satisfy"] == "any"
-        access.auth["basic_auth"] = basicAuth
-        access.auth["forward_auth"] = forwardAuth
-        if access.auth.entries.count > 1 {
-            annotations.failClosed("auth-type", "basic and external authentication cannot be combined; remove one")
+    func readAccessRules() -> IngressAccessRules {
+        var access = IngressAccessRules()
+        access.deniedNetworks = networks(inAnnotation: "denylist-source-range") + networks(inAnnotation: "block-cidrs")
+        let isNew = annotations.valueIgnoringDefaults(forAnnotation: "allowlist-source-range") != nil
+        access.allowedNetworks = networks(inAnnotation: isNew ? "allowlist-source-range" : "whitelist-source-range")
+        access.allowsAddressOrCredentials = annotations["satisfy"] == "any"
+        access.authSettings["basic_auth"] = basicAuthSetting
+        access.authSettings["forward_auth"] = forwardAuthSetting
+        if access.authSettings.entries.count > 1 {
+            annotations.reportErrorAndDisableRoutes(
+                "auth-type",
+                "basic and external authentication cannot be combined; remove one"
+            )
         }
-        access.limits = limits
+        access.rateLimitSettings = rateLimitSettings
         for name in ["configuration-snippet", "server-snippet"] {
             guard let text = annotations[name] else { continue }
-            guard let snippet = NginxFragment.translateSnippet(text) else {
-                annotations.failClosed(name, "is not valid nginx syntax; correct or remove the snippet")
+            guard let snippet = NginxSnippetTranslator.translateSnippet(text) else {
+                annotations.reportErrorAndDisableRoutes(
+                    name,
+                    "is not valid nginx syntax; correct or remove the snippet"
+                )
                 continue
             }
             guard snippet.restrictsAccess else { continue }
             let lost = snippet.unsupportedDirectives.joined(separator: ", ")
-            annotations.failClosed(
+            annotations.reportErrorAndDisableRoutes(
                 name,
-                "may restrict access by \(lost), which is not applied; use annotations instead"
+                "contains \(lost), which may restrict access and is not applied; use annotations instead"
             )
         }
-        if annotations["auth-snippet"].map(NginxFragment.isRedundantAuthSnippet) == false {
-            annotations.failClosed("auth-snippet", "custom auth requests are not supported; remove the annotation")
+        if annotations["auth-snippet"].map(NginxSnippetTranslator.isRedundantAuthSnippet) == false {
+            annotations.reportErrorAndDisableRoutes(
+                "auth-snippet",
+                "custom auth requests are not supported; remove the annotation"
+            )
         }
-        if let key = context.defaults.unsupportedAccessKey {
-            annotations.failClosed(
+        if let key = translationInputs.defaults.unsupportedAccessControlKey {
+            annotations.reportErrorAndDisableRoutes(
                 "configmap",
                 "the key \(key) cannot be applied; ask the Apus operator to remove it from the ConfigMap"
             )
         }
-        checkRewrite()
+        validateRewriteTarget()
         return access
     }
 
-    private func networks(_ name: String) -> [Setting] {
-        annotations.list(name).compactMap { text in
+    private func networks(inAnnotation name: String) -> [Setting] {
+        annotations.commaSeparatedValues(forAnnotation: name).compactMap { text in
             guard let network = Self.normalizedCIDR(text) else {
-                annotations.failClosed(name, "\(text) is not an IP address or a CIDR such as 10.0.0.0/8; correct it")
+                annotations.reportErrorAndDisableRoutes(
+                    name,
+                    "\(text) is not an IP address or a CIDR such as 10.0.0.0/8; correct it"
+                )
                 return nil
             }
             return .text(network)
@@ -98,32 +113,40 @@ extension IngressRouteBuilder {
     /// A CIDR with its host bits cleared, or nil if it is invalid.
     private static func normalizedCIDR(_ text: String) -> String? {
         let parts = text.split(separator: "/", omittingEmptySubsequences: false)
-        guard parts.count <= 2, let address = ScopedAddress(String(parts[0])), address.zone.isEmpty else { return nil }
+        guard parts.count <= 2, let address = ScopedIPAddress(String(parts[0])), address.zoneID.isEmpty else {
+            return nil
+        }
         let bits = address.bytes.count * 8
         guard let length = parts.count == 2 ? Int(parts[1]) : bits, (0...bits).contains(length) else { return nil }
         let bytes = address.bytes.enumerated().map { $1 & ~(0xFF >> max(0, length - 8 * $0)) }
-        return ScopedAddress(bytes: bytes).map { "\($0.text)/\(length)" }
+        return ScopedIPAddress(bytes: bytes).map { "\($0.text)/\(length)" }
     }
 
     /// Checks that a Secret is in the Ingress's namespace, and disables the Ingress if not.
-    func isInSameNamespace(_ name: String, of annotation: String) -> Bool {
-        let isOwn = !name.contains("/") || name.hasPrefix(served.namespace + "/")
+    func checkSecretNamespace(_ secretName: String, annotation: String) -> Bool {
+        let isOwn = !secretName.contains("/") || secretName.hasPrefix(managedIngress.namespace + "/")
         if !isOwn {
-            annotations.failClosed(annotation, "names another namespace; copy the Secret into the Ingress's namespace")
+            annotations.reportErrorAndDisableRoutes(
+                annotation,
+                "names another namespace; copy the Secret into the Ingress's namespace"
+            )
         }
         return isOwn
     }
 
-    private var basicAuth: Setting? {
+    private var basicAuthSetting: Setting? {
         guard let type = annotations["auth-type"] else { return nil }
         guard type == "basic", let name = annotations["auth-secret"] else {
-            annotations.failClosed(
+            annotations.reportErrorAndDisableRoutes(
                 "auth-type",
                 "must be 'basic', with a Secret in auth-secret; correct the annotations"
             )
             return nil
         }
-        guard isInSameNamespace(name, of: "auth-secret"), let secrets = context.secrets else { return nil }
+        guard checkSecretNamespace(name, annotation: "auth-secret"), let secrets = translationInputs.secretsByName
+        else {
+            return nil
+        }
         let text = { (key: String) in String(decoding: secrets[name]?[key] ?? [], as: UTF8.self) }
         var users = Settings()
         if annotations["auth-secret-type"] == "auth-map" {
@@ -135,7 +158,7 @@ extension IngressRouteBuilder {
             }
         }
         guard !users.isEmpty else {
-            annotations.failClosed(
+            annotations.reportErrorAndDisableRoutes(
                 "auth-secret",
                 "the Secret is missing, or has no users in its 'auth' key; create the Secret with users"
             )
@@ -148,57 +171,66 @@ extension IngressRouteBuilder {
     }
 
     /// The `forward_auth` setting from `auth-url`.
-    private var forwardAuth: Setting? {
-        let isGlobal = served.authURL == nil
+    private var forwardAuthSetting: Setting? {
+        let isGlobal = managedIngress.authURL == nil
         let prefix = isGlobal ? "global-" : ""
-        guard !isGlobal || annotations.bool("enable-global-auth") != false, let text = annotations[prefix + "auth-url"]
+        guard !isGlobal || annotations.bool(forAnnotation: "enable-global-auth") != false,
+            let text = annotations[prefix + "auth-url"]
         else { return nil }
-        guard let url = ServiceURL(text), !url.target.contains("$") else {
-            annotations.failClosed(prefix + "auth-url", "must be a URL without variables in its path; correct it")
+        guard let url = AuthOrMirrorServiceURL(text), !url.pathAndQuery.contains("$") else {
+            annotations.reportErrorAndDisableRoutes(
+                prefix + "auth-url",
+                "must be a URL without variables in its path; correct it"
+            )
             return nil
         }
         var keys = Settings()
-        if let service = context.authService {
+        if let service = translationInputs.authServicePort {
             (pools["auth"], servicePortsByPool["auth"], keys["pool"]) = (.mapping(Settings()), service, "auth")
         } else {
-            keys["pool"] = addPool("auth", at: url, isFromOperator: isGlobal)
+            keys["pool"] = addPool("auth", at: url, isFromConfigMap: isGlobal)
             if servicePortsByPool["auth"] == nil { keys["host"] = .text(url.host) }
+            if !isGlobal {
+                checkAuthOrMirrorService(ofPool: "auth", annotation: "auth-url", consequence: "authentication fails")
+            }
         }
         guard keys["pool"] != nil else {
             let remedy = "use a Service in this namespace, or ask the operator to add the host to external_hosts"
-            annotations.failClosed(prefix + "auth-url", "points outside this namespace; \(remedy)")
+            annotations.reportErrorAndDisableRoutes(prefix + "auth-url", "points outside this namespace; \(remedy)")
             return nil
         }
-        keys["path"] = .text(url.target)
-        let copied = annotations.list(prefix + "auth-response-headers")
+        keys["path"] = .text(url.pathAndQuery)
+        let copied = annotations.commaSeparatedValues(forAnnotation: prefix + "auth-response-headers")
         if !copied.isEmpty { keys["copy_headers"] = .list(copied.map(Setting.text)) }
-        keys["login_url"] = annotations.read(
+        keys["login_url"] = annotations.parseAnnotation(
             prefix + "auth-signin",
             expecting: "a URL with no variable but $host before its query"
         ) {
-            loginURL($0).map(Setting.text)
+            translateAuthSigninURL($0).map(Setting.text)
         }
         if keys["login_url"] != nil { (keys["login_for"], keys["return_to"]) = ("all", "url") }
         return .mapping(keys)
     }
 
     /// The login URL without the `rd` parameter, which Apus adds.
-    private func loginURL(_ text: String) -> String? {
-        guard let url = ServiceURL(text.hasPrefix("/") ? "https://$host" + text : text) else { return nil }
-        let parts = (url.usesRequestHost ? url.target : text).split(separator: "?", maxSplits: 1)
+    private func translateAuthSigninURL(_ text: String) -> String? {
+        guard let url = AuthOrMirrorServiceURL(text.hasPrefix("/") ? "https://$host" + text : text) else { return nil }
+        let parts = (url.usesRequestHost ? url.pathAndQuery : text).split(separator: "?", maxSplits: 1)
         guard !parts[0].contains("$") else { return nil }
         var query = parts.dropFirst().flatMap { $0.split(separator: "&") }.map(String.init)
         if let name = annotations["auth-signin-redirect-param"], !query.contains(where: { $0.hasPrefix(name + "=") }) {
             query.append(name + "=$scheme://$http_host$request_uri")
         }
-        query = query.compactMap(loginParameter)
+        query = query.compactMap(translateLoginQueryParameter)
         return parts[0] + (query.isEmpty ? "" : "?" + query.joined(separator: "&"))
     }
 
     /// Converts the variables in a query parameter of the login URL, or returns nil to omit the parameter.
-    private func loginParameter(_ text: String) -> String? {
+    private func translateLoginQueryParameter(_ text: String) -> String? {
         guard !text.hasPrefix("rd=") else {
-            if !text.contains("request_uri") { annotations.warn("auth-signin", "rd is replaced by the requested URL") }
+            if !text.contains("request_uri") {
+                annotations.warn("auth-signin", "Apus sets the 'rd' parameter to the requested URL")
+            }
             return nil
         }
         let variables: [Substring: String] = [
@@ -214,21 +246,26 @@ extension IngressRouteBuilder {
         return text.replacing(variable) { variables[$0.1] ?? "" }
     }
 
-    private var limits: Settings {
+    private var rateLimitSettings: Settings {
         var limits = Settings()
-        let except = networks("limit-whitelist") + networks("limit-allowlist")
+        let except = networks(inAnnotation: "limit-whitelist") + networks(inAnnotation: "limit-allowlist")
         let rates = [("limit-rps", 1), ("limit-rpm", 60)].compactMap { name, period in
-            annotations.integer(name, in: 0...1_000_000).flatMap { $0 > 0 ? (count: $0, period: period) : nil }
+            annotations.integer(forAnnotation: name, in: 0...1_000_000).flatMap {
+                $0 > 0 ? (count: $0, period: period) : nil
+            }
         }
         if let rate = rates.min(by: { $0.count * $1.period < $1.count * $0.period }) {
-            if rates.count > 1 { annotations.warn("limit-rpm", "cannot be combined with limit-rps; the lower applies") }
+            if rates.count > 1 {
+                annotations.warn("limit-rpm", "cannot be combined with limit-rps; the lower rate applies")
+            }
             // nginx admits one request more than its burst size.
-            let burst = rate.count * (annotations.integer("limit-burst-multiplier", in: 1...1_000) ?? 5) + 1
+            let burst =
+                rate.count * (annotations.integer(forAnnotation: "limit-burst-multiplier", in: 1...1_000) ?? 5) + 1
             limits["rate_limit"] = [
                 "requests": "\(rate.count)", "per": "\(rate.period)s", "burst": "\(min(burst, 1_000_000))",
             ]
         }
-        if let count = annotations.integer("limit-connections", in: 0...1_000_000), count > 0 {
+        if let count = annotations.integer(forAnnotation: "limit-connections", in: 0...1_000_000), count > 0 {
             limits["client_limit.connections"] = "\(count)"
         }
         for entry in limits.entries where !except.isEmpty { limits[[entry.key, "except"]] = .list(except) }
@@ -247,7 +284,7 @@ extension IngressRouteBuilder {
 
     /// The rate limit from the `global-rate-limit` annotations, which ingress-nginx counted in memcached.
     private var globalRateLimit: Settings? {
-        guard let count = annotations.integer("global-rate-limit", in: 1...1_000_000) else { return nil }
+        guard let count = annotations.integer(forAnnotation: "global-rate-limit", in: 1...1_000_000) else { return nil }
         let window = annotations["global-rate-limit-window"]?.wholeMatch(of: #/[0-9]{1,5}[smh]/#)
         guard let window else {
             annotations.warn("global-rate-limit", "has no effect; set a global-rate-limit-window such as 1m")
@@ -255,10 +292,13 @@ extension IngressRouteBuilder {
         }
         var limit = Settings()
         (limit["requests"], limit["per"]) = ("\(count)", .text(String(window.output)))
-        limit["key"] = annotations.read("global-rate-limit-key", expecting: "variables such as $http_x_api_key") {
-            NginxFragment.hashKey($0).map(Setting.text)
+        limit["key"] = annotations.parseAnnotation(
+            "global-rate-limit-key",
+            expecting: "variables such as $http_x_api_key"
+        ) {
+            NginxSnippetTranslator.hashKeyTemplate($0).map(Setting.text)
         }
-        let except = networks("global-rate-limit-ignored-cidrs")
+        let except = networks(inAnnotation: "global-rate-limit-ignored-cidrs")
         if !except.isEmpty { limit["except"] = .list(except) }
         return limit
     }

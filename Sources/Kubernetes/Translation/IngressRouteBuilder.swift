@@ -8,48 +8,49 @@ final class IngressRouteBuilder {
     struct Listener: Equatable, Sendable {
         var name: String
         var isSecure: Bool
-        /// Whether the listener has `tls: auto`.
+        /// Whether the listener obtains its certificates through ACME (`tls: auto`).
         var usesACME = false
         /// Whether the listener has `tls.client_certificates`.
-        var verifiesClients = false
+        var verifiesClientCertificates = false
         /// Whether the listener's routes inherit an authentication method.
         var authenticatesRequests = false
-        /// The hosts of the routes in the configuration file.
-        var staticHosts: [Route.Host] = []
+        /// The hostnames of this listener's routes that come from the Apus configuration file rather than from
+        /// Kubernetes.
+        var configFileRouteHosts: [Route.Host] = []
     }
 
     /// The ACME HTTP-01 challenge path, which ingress-nginx exempts from authentication and HTTPS redirects.
     static let acmeChallengePath = "/.well-known/acme-challenge"
 
-    let context: IngressContext
-    let source: KubernetesSource
+    let translationInputs: IngressTranslationInputs
+    let sourceSettings: KubernetesSourceSettings
     let annotations: IngressAnnotations
     var pools = Settings()
     /// The Service port of each pool.
     var servicePortsByPool: [String: ServicePort] = [:]
-    /// The pools for the Ingress's paths that use TLS.
-    var tlsPools: [String] = []
-    /// The client certificate policies and passthrough pools, by host.
-    var clientPolicies: [String: ClientCertificatePolicy] = [:]
-    var passthroughPools: [String: String] = [:]
-    private var originalPaths: [String: String] = [:]
+    /// The names of the Ingress's pools that connect to their backends over TLS.
+    var tlsPoolNames: [String] = []
+    /// The client certificate policy of each hostname; the TLS passthrough pools below are keyed the same way.
+    var clientCertificatePoliciesByHost: [String: ClientCertificatePolicy] = [:]
+    var passthroughPoolsByHost: [String: String] = [:]
+    private var originalPathsByRegex: [String: String] = [:]
 
-    var served: ServedIngress { context.served }
+    var managedIngress: ManagedIngress { translationInputs.managedIngress }
 
-    init(_ context: IngressContext, source: KubernetesSource) {
-        (self.context, self.source) = (context, source)
+    init(_ context: IngressTranslationInputs, source: KubernetesSourceSettings) {
+        (self.translationInputs, self.sourceSettings) = (context, source)
         annotations = IngressAnnotations(
-            context.served.ingress.metadata.annotations ?? [:],
-            of: context.served.origin,
-            configMapDefaults: context.defaults.values
+            context.managedIngress.ingress.metadata.annotations ?? [:],
+            of: context.managedIngress.kindAndNamespacedName,
+            configMapDefaults: context.defaults.valuesByConfigMapKey
         )
     }
 
-    func translate(for listeners: [Listener]) -> TranslatedConfig {
+    func translate(for listeners: [Listener]) -> TranslatedObjectConfig {
         annotations.reportUnsupported()
         var settings = Settings()
-        if served.isCanary {
-            if !context.hasPrimary {
+        if managedIngress.isCanary {
+            if !translationInputs.canaryHasPrimaryIngress {
                 annotations.reportError(
                     "canary",
                     "no other Ingress in this namespace has the same host and path as this canary"
@@ -65,29 +66,31 @@ final class IngressRouteBuilder {
         if annotations.routesAreDisabled { (pools, servicePortsByPool) = (Settings(), [:]) }
         if !pools.isEmpty { settings["pools"] = .mapping(pools) }
         var fragment = ConfigurationFragment(
-            origin: served.origin,
-            creationTime: served.creationTime,
+            origin: managedIngress.kindAndNamespacedName,
+            createdAtUnixSeconds: managedIngress.creationTime,
             settings: settings
         )
-        // Namespaces contain no dots, so the scope is unique.
+        // The suffix `NAME.NAMESPACE` is unique to this Ingress, because a Kubernetes namespace cannot contain a dot.
         fragment.explicitPoolNameSuffix = Self.truncatedName(
-            "\(served.ingress.metadata.name).\(served.namespace)",
+            "\(managedIngress.ingress.metadata.name).\(managedIngress.namespace)",
             to: 128
         )
         (fragment.source, fragment.sharesLimitsAcrossRoutes) = (.kubernetes, true)
         fragment.keepsClientRequestID = true
-        (fragment.clientPolicies, fragment.passthroughPools) = (clientPolicies, passthroughPools)
-        (fragment.backendLists, fragment.originalPaths) = (
-            servicePortsByPool.mapValues(\.backendListName), originalPaths
+        (fragment.clientCertificatePoliciesBySNI, fragment.passthroughPoolsBySNI) = (
+            clientCertificatePoliciesByHost, passthroughPoolsByHost
+        )
+        (fragment.backendListNamesByPool, fragment.originalPathsByRegex) = (
+            servicePortsByPool.mapValues(\.backendListName), originalPathsByRegex
         )
         if let trust = backendTLSCredentials {
-            for pool in tlsPools { fragment.backendTLSByPool[pool] = trust }
+            for pool in tlsPoolNames { fragment.backendTLSByPool[pool] = trust }
         }
-        addCertificates(to: &fragment, canOrder: listeners.contains(where: \.usesACME))
-        return TranslatedConfig(
+        addCertificates(to: &fragment, canOrderCertificates: listeners.contains(where: \.usesACME))
+        return TranslatedObjectConfig(
             fragments: [fragment],
             diagnostics: annotations.diagnostics,
-            ports: Array(servicePortsByPool.values)
+            servicePorts: Array(servicePortsByPool.values)
         )
     }
 
@@ -100,152 +103,204 @@ final class IngressRouteBuilder {
 
     // MARK: Routes
 
-    /// A route's variants for plaintext and TLS listeners.
+    /// The variants of a route for plaintext and TLS listeners.
     ///
-    /// Nil omits the route there.
-    typealias RouteVariants = (plain: Settings?, secure: Settings?)
+    /// A nil variant omits the route from that kind of listener.
+    typealias PlainAndTLSRoutes = (plain: Settings?, secure: Settings?)
 
-    private func routes(for listeners: [Listener]) -> [RouteVariants] {
-        for (host, owner) in context.ownersOfDeniedHosts.sorted(by: { $0.key < $1.key }) {
+    private func routes(for listeners: [Listener]) -> [PlainAndTLSRoutes] {
+        for (host, owner) in translationInputs.ownerNamespacesByDeniedHost.sorted(by: { $0.key < $1.key }) {
             let what = host.isEmpty ? "the rules without a host belong" : "\(host) belongs"
-            annotations.reportError("spec.rules", "\(what) to the namespace \(owner), which has the oldest claim")
+            annotations.reportError("spec.rules", "\(what) to the namespace \(owner), whose Ingress claimed it first")
         }
         let rules = SharedRouteSettings(
             access: readAccessRules(),
-            forwarding: proxySettings(),
+            proxySettings: proxySettings(),
             responseHeaders: responseHeaders()
         )
-        addClientPolicies(on: listeners)
+        addClientCertificatePolicies(on: listeners)
         addPassthroughPools(on: listeners.filter(\.isSecure), access: rules.access)
-        var routes: [RouteVariants] = []
+        var routes: [PlainAndTLSRoutes] = []
         for (host, hostInfo) in hostsWithinRouteLimit().sorted(by: { $0.key < $1.key }) {
             guard host.isEmpty || NameSyntax.isDomain(String(host.trimmingPrefix("*."))) else {
                 annotations.warn("server-alias", "\(host) is ignored; expected a hostname or *.DOMAIN")
                 continue
             }
-            if let disabledBy = hostInfo.disablingIngress, disabledBy != served.namespacedName {
+            if let disabledBy = hostInfo.ingressThatDisablesHost, disabledBy != managedIngress.namespacedName {
                 annotations.reportError(
                     "spec.rules",
-                    "\(host) returns 503 because a rule of \(disabledBy) cannot be applied"
+                    "\(host) returns 503 because an access rule of \(disabledBy) cannot be applied"
                 )
             }
-            routes += self.routes(of: host, hostInfo, by: rules)
+            routes += self.routes(forHost: host, hostSettings: hostInfo, sharedSettings: rules)
         }
         return routes
     }
 
-    /// The hosts to build routes for; if aliases would exceed the route limit, this drops them and disables the Ingress.
-    private func hostsWithinRouteLimit() -> [String: IngressHostInfo] {
-        let limit = ApusConfiguration.Listener.routeLimit
-        let pathsPerAlias = served.paths.count { $0.host == served.hosts[0] }
-        guard Set(served.aliases).count * max(1, pathsPerAlias) > limit else { return context.hosts }
-        annotations.failClosed("server-alias", "expands to more than \(limit) routes; use fewer aliases or paths")
-        let ruleHosts = Set(served.hosts)
-        return context.hosts.filter { ruleHosts.contains($0.key) }
+    /// Returns the hostnames to build routes for.
+    ///
+    /// If the `server-alias` hostnames would need too many routes, omits them and disables the Ingress.
+    private func hostsWithinRouteLimit() -> [String: IngressSharedHostnameSettings] {
+        let limit = ApusConfiguration.Listener.maxStaticRoutes
+        let pathsPerAlias = managedIngress.paths.count { $0.host == managedIngress.hosts[0] }
+        guard Set(managedIngress.aliases).count * max(1, pathsPerAlias) > limit else {
+            return translationInputs.sharedSettingsByHost
+        }
+        annotations.reportErrorAndDisableRoutes(
+            "server-alias",
+            "expands to more than \(limit) routes; use fewer aliases or paths"
+        )
+        let ruleHosts = Set(managedIngress.hosts)
+        return translationInputs.sharedSettingsByHost.filter { ruleHosts.contains($0.key) }
     }
 
-    /// The annotation settings shared by all routes.
+    /// The settings from an Ingress's annotations that all of its routes share.
     private struct SharedRouteSettings {
-        var access: IngressAccess
-        /// The settings for proxy routes.
-        var forwarding: Settings
+        var access: IngressAccessRules
+        /// The settings that apply only to routes that proxy to a backend.
+        var proxySettings: Settings
         /// The `response_headers` for plaintext and TLS listeners.
         var responseHeaders: (plain: Setting?, secure: Setting?)
     }
 
-    private func routes(of host: String, _ hostInfo: IngressHostInfo, by rules: SharedRouteSettings) -> [RouteVariants]
+    private func routes(
+        forHost host: String,
+        hostSettings: IngressSharedHostnameSettings,
+        sharedSettings: SharedRouteSettings
+    )
+        -> [PlainAndTLSRoutes]
     {
-        let whole = Self.match(host)
-        func forPlainAndTLS(_ route: Settings) -> RouteVariants { (route, route) }
-        if host == served.wwwRedirectHost, !served.hosts.contains(host) {
+        let whole = Self.matchConditions(forHost: host)
+        func forPlainAndTLS(_ route: Settings) -> PlainAndTLSRoutes { (route, route) }
+        if host == managedIngress.wwwRedirectHost, !managedIngress.hosts.contains(host) {
             return [
                 forPlainAndTLS(
-                    Self.route(whole, ["redirect": ["host": .text(served.hosts[0]), "status": redirectStatus]])
+                    Self.makeRoute(
+                        match: whole,
+                        settings: ["redirect": ["host": .text(managedIngress.hosts[0]), "status": redirectStatusCode]]
+                    )
                 )
             ]
         }
-        var routes: [RouteVariants] = []
-        if let root = annotations.read("app-root", expecting: "a path", { $0.hasPrefix("/") && $0 != "/" ? $0 : nil }),
-            let target = NginxFragment.redirect(to: root, status: 302, hasGroups: false)
+        var routes: [PlainAndTLSRoutes] = []
+        if let root = annotations.parseAnnotation(
+            "app-root",
+            expecting: "a path",
+            { $0.hasPrefix("/") && $0 != "/" ? $0 : nil }
+        ),
+            let target = NginxSnippetTranslator.redirectAction(to: root, status: 302, hasCaptureGroups: false)
         {
             var match = whole
             match["path"] = "/"
-            if hostInfo.mayRedirectRoot {
-                routes.append(forPlainAndTLS(Self.route(match, .mapping(target))))
+            if hostSettings.allowsAppRootRedirect {
+                routes.append(forPlainAndTLS(Self.makeRoute(match: match, settings: .mapping(target))))
             } else {
                 annotations.warn("app-root", "is ignored on hosts where another namespace serves the path /")
             }
         }
-        let named = served.hosts.contains(host) ? host : served.hosts[0]
-        var paths = served.paths.filter { $0.host == named }
-        if !hostInfo.hasRootPath, hostInfo.providesDefaultBackend, let backend = served.ingress.spec.defaultBackend {
-            paths.append(ServedIngress.Path(host: named, text: "/", kind: .prefix, backend: backend))
-        } else if paths.isEmpty, redirect != nil {
-            // ingress-nginx applies the annotations of a host's oldest Ingress to an implicit root path.
-            if hostInfo.isOldest, !hostInfo.hasRootPath, !host.isEmpty {
-                paths.append(ServedIngress.Path(host: named, text: "/", kind: .prefix, backend: Ingress.Backend()))
+        let named = managedIngress.hosts.contains(host) ? host : managedIngress.hosts[0]
+        var paths = managedIngress.paths.filter { $0.host == named }
+        if !hostSettings.hostHasCatchAllPath, hostSettings.ingressProvidesDefaultBackend,
+            let backend = managedIngress.ingress.spec.defaultBackend
+        {
+            paths.append(ManagedIngress.Path(host: named, text: "/", kind: .prefix, backend: backend))
+        } else if paths.isEmpty, redirectSettings != nil {
+            // Give a rule without paths an implicit `/` path, so that its redirect annotation applies. ingress-nginx
+            // does this only for the host's oldest Ingress.
+            if hostSettings.isOldestIngressOnHost, !hostSettings.hostHasCatchAllPath, !host.isEmpty {
+                paths.append(ManagedIngress.Path(host: named, text: "/", kind: .prefix, backend: Ingress.Backend()))
             } else {
                 annotations.warn(
                     "spec.rules",
-                    "a rule without paths redirects only a host that no other Ingress serves"
+                    "the redirect is ignored: a rule without paths needs a host that no other Ingress serves"
                 )
             }
-        } else if !hostInfo.hasRootPath, !hostInfo.hostHasDefaultBackend, hostInfo.isOldest, !host.isEmpty,
-            context.hasWildcardRoutes
+        } else if !hostSettings.hostHasCatchAllPath, !hostSettings.hostHasDefaultBackend,
+            hostSettings.isOldestIngressOnHost,
+            !host.isEmpty,
+            translationInputs.hasWildcardRoutes
         {
-            routes.append(forPlainAndTLS(Self.route(whole, ["respond": ["status": 404]])))
-        }
-        for path in paths {
-            let match = self.match(path, in: whole, hostInfo)
-            let isForced = annotations.bool("force-ssl-redirect") == true
-            if isForced || hostInfo.hostHasTLS && annotations.bool("ssl-redirect") != false,
-                !path.text.hasPrefix(Self.acmeChallengePath)
-            {
-                routes.append((Self.route(match, ["redirect": ["scheme": "https", "status": redirectStatus]]), nil))
-            }
-            let isClosed = annotations.routesAreDisabled || hostInfo.disablingIngress != nil
-            let own = isClosed ? [Self.route(match, Self.unavailableResponse)] : self.routes(of: path, match, by: rules)
-            var variants = own.map { route -> RouteVariants in
-                let skipsVerification = hostInfo.hasClientCAs && hostInfo.clientAuth == nil
-                let route = skipsVerification ? IngressClientAuth.markingUnverified(route) : route
-                var (plain, secure) = (route, route)
-                (plain["response_headers"], secure["response_headers"]) = rules.responseHeaders
-                return (plain, secure)
-            }
-            if !isClosed, let clientAuth = hostInfo.clientAuth {
-                let isChallenge = path.text.hasPrefix(Self.acmeChallengePath)
-                variants = clientAuth.protect(variants, at: match, isACMEChallenge: isChallenge)
-            }
-            routes += variants
+            routes.append(forPlainAndTLS(Self.makeRoute(match: whole, settings: ["respond": ["status": 404]])))
         }
         return routes
+            + paths.flatMap {
+                self.routes(for: $0, hostMatch: whole, hostSettings: hostSettings, sharedSettings: sharedSettings)
+            }
     }
 
-    private func routes(of path: ServedIngress.Path, _ match: Settings, by rules: SharedRouteSettings) -> [Settings] {
-        if let redirect { return [Self.route(match, .mapping(redirect))] }
-        var forwarding = rules.forwarding
-        forwarding.addMissingEntries(from: rewrite(of: path))
-        let targets = self.targets(of: path).map { target in
-            var route = Self.route(match, target)
+    /// The routes for one path of a host, including its redirect to HTTPS.
+    private func routes(
+        for path: ManagedIngress.Path,
+        hostMatch: Settings,
+        hostSettings: IngressSharedHostnameSettings,
+        sharedSettings: SharedRouteSettings
+    ) -> [PlainAndTLSRoutes] {
+        var routes: [PlainAndTLSRoutes] = []
+        let match = self.matchConditions(forPath: path, addingTo: hostMatch, hostSettings)
+        let isForced = annotations.bool(forAnnotation: "force-ssl-redirect") == true
+        if isForced || hostSettings.hostHasTLS && annotations.bool(forAnnotation: "ssl-redirect") != false,
+            !path.text.hasPrefix(Self.acmeChallengePath)
+        {
+            routes.append(
+                (
+                    Self.makeRoute(
+                        match: match,
+                        settings: ["redirect": ["scheme": "https", "status": redirectStatusCode]]
+                    ), nil
+                )
+            )
+        }
+        let isClosed = annotations.routesAreDisabled || hostSettings.ingressThatDisablesHost != nil
+        let own =
+            isClosed
+            ? [Self.makeRoute(match: match, settings: Self.unavailableResponse)]
+            : self.routes(for: path, match: match, sharedSettings: sharedSettings)
+        var variants = own.map { route -> PlainAndTLSRoutes in
+            let skipsVerification = hostSettings.hasClientCAs && hostSettings.clientAuth == nil
+            let route =
+                skipsVerification ? IngressClientCertificateAuth.addingUnverifiedClientHeaders(route) : route
+            var (plain, secure) = (route, route)
+            (plain["response_headers"], secure["response_headers"]) = sharedSettings.responseHeaders
+            return (plain, secure)
+        }
+        if !isClosed, let clientAuth = hostSettings.clientAuth {
+            let isChallenge = path.text.hasPrefix(Self.acmeChallengePath)
+            variants = clientAuth.requiringClientCertificate(variants, match: match, isACMEChallenge: isChallenge)
+        }
+        return routes + variants
+    }
+
+    private func routes(for path: ManagedIngress.Path, match: Settings, sharedSettings: SharedRouteSettings)
+        -> [Settings]
+    {
+        if let redirectSettings { return [Self.makeRoute(match: match, settings: .mapping(redirectSettings))] }
+        var forwarding = sharedSettings.proxySettings
+        forwarding.addMissingEntries(from: rewriteSettings(of: path))
+        let targets = self.routeTargets(of: path).map { target in
+            var route = Self.makeRoute(match: match, settings: target)
             if route["respond"] == nil { route.addMissingEntries(from: forwarding) }
             return route
         }
-        return rules.access.routes(targets, at: match, isACMEChallenge: path.text.hasPrefix(Self.acmeChallengePath))
+        return sharedSettings.access.accessControlledRoutes(
+            for: targets,
+            match: match,
+            isACMEChallenge: path.text.hasPrefix(Self.acmeChallengePath)
+        )
     }
 
     static let unavailableResponse: Setting = [
-        "respond": ["status": 503, "body": .text(ConfigurationFragment.blockedRouteBody)]
+        "respond": ["status": 503, "body": .text(ConfigurationFragment.invalidRouteResponseBody)]
     ]
 
     /// Builds a route from a match and settings, which may add further conditions.
-    static func route(_ match: Settings, _ keys: Setting) -> Settings {
+    static func makeRoute(match: Settings, settings: Setting) -> Settings {
         var route = match.isEmpty ? Settings() : Settings(entries: [.init(key: "match", value: .mapping(match))])
-        route.addMissingEntries(from: keys.settings)
+        route.addMissingEntries(from: settings.settings)
         return route
     }
 
-    private var redirectStatus: Setting {
-        let status = annotations.read("http-redirect-code", expecting: "301, 302, 307 or 308") { text in
+    private var redirectStatusCode: Setting {
+        let status = annotations.parseAnnotation("http-redirect-code", expecting: "301, 302, 307 or 308") { text in
             ["301", "302", "307", "308"].contains(text) ? text : nil
         }
         return .text(status ?? "308")
@@ -253,12 +308,14 @@ final class IngressRouteBuilder {
 
     // MARK: Conditions
 
-    private static func match(_ host: String) -> Settings {
+    private static func matchConditions(forHost host: String) -> Settings {
         var match = Settings()
         if !host.isEmpty { match["host"] = .text(host) }
-        // An Ingress wildcard matches exactly one label.
+        // A wildcard in an Ingress hostname matches exactly one DNS label.
         if host.hasPrefix("*.") {
-            match["headers.host.regex"] = .text("(?i)[^.]+\(Pattern.escaped(String(host.dropFirst())))\\.?(?::[0-9]*)?")
+            match["headers.host.regex"] = .text(
+                "(?i)[^.]+\(StringMatchPattern.escaped(String(host.dropFirst())))\\.?(?::[0-9]*)?"
+            )
         }
         return match
     }
@@ -266,16 +323,22 @@ final class IngressRouteBuilder {
     /// The match for a path.
     ///
     /// If any Ingress on the host enables regexes, all paths become case-insensitive regexes.
-    private func match(_ path: ServedIngress.Path, in host: Settings, _ hostInfo: IngressHostInfo) -> Settings {
-        var match = host
-        let asRegex = hostInfo.usesRegex
-        // Escape paths not written as regexes, so that another namespace cannot make them invalid.
-        let isWritten = served.usesRegex || path.kind == .stringPrefix && hostInfo.namespaceUsesRegex
-        let body = isWritten ? path.text : Pattern.escaped(path.text)
-        if asRegex || path.kind == .stringPrefix && !path.isRoot {
+    private func matchConditions(
+        forPath path: ManagedIngress.Path,
+        addingTo hostConditions: Settings,
+        _ hostSettings: IngressSharedHostnameSettings
+    ) -> Settings {
+        var match = hostConditions
+        let asRegex = hostSettings.hostUsesRegexPaths
+        // Escape paths that are not meant as regexes, so that they stay valid if another namespace enables regex paths
+        // on the host.
+        let isWritten =
+            managedIngress.enablesRegexPaths || path.kind == .stringPrefix && hostSettings.namespaceUsesRegexPaths
+        let body = isWritten ? path.text : StringMatchPattern.escaped(path.text)
+        if asRegex || path.kind == .stringPrefix && !path.isCatchAll {
             let regex = "\(asRegex ? "(?i)" : "")(?:\(body)).*"
             match["path_regex"] = .text(regex)
-            originalPaths[regex] = path.text
+            originalPathsByRegex[regex] = path.text
         } else {
             match[path.kind == .exact ? "path" : "path_prefix"] = .text(path.text)
         }
@@ -284,24 +347,28 @@ final class IngressRouteBuilder {
 
     // MARK: Certificates
 
-    private func addCertificates(to fragment: inout ConfigurationFragment, canOrder: Bool) {
+    private func addCertificates(to fragment: inout ConfigurationFragment, canOrderCertificates: Bool) {
         fragment.acmeHosts = []
-        let isManaged = served.ingress.metadata.annotations?.keys.contains {
+        let isManaged = managedIngress.ingress.metadata.annotations?.keys.contains {
             $0.hasPrefix("cert-manager.io/") || $0 == "kubernetes.io/tls-acme"
         }
-        for (host, hostInfo) in context.hosts.sorted(by: { $0.key < $1.key }) {
-            if served.ingress.spec.tls?.isEmpty == false, served.tls(for: host) == nil, !hostInfo.hostHasTLS,
+        for (host, hostInfo) in translationInputs.sharedSettingsByHost.sorted(by: { $0.key < $1.key }) {
+            if managedIngress.ingress.spec.tls?.isEmpty == false, managedIngress.tlsEntry(for: host) == nil,
+                !hostInfo.hostHasTLS,
                 !host.isEmpty
             {
                 annotations.warn("spec.tls", "does not list \(host), so ssl-redirect does not apply there")
             }
-            let covering = context.tlsOfUnlistedHosts[host]
-            guard let tls = served.tls(for: host) ?? covering else { continue }
+            let covering = translationInputs.tlsEntriesMatchedByCertificate[host]
+            guard let tls = managedIngress.tlsEntry(for: host) ?? covering else { continue }
             if let owner = hostInfo.tlsOwnerNamespace {
-                annotations.warn("spec.tls", "is not used for \(host), which the namespace \(owner) had first")
+                annotations.warn("spec.tls", "is not used for \(host), which the namespace \(owner) claimed first")
                 continue
             }
-            guard hostInfo.providesCertificate || covering != nil, let secrets = context.secrets else { continue }
+            guard hostInfo.ingressProvidesCertificate || covering != nil, let secrets = translationInputs.secretsByName
+            else {
+                continue
+            }
             if var certificate = tls.secretName.flatMap({ secrets[$0]?.certificate }) {
                 if let index = fragment.certificates.firstIndex(where: { $0.name == certificate.name }) {
                     fragment.certificates[index].hosts.append(host)
@@ -309,7 +376,7 @@ final class IngressRouteBuilder {
                     certificate.hosts = [host]
                     fragment.certificates.append(certificate)
                 }
-            } else if canOrder, isManaged != true, !host.hasPrefix("*") {
+            } else if canOrderCertificates, isManaged != true, !host.hasPrefix("*") {
                 fragment.acmeHosts?.append(host)
             } else if let name = tls.secretName {
                 let message = "the Secret \(name) is missing or has no tls.crt and tls.key"

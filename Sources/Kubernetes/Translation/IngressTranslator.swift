@@ -1,127 +1,175 @@
 import ApusConfiguration
+import Base
 
 /// Translates all served Ingresses into configuration fragments.
 ///
 /// After a change, only the affected Ingresses are translated again.
 struct IngressTranslator: Sendable {
     private struct TranslatedIngress: Sendable {
-        let served: ServedIngress
-        var record: KubernetesTranslation.ContributionRecord
+        let served: ManagedIngress
+        var record: TranslatedKubernetesConfig.AddedFragmentsAndPorts
     }
 
-    private let source: KubernetesSource
-    /// Whether Services and Secrets are available, so that an unknown one counts as missing.
-    private let resolvesReferences: Bool
+    private let sourceSettings: KubernetesSourceSettings
+    /// Whether references to Services and Secrets are looked up, and treated as missing if they are not found.
+    private let resolvesServicesAndSecrets: Bool
     /// Returns the error in a PCRE2 regex, if any.
-    private let checkRegex: @Sendable (String) -> String?
+    private let findRegexError: @Sendable (String) -> String?
     /// Returns the names that a certificate covers, or nil if it is unusable.
-    var certificateNames: @Sendable (SuppliedCertificate) -> [String]? = { _ in nil }
+    var certificateHostnames: @Sendable (InMemoryCertificate) -> [String]? = { _ in nil }
+    /// Returns the time in Unix seconds at which the next CRL of a client certificate policy expires, if any.
+    var nextCRLExpiry: @Sendable (ClientCertificatePolicy) -> Int? = { _ in nil }
+    /// Returns the last Unix second before a certificate becomes valid or expires, if any.
+    var nextValidityChange: @Sendable (InMemoryCertificate) -> Int? = { _ in nil }
+    /// The Unix second after which one of an Ingress's certificates or CRLs expires or becomes valid, by `namespace/name`.
+    private var tlsRevalidationTimesByIngress: [String: Int] = [:]
+    private var defaultCertificateRevalidationTime: Int?
     /// The translated Ingresses by `namespace/name`.
     private var translatedIngresses: [String: TranslatedIngress] = [:]
     private var dependencyIndex = IngressDependencyIndex()
     private var listeners: [IngressRouteBuilder.Listener] = []
     private var hostIndex: IngressHostIndex
-    private var globalConfigContribution = KubernetesTranslation.ContributionRecord()
+    private var globalFragmentsAndPorts = TranslatedKubernetesConfig.AddedFragmentsAndPorts()
 
     init(
-        _ source: KubernetesSource,
-        resolvesReferences: Bool = true,
+        _ source: KubernetesSourceSettings,
+        resolvesServicesAndSecrets: Bool = true,
         checkRegex: @escaping @Sendable (String) -> String?
     ) {
-        (self.source, self.resolvesReferences, self.checkRegex) = (source, resolvesReferences, checkRegex)
+        (self.sourceSettings, self.resolvesServicesAndSecrets, self.findRegexError) = (
+            source, resolvesServicesAndSecrets, checkRegex
+        )
         hostIndex = IngressHostIndex(source: source, defaults: IngressDefaults())
     }
 
-    /// Updates the translation.
+    /// Updates the Apus configuration for the Ingresses affected by the object `changes` since the last call.
     ///
-    /// `changes`: The changes since the last call. `listeners`: The listeners that get the routes.
+    /// `listeners` are the listeners that get the routes.
     mutating func translate(
         _ objects: KubernetesObjects,
-        after changes: ObjectChanges,
+        after changes: KubernetesObjectChanges,
         for listeners: [IngressRouteBuilder.Listener],
-        into translation: inout KubernetesTranslation
+        into translation: inout TranslatedKubernetesConfig
     ) {
         let hadWildcardRoutes = dependencyIndex.hasWildcardRoutes
         self.listeners = listeners
         if changes.requiresFullTranslation {
-            let defaults = IngressDefaults(source.configMap.flatMap { objects.configMaps[$0]?.data } ?? [:])
-            hostIndex = IngressHostIndex(source: source, defaults: defaults)
+            let defaults = IngressDefaults(sourceSettings.configMap.flatMap { objects.configMaps[$0]?.data } ?? [:])
+            hostIndex = IngressHostIndex(source: sourceSettings, defaults: defaults)
             for translated in translatedIngresses.values { hostIndex.add(translated.served) }
         }
-        if changes.requiresFullTranslation || source.defaultCertificate.map(changes.secrets.contains) == true {
+        let authServiceChanged =
+            hostIndex.defaults.globalAuthPort.map { changes.changedServiceKeys.contains($0.serviceKey) } ?? false
+        if changes.requiresFullTranslation || authServiceChanged
+            || sourceSettings.defaultCertificateSecret.map(changes.changedSecretKeys.contains) == true
+        {
             let added = translateGlobalConfig(objects)
-            translation.replace(&globalConfigContribution, by: added, named: "operator", rank: .operators)
+            defaultCertificateRevalidationTime = added.fragments.compactMap(\.certificateRevalidationTime).min()
+            translation.replaceFragmentsAndPorts(
+                &globalFragmentsAndPorts,
+                with: added,
+                originName: "operator",
+                diagnosticOrder: .operators
+            )
         }
         var stale = ingressNames(affectedBy: changes, in: objects)
-        let versions = stale.flatMap { update($0, from: objects, in: &translation) }
+        let versions = stale.flatMap { reindexIngress($0, from: objects, in: &translation) }
         if !changes.requiresFullTranslation {
             for served in versions {
                 stale.formUnion(
-                    hostIndex.relatedIngresses(of: served) + hostIndex.ingressesSharingClientAuth(of: served)
+                    hostIndex.ingressKeys(dependingOnPathsOf: served)
+                        + hostIndex.ingressesSharingClientAuth(with: served)
                 )
             }
         }
-        stale.formUnion(hostIndex.recompute())
+        stale.formUnion(hostIndex.recomputeChangedHosts())
         if dependencyIndex.hasWildcardRoutes != hadWildcardRoutes { stale = Set(translatedIngresses.keys) }
         for key in stale {
             guard var translated = translatedIngresses[key] else { continue }
-            var context = hostIndex.context(of: translated.served, hasWildcardRoutes: dependencyIndex.hasWildcardRoutes)
-            if resolvesReferences {
+            var context = hostIndex.translationInputs(
+                for: translated.served,
+                hasWildcardRoutes: dependencyIndex.hasWildcardRoutes
+            )
+            if resolvesServicesAndSecrets {
                 context.resolveReferences(in: objects)
-                context.matchUnlistedHosts(by: certificateNames)
+                context.matchCertificatesToHosts(using: certificateHostnames)
             }
-            let added = translateIngress(of: context)
-            translation.replace(
+            var added = translateIngress(from: context)
+            tlsRevalidationTimesByIngress[key] = tlsRevalidationTime(of: added.fragments[0])
+            added.fragments[0].certificateRevalidationTime = tlsRevalidationTimesByIngress[key]
+            translation.replaceFragmentsAndPorts(
                 &translated.record,
-                by: added,
-                named: key,
-                rank: .ingress(added.fragments[0].ageSortKey)
+                with: added,
+                originName: key,
+                diagnosticOrder: .ingress(added.fragments[0].ageSortKey)
             )
             translatedIngresses[key] = translated
         }
     }
 
+    /// Marks each Ingress, and the default certificate, as changed if a certificate or CRL has expired or become valid.
+    func addCertificateValidityChanges(at now: Int, to changes: inout KubernetesObjectChanges) {
+        for (key, time) in tlsRevalidationTimesByIngress where time < now { changes.changedIngressKeys.insert(key) }
+        if let key = sourceSettings.defaultCertificateSecret, let time = defaultCertificateRevalidationTime, time < now
+        {
+            changes.changedSecretKeys.insert(key)
+        }
+    }
+
+    private func tlsRevalidationTime(of fragment: ConfigurationFragment) -> Int? {
+        let crlExpiries: [Int] = Set(fragment.clientCertificatePoliciesBySNI.values).compactMap(nextCRLExpiry)
+        return (crlExpiries + fragment.certificates.compactMap(nextValidityChange)).min()
+    }
+
     /// The `namespace/name` of each Ingress that changed, or whose Services, Secrets or namespace changed.
-    private func ingressNames(affectedBy changes: ObjectChanges, in objects: KubernetesObjects) -> Set<String> {
+    private func ingressNames(affectedBy changes: KubernetesObjectChanges, in objects: KubernetesObjects) -> Set<String>
+    {
         guard !changes.requiresFullTranslation else {
             return Set(objects.ingresses.keys).union(translatedIngresses.keys)
         }
         let subjects =
-            changes.services.map(IngressDependencyIndex.Dependency.service) + changes.secrets.map { .secret($0) }
-        let keys = changes.ingresses.union(dependencyIndex.dependentIngresses(of: subjects))
-        guard source.namespaceSelector != nil, !changes.namespaces.isEmpty else { return keys }
+            changes.changedServiceKeys.map(IngressDependencyIndex.Dependency.service)
+            + changes.changedSecretKeys.map { .secret($0) }
+        let keys = changes.changedIngressKeys.union(dependencyIndex.dependentIngresses(of: subjects))
+        guard sourceSettings.namespaceSelector != nil, !changes.changedNamespaces.isEmpty else { return keys }
         return keys.union(
-            objects.ingresses.filter { changes.namespaces.contains($0.value.metadata.effectiveNamespace) }.keys
+            objects.ingresses.filter { changes.changedNamespaces.contains($0.value.metadata.effectiveNamespace) }.keys
         )
     }
 
-    /// Updates the indexes for an Ingress.
+    /// Updates the lookup indexes after an Ingress has changed.
     ///
-    /// Returns its old and new versions, if served.
-    private mutating func update(
+    /// Returns the Ingress's old and new versions, omitting any that Apus does not serve.
+    private mutating func reindexIngress(
         _ key: String,
         from objects: KubernetesObjects,
-        in translation: inout KubernetesTranslation
+        in translation: inout TranslatedKubernetesConfig
     )
-        -> [ServedIngress]
+        -> [ManagedIngress]
     {
         let former = translatedIngresses[key]
-        let ingress = objects.ingresses[key].flatMap { source.serves($0, in: objects) ? $0 : nil }
+        let ingress = objects.ingresses[key].flatMap { sourceSettings.serves($0, in: objects) ? $0 : nil }
         if let former, let ingress, former.served.ingress.isSameIgnoringStatus(as: ingress) { return [former.served] }
         if let former {
             dependencyIndex.remove(former.served)
             hostIndex.remove(former.served)
         }
-        let served = ingress.map(ServedIngress.init)
+        let served = ingress.map(ManagedIngress.init)
         translatedIngresses[key] = served.map {
-            TranslatedIngress(served: $0, record: former?.record ?? KubernetesTranslation.ContributionRecord())
+            TranslatedIngress(served: $0, record: former?.record ?? TranslatedKubernetesConfig.AddedFragmentsAndPorts())
         }
         translation.servedIngressKeys[key] = served?.namespacedName
         if let served {
             dependencyIndex.add(served)
             hostIndex.add(served)
         } else if var added = former?.record {
-            translation.replace(&added, by: TranslatedConfig(), named: key, rank: .operators)
+            tlsRevalidationTimesByIngress[key] = nil
+            translation.replaceFragmentsAndPorts(
+                &added,
+                with: TranslatedObjectConfig(),
+                originName: key,
+                diagnosticOrder: .operators
+            )
         }
         return [former?.served, served].compactMap(\.self)
     }
@@ -129,45 +177,70 @@ struct IngressTranslator: Sendable {
     /// Translates one Ingress.
     ///
     /// Canaries that would invalidate its routes are skipped and reported.
-    private func translateIngress(of context: IngressContext) -> TranslatedConfig {
-        let site = IngressRouteBuilder(context, source: source).translate(for: listeners)
+    private func translateIngress(from inputs: IngressTranslationInputs) -> TranslatedObjectConfig {
+        let site = IngressRouteBuilder(inputs, source: sourceSettings).translate(for: listeners)
         let names = listeners.map(\.name)
-        guard !context.canaries.isEmpty,
-            let error = site.fragments[0].errors(onListeners: names, checkRegex: checkRegex).first
+        guard !inputs.canaryIngresses.isEmpty,
+            let error = site.fragments[0].errors(onListeners: names, checkRegex: findRegexError).first
         else { return site }
-        var alone = context
-        alone.canaries = []
-        var plain = IngressRouteBuilder(alone, source: source).translate(for: listeners)
-        guard plain.fragments[0].errors(onListeners: names, checkRegex: checkRegex).isEmpty else { return site }
-        plain.diagnostics += context.canaries.map { canary in
-            FragmentError(origin: canary.origin, path: "canary", message: "gets no requests: \(error.userMessage)")
+        var alone = inputs
+        alone.canaryIngresses = []
+        var plain = IngressRouteBuilder(alone, source: sourceSettings).translate(for: listeners)
+        guard plain.fragments[0].errors(onListeners: names, checkRegex: findRegexError).isEmpty else { return site }
+        plain.diagnostics += inputs.canaryIngresses.map { canary in
+            DynamicConfigDiagnostic(
+                origin: canary.kindAndNamespacedName,
+                keyPath: "canary",
+                message: "gets no requests: \(error.userMessage)"
+            )
         }
         return plain
     }
 
     /// Translates the ConfigMap and default certificate named in the node's configuration.
-    private func translateGlobalConfig(_ objects: KubernetesObjects) -> TranslatedConfig {
-        var outcome = TranslatedConfig()
-        if let map = source.configMap.flatMap({ objects.configMaps[$0] }) {
-            let (fragment, diagnostics) = IngressDefaults.fragment(of: map, listeners: listeners.map(\.name))
-            outcome = TranslatedConfig(fragments: [fragment], diagnostics: diagnostics)
+    private func translateGlobalConfig(_ objects: KubernetesObjects) -> TranslatedObjectConfig {
+        var outcome = TranslatedObjectConfig()
+        if let map = sourceSettings.configMap.flatMap({ objects.configMaps[$0] }) {
+            let (fragment, diagnostics) = IngressDefaults.configurationFragment(
+                from: map,
+                listenerNames: listeners.map(\.name)
+            )
+            outcome = TranslatedObjectConfig(fragments: [fragment], diagnostics: diagnostics)
+            if let port = hostIndex.defaults.globalAuthPort,
+                let error = port.authOrMirrorServiceError(in: objects.services[port.serviceKey], using: sourceSettings)
+            {
+                let message = TextSanitizer.sanitize("\(error), so authentication fails", maxBytes: 768)
+                outcome.diagnostics.append(
+                    DynamicConfigDiagnostic(
+                        origin: fragment.origin,
+                        keyPath: "global-auth-url",
+                        message: message,
+                        isWarning: true
+                    )
+                )
+            }
         }
-        guard let key = source.defaultCertificate else { return outcome }
+        guard let key = sourceSettings.defaultCertificateSecret else { return outcome }
         let origin = "secret \(key)"
         guard let secret = objects.secrets[key], let chain = secret["tls.crt"], let own = secret["tls.key"] else {
             let message = "is missing, or has no tls.crt and tls.key; a self-signed certificate is served"
-            outcome.diagnostics.append(FragmentError(origin: origin, path: "", message: message, isWarning: true))
+            outcome.diagnostics.append(
+                DynamicConfigDiagnostic(origin: origin, keyPath: "", message: message, isWarning: true)
+            )
             return outcome
         }
-        var fragment = ConfigurationFragment(origin: origin, creationTime: 0, settings: Settings())
+        var fragment = ConfigurationFragment(origin: origin, createdAtUnixSeconds: 0, settings: Settings())
         fragment.source = .kubernetes
-        fragment.certificates = [SuppliedCertificate(name: "default \(origin)", chain: chain, key: own, hosts: [])]
+        fragment.certificates = [
+            InMemoryCertificate(name: "default \(origin)", chainPEM: chain, privateKeyPEM: own, hosts: [])
+        ]
+        fragment.certificateRevalidationTime = tlsRevalidationTime(of: fragment)
         outcome.fragments.append(fragment)
         return outcome
     }
 }
 
-extension KubernetesSource {
+extension KubernetesSourceSettings {
     func serves(namespace: String, in objects: KubernetesObjects) -> Bool {
         namespaceSelector == nil || objects.namespaces[namespace] != nil
     }
@@ -176,40 +249,49 @@ extension KubernetesSource {
     fileprivate func serves(_ ingress: Ingress, in objects: KubernetesObjects) -> Bool {
         guard serves(namespace: ingress.metadata.namespace ?? "", in: objects) else { return false }
         if let name = ingress.spec.ingressClassName {
-            guard let ingressClass = objects.ingressClasses[name] else { return name == className }
-            let isDedicated = ingressClass.metadata.labels?[IngressClass.dedicatedLabel] == "true"
-            return ingressClass.spec.controller == controller && (name == className || !isDedicated)
+            guard let ingressClass = objects.ingressClasses[name] else { return name == ingressClassName }
+            let isDedicated = ingressClass.metadata.labels?[IngressClass.dedicatedClassLabelKey] == "true"
+            return ingressClass.spec.controller == controllerName && (name == ingressClassName || !isDedicated)
         }
-        return ingress.metadata.annotations?[IngressAnnotations.ingressClassAnnotation].map { $0 == className }
-            ?? servesClassless
+        return ingress.metadata.annotations?[IngressAnnotations.ingressClassAnnotation].map { $0 == ingressClassName }
+            ?? servesIngressesWithoutClass
     }
 }
 
-extension IngressContext {
-    /// Finds a certificate for each host that no `tls` entry lists, by the names in the certificates.
-    fileprivate mutating func matchUnlistedHosts(by names: (SuppliedCertificate) -> [String]?) {
-        let unlisted = hosts.filter { $0.value.isOldest && !$0.value.hostHasTLS && !$0.key.isEmpty }.keys
-        for entry in served.ingress.spec.tls ?? [] where !unlisted.isEmpty {
-            let covered = entry.secretName.flatMap { secrets?[$0]?.certificate }.flatMap(names) ?? []
+extension IngressTranslationInputs {
+    /// For each hostname that no `tls` entry lists, finds one of the Ingress's certificates that covers it anyway.
+    fileprivate mutating func matchCertificatesToHosts(using certificateHostnames: (InMemoryCertificate) -> [String]?) {
+        let unlisted = sharedSettingsByHost.filter {
+            $0.value.isOldestIngressOnHost && !$0.value.hostHasTLS && !$0.key.isEmpty
+        }
+        .keys
+        for entry in managedIngress.ingress.spec.tls ?? [] where !unlisted.isEmpty {
+            let covered =
+                entry.secretName.flatMap { secretsByName?[$0]?.certificate }.flatMap(certificateHostnames) ?? []
             for host in unlisted
-            where covered.contains(host) || covered.contains(IngressHostIndex.wildcard(above: host)) {
-                tlsOfUnlistedHosts[host] = tlsOfUnlistedHosts[host] ?? entry
+            where covered.contains(host) || covered.contains(IngressHostIndex.wildcardHost(covering: host)) {
+                tlsEntriesMatchedByCertificate[host] = tlsEntriesMatchedByCertificate[host] ?? entry
             }
         }
     }
 
-    /// Finds the Services and Secrets that the Ingress refers to, in its own namespace alone.
+    /// Looks up the Services and Secrets that the Ingress references; only URLs can name another namespace.
     fileprivate mutating func resolveReferences(in objects: KubernetesObjects) {
-        var (services, secrets) = ([String: ServiceObject.Summary](), [String: Secret]())
-        for name in ([served] + canaries).flatMap(\.serviceNames) {
-            services[name] = objects.services[served.namespacedName(of: name)]?.summary
+        var (services, secrets) = ([String: KubernetesService.RoutingInfo](), [String: Secret]())
+        for name in ([managedIngress] + canaryIngresses).flatMap(\.serviceNames) {
+            services[name] = objects.services[managedIngress.namespacedName(ofServiceOrSecret: name)]?.routingInfo
         }
-        for name in served.secretNames { secrets[name] = objects.secrets[served.namespacedName(of: name)] }
-        (self.services, self.secrets) = (services, secrets)
-        // A host is disabled while its client CAs are missing.
-        for (host, hostInfo) in hosts where hostInfo.disablingIngress == nil {
-            guard let auth = hostInfo.clientAuth, objects.secrets[auth.secret]?["ca.crt"] == nil else { continue }
-            hosts[host]?.disablingIngress = hostInfo.clientAuthIngress
+        for name in managedIngress.secretNames {
+            secrets[name] = objects.secrets[managedIngress.namespacedName(ofServiceOrSecret: name)]
+        }
+        (self.servicesByName, self.secretsByName) = (services, secrets)
+        var urlServices: [String: KubernetesService] = [:]
+        for key in managedIngress.authAndMirrorServiceKeys { urlServices[key] = objects.services[key] }
+        authAndMirrorServicesByKey = urlServices
+        // Disable a hostname while the CAs for verifying its client certificates are missing.
+        for (host, hostInfo) in sharedSettingsByHost where hostInfo.ingressThatDisablesHost == nil {
+            guard let auth = hostInfo.clientAuth, objects.secrets[auth.caSecretName]?["ca.crt"] == nil else { continue }
+            sharedSettingsByHost[host]?.ingressThatDisablesHost = hostInfo.ingressConfiguringClientAuth
         }
     }
 }

@@ -12,9 +12,11 @@ package struct HTTP2Configuration: Sendable {
     /// The initial connection-level flow control window, in bytes.
     let connectionWindow: Int
 
-    /// The largest stream window.
+    /// The maximum flow control window of a stream, in bytes.
     static let maxStreamWindow = 16 << 20
-    /// The connection-level window once bodies are flowing, which leaves all back-pressure to the stream windows.
+    /// The connection's flow control window in bytes once body data is flowing.
+    ///
+    /// It is so large that only the stream windows apply back-pressure.
     static let maxConnectionWindow = 64 << 20
 
     enum SettingIdentifier: Int32 {
@@ -35,19 +37,21 @@ package struct HTTP2Configuration: Sendable {
             + (supportsExtendedConnect ? [(.connectProtocol, 1)] : [])
         self.headLimits = limits
         self.maxConcurrentStreams = maxConcurrentStreams
-        // The window is replenished as data arrives, so it only has to cover bytes in flight.
+        // The connection's flow control window is replenished as soon as data arrives, so it only has to cover bytes in
+        // flight.
         self.connectionWindow = 1 << 20
     }
 
-    /// Creates client settings for backend connections, which are more generous than the server's.
+    /// Creates the HTTP/2 settings for backend connections, which have higher limits than client connections.
     package init(responseLimits limits: HeadLimits) {
-        self.init(responseLimits: limits, window: StreamReceiveWindow.fullSize)
+        self.init(responseLimits: limits, window: StreamReceiveWindow.maxSizeWithoutReservation)
     }
 
     /// Creates client settings with a specific initial stream window.
     init(responseLimits limits: HeadLimits, window: Int) {
         self.isServer = false
-        // Advertise far more than the real limit, so that oversized headers fail only their stream, not the connection.
+        // Advertise a SETTINGS_MAX_HEADER_LIST_SIZE far above the limit that Apus enforces, so that oversized response
+        // headers fail only their stream, not the connection.
         self.settings = [(.enablePush, 0), (.initialWindow, window), (.headerListSize, 1 << 20)]
         self.headLimits = limits
         self.maxConcurrentStreams = 0

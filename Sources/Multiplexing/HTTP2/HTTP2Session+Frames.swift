@@ -6,64 +6,66 @@ extension HTTP2Session {
     /// The callback return value that tells libnghttp2 to continue.
     private static let callbackSuccess: Int32 = 0
 
-    func frameBegins(_ head: nghttp2_frame_hd) -> Int32 {
+    func handleFrameHeader(_ head: nghttp2_frame_hd) -> Int32 {
         self.lastFrameType = head.type
         if self.isServer, head.type == UInt8(NGHTTP2_HEADERS.rawValue),
             let code = self.errorForHeadersFrame(on: head.stream_id)
         {
-            self.end(code)
+            self.closeConnection(with: code)
             return NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
         }
-        guard self.isServer, self.floodLimiter.countFrame(head, now: self.now) else { return Self.callbackSuccess }
-        self.end(after: .frameFlood(head.type))
+        guard self.isServer, self.floodLimiter.exceedsLimit(afterCounting: head, now: self.now) else {
+            return Self.callbackSuccess
+        }
+        self.closeConnection(forAbuse: .frameFlood(head.type))
         return NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
     }
 
-    /// The error for an illegal client HEADERS frame that libnghttp2 would ignore, if any.
+    /// Returns the error for HEADERS on a skipped stream ID or on the stream that just closed, which libnghttp2 would ignore.
     ///
-    /// Frames on streams that closed before the most recent one are ignored, as RFC 9113 section 5.1 allows.
-    private func errorForHeadersFrame(on id: Int32) -> HTTP2ErrorCode? {
-        if self.isSkippedStreamID(id) { return .protocolError }
-        return id == self.lastEndedStreamID && self.stream(id) == nil ? .streamClosed : nil
+    /// HEADERS on streams that closed earlier are still ignored, as RFC 9113 section 5.1 allows.
+    private func errorForHeadersFrame(on streamID: Int32) -> HTTP2ErrorCode? {
+        if self.isSkippedStreamID(streamID) { return .protocolError }
+        return streamID == self.lastEndedStreamID && self.stream(streamID) == nil ? .streamClosed : nil
     }
 
-    func headerSectionBegins(_ frame: nghttp2_headers) -> Int32 {
+    func handleHeaderSectionStart(_ frame: nghttp2_headers) -> Int32 {
         let id = frame.hd.stream_id
         self.releaseHeaderSection()
         if frame.cat == NGHTTP2_HCAT_REQUEST {
-            self.beginRequest(id)
+            self.beginRequest(streamID: id)
         } else if let stream = self.stream(id) {
             stream.deliverPendingHead(endsStream: false)
-            if self.isServer || !stream.awaitsHead {
+            if self.isServer || !stream.isAwaitingHead {
                 let section = self.bufferPool.borrowTrailerSection()
                 section.begin(self.headLimits)
-                self.section = (section, stream)
+                self.inboundHeaderSection = (section, stream)
             } else {
                 let section = self.bufferPool.borrowResponseSection()
-                section.begin(limit: self.headLimits.headerSize, upgradeRequest: stream.upgradeRequest)
-                self.section = (section, stream)
+                section.begin(sizeLimit: self.headLimits.headerSize, upgradeRequest: stream.upgradeRequest)
+                self.inboundHeaderSection = (section, stream)
             }
         }
         return Self.callbackSuccess
     }
 
-    private func beginRequest(_ id: Int32) {
+    private func beginRequest(streamID: Int32) {
         guard let delegate = self.delegate else { return }
-        self.recordStreamID(id)
+        self.recordStreamID(streamID)
         guard self.admitsRequest() else {
             // REFUSED_STREAM tells the client that the request is safe to retry (RFC 9113 section 8.7).
-            nghttp2_submit_rst_stream(self.handle, 0, id, HTTP2ErrorCode.refusedStream.rawValue)
+            nghttp2_submit_rst_stream(self.nghttp2Session, 0, streamID, HTTP2ErrorCode.refusedStream.rawValue)
             return
         }
-        self.lastStreamID = id
-        self.floodLimiter.addCredit()
-        let stream = HTTP2Stream(id, session: self)
+        self.lastAcceptedStreamID = streamID
+        self.floodLimiter.raiseOverheadFrameAllowance()
+        let stream = HTTP2Stream(streamID, session: self)
         self.register(stream)
         stream.delegate = delegate.makeDelegate(for: stream)
-        nghttp2_session_set_stream_user_data(self.handle, id, Unmanaged.passUnretained(stream).toOpaque())
+        nghttp2_session_set_stream_user_data(self.nghttp2Session, streamID, Unmanaged.passUnretained(stream).toOpaque())
         let section = self.bufferPool.borrowRequestSection()
         section.begin(sizeLimit: self.headLimits.headerSize)
-        self.section = (section, stream)
+        self.inboundHeaderSection = (section, stream)
     }
 
     /// Adds a received header to the header or trailer section being decoded.
@@ -72,11 +74,11 @@ extension HTTP2Session {
     }
 
     private func releaseHeaderSection() {
-        if let (text, _) = self.section.take() { self.bufferPool.release(text) }
+        if let (text, _) = self.inboundHeaderSection.take() { self.bufferPool.release(text) }
     }
 
     func stream(_ id: Int32) -> HTTP2Stream? {
-        nghttp2_session_get_stream_user_data(self.handle, id).map {
+        nghttp2_session_get_stream_user_data(self.nghttp2Session, id).map {
             Unmanaged<HTTP2Stream>.fromOpaque($0).takeUnretainedValue()
         }
     }
@@ -103,9 +105,9 @@ extension HTTP2Session {
     }
 
     private func headerSectionEnded(endsStream: Bool) {
-        guard let (text, stream) = self.section.take() else { return }
-        if !endsStream, self.waitsForEndOfRequest, let head = text as? RequestHeaderSection, head.isBodyUnlikely {
-            return stream.holdHead(head)
+        guard let (text, stream) = self.inboundHeaderSection.take() else { return }
+        if !endsStream, self.buffersHeadUntilEndStream, let head = text as? RequestHeaderSection, head.isBodyUnlikely {
+            return stream.bufferRequestHead(head)
         }
         stream.headerSectionEnded(text, endsStream: endsStream)
         self.bufferPool.release(text)
@@ -127,39 +129,39 @@ extension HTTP2Session {
     }
 
     /// Handles a chunk of body data.
-    func dataArrived(_ id: Int32, _ data: UnsafeRawBufferPointer) -> Int32 {
-        nghttp2_session_consume_connection(self.handle, data.count)
-        self.floodLimiter.addCredit()
+    func dataArrived(streamID: Int32, _ data: UnsafeRawBufferPointer) -> Int32 {
+        nghttp2_session_consume_connection(self.nghttp2Session, data.count)
+        self.floodLimiter.raiseOverheadFrameAllowance()
         self.measureRoundTrip(afterReceiving: data.count)
-        let stream = self.stream(id)
+        let stream = self.stream(streamID)
         stream?.deliverPendingHead(endsStream: false)
         stream?.dataArrived(data)
         return self.goAwayCode == nil ? Self.callbackSuccess : NGHTTP2_ERR_CALLBACK_FAILURE.rawValue
     }
 
     /// Handles libnghttp2 closing a stream.
-    func streamEnds(_ id: Int32, _ code: UInt32) {
-        guard let stream = self.stream(id) else { return }
-        nghttp2_session_set_stream_user_data(self.handle, id, nil)
-        self.streamClosed(stream, HTTP2ErrorCode(code))
+    func handleStreamClosed(streamID: Int32, errorCode: UInt32) {
+        guard let stream = self.stream(streamID) else { return }
+        nghttp2_session_set_stream_user_data(self.nghttp2Session, streamID, nil)
+        self.streamClosed(stream, HTTP2ErrorCode(errorCode))
     }
 
-    func writeBody(of stream: HTTP2Stream, frameHead: UnsafePointer<UInt8>, count: Int) {
-        self.appendOutput(UnsafeRawBufferPointer(start: frameHead, count: Self.frameHeaderSize))
-        guard count > 0 else { return }
+    func writeDataFrame(of stream: HTTP2Stream, frameHeader: UnsafePointer<UInt8>, payloadLength: Int) {
+        self.appendOutput(UnsafeRawBufferPointer(start: frameHeader, count: Self.frameHeaderSize))
+        guard payloadLength > 0 else { return }
         let target = UnsafeMutableRawBufferPointer(
-            rebasing: self.outputBuffer[self.bytesWritten..<(self.bytesWritten + count)]
+            rebasing: self.outputBuffer[self.bytesWritten..<(self.bytesWritten + payloadLength)]
         )
         let delegate = stream.delegate
         delegate?.drainOutbound(into: target)
-        self.bytesWritten += count
+        self.bytesWritten += payloadLength
         self.enqueueEvents(stream, .writable)
         // Detect tiny flow control windows, which force a DATA frame for every few bytes.
-        let isTiny = count < 256 && delegate?.pendingOutboundBytes ?? 0 > 0
+        let isTiny = payloadLength < 256 && delegate?.pendingOutboundBytes ?? 0 > 0
         if !isTiny {
-            self.floodLimiter.addCredit()
-        } else if self.isServer, self.floodLimiter.countOverheadFrame(now: self.now) {
-            self.end(after: .tinyWindows)
+            self.floodLimiter.raiseOverheadFrameAllowance()
+        } else if self.isServer, self.floodLimiter.exceedsLimitAfterOverheadFrame(now: self.now) {
+            self.closeConnection(forAbuse: .tinyWindows)
         }
     }
 }

@@ -2,7 +2,7 @@ import CNGHTTP2
 import HTTPWire
 
 /// A stream of an HTTP/2 connection.
-package final class HTTP2Stream: MessageStream {
+package final class HTTP2Stream: MultiplexedHTTPStream {
     /// The stream ID, or 0 until the request is submitted.
     package internal(set) var id: Int32
     private unowned(unsafe) let session: HTTP2Session
@@ -16,19 +16,19 @@ package final class HTTP2Stream: MessageStream {
     }
 
     /// Buffers a request head until data, trailers or END_STREAM arrive.
-    func holdHead(_ head: RequestHeaderSection) {
+    func bufferRequestHead(_ head: RequestHeaderSection) {
         self.pendingHead = head
-        self.enqueueEvents(.headPending)
+        self.enqueueEvents(.requestHeadBuffered)
     }
 
-    /// Passes the buffered head, if there is one, to the delegate.
+    /// Passes the buffered request head, if any, to the stream's delegate.
     func deliverPendingHead(endsStream: Bool) {
         guard let head = self.pendingHead.take() else { return }
-        if !self.isFinished { self.headerSectionEnded(head, endsStream: endsStream) }
+        if !self.isClosedOrReset { self.headerSectionEnded(head, endsStream: endsStream) }
         self.session.bufferPool.release(head)
     }
 
-    /// Delivers the buffered head as that of a request with a body, and notifies the delegate.
+    /// Stops waiting for END_STREAM, and delivers the buffered request head as that of a request with a body.
     package func stopWaitingForEndOfRequest() {
         self.deliverPendingHead(endsStream: false)
         self.session.dispatchEvents()
@@ -36,7 +36,13 @@ package final class HTTP2Stream: MessageStream {
 
     override func writeRequest(_ bytes: UnsafeRawBufferPointer) -> WriteResult {
         let headerList = self.session.bufferPool.headerList
-        guard let head = OutboundHead(request: bytes, to: headerList, scheme: self.session.scheme) else {
+        guard
+            let head = HTTP1HeadToHeaderListTranslator(
+                request: bytes,
+                to: headerList,
+                scheme: self.session.defaultScheme
+            )
+        else {
             return .malformed
         }
         let isTunnel = head.upgradeRequest != nil
@@ -48,14 +54,17 @@ package final class HTTP2Stream: MessageStream {
         self.isOutboundMessageSent = !hasBody
         if isTunnel, self.session.supportsExtendedConnect != true {
             // Defer the request until the backend is known to support extended CONNECT (RFC 8441 section 3).
-            self.session.deferExtendedConnect(self, head: UnsafeRawBufferPointer(rebasing: bytes[..<head.length]))
+            self.session.deferExtendedConnect(
+                self,
+                head: UnsafeRawBufferPointer(rebasing: bytes[..<head.headByteCount])
+            )
         } else {
             self.session.submitRequest(headerList, from: head.firstHeaderIndex, on: self, hasBody: hasBody)
         }
-        return .consumed(head.length)
+        return .consumed(head.headByteCount)
     }
 
-    override func submitInterim(_ headerList: OutboundHeaderList) {
+    override func submitInterimResponse(_ headerList: OutboundHeaderList) {
         self.session.submit(headerList, on: self, endsStream: false)
     }
 
@@ -65,9 +74,13 @@ package final class HTTP2Stream: MessageStream {
         self.session.submit(headerList, on: self, endsStream: self.inboundState != .malformed)
     }
 
-    override func messageWasWritten() {
-        // Request HEADERS are queued after other frames, so wait until libnghttp2 asks for the body before ending.
-        guard self.delegate?.pendingOutboundBytes == 0, self.session.isServer || self.isBodyDeferred else { return }
+    override func outboundMessageEnded() {
+        // On a backend connection, do not end the stream until libnghttp2 has asked for the request body. libnghttp2
+        // sends a request's HEADERS after other queued frames, so the frame that ends the stream could otherwise be
+        // sent first.
+        guard self.delegate?.pendingOutboundBytes == 0, self.session.isServer || self.isAwaitingOutboundBody else {
+            return
+        }
         // HEADERS are not flow-controlled, so they can end the stream when the window is closed.
         if self.trailers != nil || !self.hasSendWindow { self.submitEndOfStream() }
     }
@@ -75,7 +88,7 @@ package final class HTTP2Stream: MessageStream {
     /// Ends the outbound message with a HEADERS frame after the body.
     private func submitEndOfStream() {
         let trailers = self.trailers.take()
-        // The stream of a malformed request ends with RST_STREAM instead of END_STREAM.
+        // Send no empty HEADERS frame after a malformed request, because RST_STREAM ends that stream.
         if trailers != nil || self.inboundState != .malformed {
             (trailers ?? []).withUnsafeBytes { text in
                 let headerList = self.headerList(of: text)
@@ -83,36 +96,40 @@ package final class HTTP2Stream: MessageStream {
                 self.session.submit(headerList, on: self, endsStream: self.inboundState != .malformed)
             }
         }
-        self.session.markSent(self)
+        self.session.markOutboundMessageSent(self)
     }
 
-    /// libnghttp2's body read callback.
+    /// libnghttp2's callback for reading the outbound body.
     ///
-    /// Returns a byte count up to `most`, or a deferred or pause code.
-    func readBody(_ most: Int, _ flags: inout UInt32) -> Int {
+    /// Returns a byte count up to `maxBytes`, or libnghttp2's deferred or pause code.
+    func readOutboundBody(_ maxBytes: Int, _ flags: inout UInt32) -> Int {
         let waiting = self.delegate?.pendingOutboundBytes ?? 0
         guard waiting > 0 || self.outboundState == .complete else {
-            self.isBodyDeferred = true
+            self.isAwaitingOutboundBody = true
             return Int(NGHTTP2_ERR_DEFERRED.rawValue)
         }
-        guard let count = self.session.dataFrameSize(min(most, waiting)) else { return Int(NGHTTP2_ERR_PAUSE.rawValue) }
+        guard let count = self.session.dataPayloadSizeThatFits(upTo: min(maxBytes, waiting)) else {
+            return Int(NGHTTP2_ERR_PAUSE.rawValue)
+        }
         flags |= NGHTTP2_DATA_FLAG_NO_COPY.rawValue
         guard count == waiting, self.outboundState == .complete else { return count }
         flags |= NGHTTP2_DATA_FLAG_EOF.rawValue
         if self.trailers != nil || self.inboundState == .malformed || self.isTunnelAborted {
             flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM.rawValue
         }
-        if self.trailers != nil { self.submitEndOfStream() } else { self.session.markSent(self) }
+        if self.trailers != nil { self.submitEndOfStream() } else { self.session.markOutboundMessageSent(self) }
         return count
     }
 
-    override func resumeBody() { nghttp2_session_resume_data(self.session.handle, self.id) }
+    override func resumeOutboundBody() { nghttp2_session_resume_data(self.session.nghttp2Session, self.id) }
 
-    override func consume(_ count: Int) { nghttp2_session_consume_stream(self.session.handle, self.id, count) }
+    override func replenishReceiveWindow(consumedBytes count: Int) {
+        nghttp2_session_consume_stream(self.session.nghttp2Session, self.id, count)
+    }
 
-    override func consume(_ count: Int, resizingWindowBy change: Int) {
-        nghttp2_session_set_local_window_size(self.session.handle, 0, self.id, Int32(self.receiveWindow.size))
-        self.consume(count)
+    override func replenishReceiveWindow(consumedBytes count: Int, resizingWindowBy change: Int) {
+        nghttp2_session_set_local_window_size(self.session.nghttp2Session, 0, self.id, Int32(self.receiveWindow.size))
+        self.replenishReceiveWindow(consumedBytes: count)
     }
 
     override func resetNow(_ code: HTTP2ErrorCode) { self.session.submitReset(self, code) }
@@ -120,7 +137,7 @@ package final class HTTP2Stream: MessageStream {
     override var hasSendWindow: Bool {
         // A stream whose request is not yet submitted is not blocked by flow control.
         guard self.id > 0 else { return true }
-        return nghttp2_session_get_remote_window_size(self.session.handle) > 0
-            && nghttp2_session_get_stream_remote_window_size(self.session.handle, self.id) != 0
+        return nghttp2_session_get_remote_window_size(self.session.nghttp2Session) > 0
+            && nghttp2_session_get_stream_remote_window_size(self.session.nghttp2Session, self.id) != 0
     }
 }

@@ -9,7 +9,7 @@ struct NGHTTP2Allocator: ~Copyable {
         var frameBuffer = UnsafeMutableRawBufferPointer(start: nil, count: 0)
         var streamTable = UnsafeMutableRawBufferPointer(start: nil, count: 0)
 
-        mutating func forget(_ block: UnsafeMutableRawPointer?) {
+        mutating func untrackBlock(_ block: UnsafeMutableRawPointer?) {
             if block == self.frameBuffer.baseAddress { self.frameBuffer = .init(start: nil, count: 0) }
             if block == self.streamTable.baseAddress { self.streamTable = .init(start: nil, count: 0) }
         }
@@ -22,7 +22,7 @@ struct NGHTTP2Allocator: ~Copyable {
         }
 
         mutating func reallocate(_ block: UnsafeMutableRawPointer?, size: Int) -> UnsafeMutableRawPointer? {
-            self.forget(block)
+            self.untrackBlock(block)
             guard self.isCreatingSession, block == nil, size >= pageSize else { return realloc(block, size) }
             self.frameBuffer = Self.allocatePages(size)
             return self.frameBuffer.baseAddress
@@ -35,7 +35,7 @@ struct NGHTTP2Allocator: ~Copyable {
         }
     }
 
-    /// The smallest page size of Linux.
+    /// The smallest memory page size on Linux, in bytes.
     private static let pageSize = 4_096
 
     private let blocks = UnsafeMutablePointer<Blocks>.allocate(capacity: 1)
@@ -50,7 +50,7 @@ struct NGHTTP2Allocator: ~Copyable {
             mem_user_data: self.blocks,
             malloc: { size, _ in malloc(size) },
             free: { block, blocks in
-                blocks?.assumingMemoryBound(to: Blocks.self).pointee.forget(block)
+                blocks?.assumingMemoryBound(to: Blocks.self).pointee.untrackBlock(block)
                 free(block)
             },
             calloc: { $2?.assumingMemoryBound(to: Blocks.self).pointee.allocateZeroed(count: $0, size: $1) },
@@ -61,9 +61,10 @@ struct NGHTTP2Allocator: ~Copyable {
         self.blocks.pointee.isCreatingSession = false
     }
 
-    /// The blocks that may be replaced with zeros, given the address of a frame that has been sent completely.
+    /// Returns the libnghttp2 buffers whose pages may be returned to the kernel, after which they read as zeros.
     ///
-    /// A block qualifies only if it held that frame or is all zeros, so other versions of libnghttp2 are safe too.
+    /// The frame buffer qualifies only if it contains the given, fully sent frame, and the stream table only if it is
+    /// already all zeros. These checks protect against a libnghttp2 version that uses the buffers differently.
     func discardableBlocks(afterSending frame: UnsafeRawPointer) -> [UnsafeMutableRawBufferPointer] {
         let (buffer, table) = (self.blocks.pointee.frameBuffer, self.blocks.pointee.streamTable)
         let heldFrame = buffer.indices.contains(Int(bitPattern: frame) - Int(bitPattern: buffer.baseAddress))
@@ -72,9 +73,9 @@ struct NGHTTP2Allocator: ~Copyable {
 }
 
 extension HTTP2Session {
-    /// The memory that the owner may replace with zeros before it uses the session again.
+    /// The libnghttp2 buffers whose pages an idle connection may return to the kernel, which replaces them with zeros.
     package var discardableMemory: [UnsafeMutableRawBufferPointer] {
-        guard self.isServer, !self.hasOutput, let frame = self.lastFrameAddress else { return [] }
+        guard self.isServer, !self.hasOutput, let frame = self.lastSerializedFramePointer else { return [] }
         return self.allocator.discardableBlocks(afterSending: frame)
     }
 }

@@ -10,15 +10,17 @@ enum NGHTTP2Callbacks {
         nghttp2_option_new(&options)
         // Send WINDOW_UPDATE only after the data has been consumed.
         nghttp2_option_set_no_auto_window_update(options, 1)
-        // Headers are validated during translation to HTTP/1.1, so that a malformed request gets a response.
+        // Disable libnghttp2's header validation. Apus validates during translation to HTTP/1.1 instead, so that a
+        // malformed request gets a response.
         nghttp2_option_set_no_http_messaging(options, 1)
-        // Otherwise libnghttp2 retains closed streams for its priority tree: 30 KiB per connection after a page load.
+        // Free closed streams, which libnghttp2 would otherwise keep for its priority tree: 30 KiB per connection after a page load.
         nghttp2_option_set_no_closed_streams(options, 1)
-        // These limits allow the largest configurable headers. libnghttp2 counts a frame again for each read that ends
-        // inside the frame's header.
+        // Raise libnghttp2's limits to fit the largest configurable header section. The CONTINUATION limit is doubled
+        // because libnghttp2 counts a frame again if its frame header is split across reads.
         nghttp2_option_set_max_send_header_block_length(options, 2 << 20)
         nghttp2_option_set_max_continuations(options, 2 * (1 << 20) / 16_384)
-        // Effectively unlimited, because ``RapidResetLimiter`` enforces a limit that also credits completed requests.
+        // Effectively disable libnghttp2's stream reset limit. ``RapidResetLimiter`` replaces it, and allows more
+        // resets to clients that also complete requests.
         nghttp2_option_set_stream_reset_rate_limit(options, 1 << 30, 1 << 20)
         return options
     }()
@@ -29,11 +31,11 @@ enum NGHTTP2Callbacks {
         nghttp2_session_callbacks_new(&callbacks)
         nghttp2_session_callbacks_set_on_begin_frame_callback(callbacks) { _, head, userData in
             guard let head else { return 0 }
-            return withSession(userData) { $0.frameBegins(head.pointee) }
+            return withSession(userData) { $0.handleFrameHeader(head.pointee) }
         }
         nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks) { _, frame, userData in
             guard let frame, frame.pointee.hd.type == UInt8(NGHTTP2_HEADERS.rawValue) else { return 0 }
-            return withSession(userData) { $0.headerSectionBegins(frame.pointee.headers) }
+            return withSession(userData) { $0.handleHeaderSectionStart(frame.pointee.headers) }
         }
         nghttp2_session_callbacks_set_on_header_callback(callbacks) {
             _,
@@ -48,7 +50,7 @@ enum NGHTTP2Callbacks {
                 let name = UnsafeRawBufferPointer(start: name, count: nameCount)
                 $0.headerArrived(name, UnsafeRawBufferPointer(start: value, count: valueCount))
                 if flags & UInt8(NGHTTP2_NV_FLAG_NO_INDEX.rawValue) != 0 {
-                    $0.section?.stream.recordSensitiveHeader(name)
+                    $0.inboundHeaderSection?.stream.recordSensitiveHeader(name)
                 }
             }
             return 0
@@ -58,16 +60,18 @@ enum NGHTTP2Callbacks {
             return withSession(userData) { $0.frameArrived(frame) }
         }
         nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks) { _, _, stream, bytes, count, userData in
-            withSession(userData) { $0.dataArrived(stream, UnsafeRawBufferPointer(start: bytes, count: count)) }
+            withSession(userData) {
+                $0.dataArrived(streamID: stream, UnsafeRawBufferPointer(start: bytes, count: count))
+            }
         }
         nghttp2_session_callbacks_set_on_stream_close_callback(callbacks) { _, stream, code, userData in
-            withSession(userData) { $0.streamEnds(stream, code) }
+            withSession(userData) { $0.handleStreamClosed(streamID: stream, errorCode: code) }
             return 0
         }
         nghttp2_session_callbacks_set_send_data_callback(callbacks) { _, _, frameHead, count, source, userData in
             guard let frameHead, let owner = source?.pointee.ptr else { return 0 }
             withSession(userData) { session in
-                withStream(owner) { session.writeBody(of: $0, frameHead: frameHead, count: count) }
+                withStream(owner) { session.writeDataFrame(of: $0, frameHeader: frameHead, payloadLength: count) }
             }
             return 0
         }
@@ -80,7 +84,7 @@ enum NGHTTP2Callbacks {
             source: nghttp2_data_source(ptr: Unmanaged.passUnretained(stream).toOpaque()),
             read_callback: { _, _, _, most, flags, source, _ in
                 guard let flags, let owner = source?.pointee.ptr else { return 0 }
-                return Self.withStream(owner) { $0.readBody(most, &flags.pointee) }
+                return Self.withStream(owner) { $0.readOutboundBody(most, &flags.pointee) }
             }
         )
     }
@@ -99,8 +103,9 @@ enum NGHTTP2Callbacks {
 
     /// Calls `body` with a callback's stream, which its session retains until libnghttp2 closes it.
     @inline(__always)
-    private static func withStream<Result>(_ owner: UnsafeMutableRawPointer, _ body: (HTTP2Stream) -> Result) -> Result
+    private static func withStream<Result>(_ userData: UnsafeMutableRawPointer, _ body: (HTTP2Stream) -> Result)
+        -> Result
     {
-        Unmanaged<HTTP2Stream>.fromOpaque(owner)._withUnsafeGuaranteedRef(body)
+        Unmanaged<HTTP2Stream>.fromOpaque(userData)._withUnsafeGuaranteedRef(body)
     }
 }

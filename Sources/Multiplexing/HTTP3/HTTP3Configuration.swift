@@ -6,32 +6,34 @@ package struct HTTP3Configuration: Sendable {
     let headLimits: HeadLimits
     /// The maximum number of concurrent client streams.
     let maxConcurrentStreams: Int
-    /// The timeouts in nanoseconds.
+    /// The QUIC handshake and idle timeouts, in nanoseconds.
     let timeouts: (handshake: UInt64, idle: UInt64)
     let requestsClientCertificate: Bool
 
-    /// The connection-level flow control window, replenished as data arrives.
+    /// The connection-level flow control window in bytes, replenished as data arrives.
     static let connectionWindow = 32 << 20
-    /// The largest stream window.
+    /// The maximum flow control window of a stream, in bytes.
     ///
-    /// It is smaller than for HTTP/2, because ngtcp2 closes a connection if loss leaves too many gaps in one stream.
+    /// It is smaller than for HTTP/2, because ngtcp2 closes a connection if packet loss leaves too many gaps in one
+    /// stream.
     static let maxStreamWindow = 10 << 20
-    /// The limit on unacknowledged response bytes, beyond one chunk per stream.
+    /// The limit on a connection's unacknowledged response bytes, which allows 40 MB/s at a 100 ms round trip.
     ///
-    /// Allows 40 MB/s at a 100 ms round trip.
+    /// A stream with no unacknowledged data may still send one chunk when the limit is reached.
     static let maxUnacknowledgedBytes = 4 << 20
-    /// The limit on live connection IDs.
+    /// The maximum number of connection IDs registered for one QUIC connection.
     ///
-    /// A client gets eight plus replacements, and retired IDs linger for a while.
+    /// A client holds eight at a time, but those that it retires stay registered for a while.
     static let maxConnectionIDs = 64
     /// The total number of streams a client may reset before sending a request on them.
     ///
     /// The library may retain memory for each.
     static let maxStreamsResetBeforeRequest = 1_000
-    /// Nanoseconds that a request such as a GET waits for its FIN, in addition to the time for retransmissions.
-    static let endOfRequestTimeout: UInt64 = 1_000_000_000
-    /// Nanoseconds that the acknowledgement of a request waits to share a packet with the response.
-    static let requestAckDelay: UInt64 = 2_000_000
+    /// How long to wait for the FIN of a normally bodiless request such as a GET, in nanoseconds, excluding
+    /// retransmission time.
+    static let requestFINTimeoutNanoseconds: UInt64 = 1_000_000_000
+    /// How long to delay a request's QUIC ACK so that it can share a packet with the response, in nanoseconds.
+    static let requestAckDelayNanoseconds: UInt64 = 2_000_000
 
     package init(
         requestLimits limits: HeadLimits,
@@ -45,12 +47,10 @@ package struct HTTP3Configuration: Sendable {
         self.requestsClientCertificate = requestsClientCertificate
     }
 
-    /// The header section size that closes the connection.
+    /// The decoded header section size in bytes beyond which the whole connection is closed, instead of one request failing.
     ///
-    /// Smaller oversized sections get an error response.
-    ///
-    /// One byte on the wire can expand to a 4 KiB header, which must be validated each time.
-    var fatalHeaderSectionSize: Int { 4 * self.headLimits.maxHeaderSectionSize }
+    /// This bounds CPU use: with QPACK, one byte on the wire can expand to a 4 KiB header that must be validated.
+    var connectionFatalHeaderSectionSize: Int { 4 * self.headLimits.maxHeaderSectionSize }
 }
 
 /// HTTP/3 error codes (RFC 9114 section 8.1).

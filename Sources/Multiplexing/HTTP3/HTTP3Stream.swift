@@ -2,23 +2,23 @@ import CQUIC
 import HTTPWire
 
 /// A stream of a client's HTTP/3 connection.
-final class HTTP3Stream: MessageStream {
-    /// The maximum number of body bytes passed to the library at once.
+final class HTTP3Stream: MultiplexedHTTPStream {
+    /// The maximum number of body bytes passed to the HTTP/3 library at once.
     private static let maxChunkSize = 16_384
 
     let id: Int64
     private unowned(unsafe) let session: HTTP3Session
     /// The header or trailer section being received, or waiting for ``deliverPendingHead(endsStream:)``.
-    private var section: HeaderSection?
-    /// The section's size so far, including per-header overhead.
+    private var inboundHeaderSection: HeaderSection?
+    /// The size in bytes of the header section received so far, including per-header overhead.
     private var headerSectionSize = 0
     private(set) var isHeadPending = false
     /// Body chunks retained for retransmission, oldest first.
     private var unacknowledgedChunks: [UnsafeMutableRawBufferPointer] = []
     /// The number of bytes that the client has acknowledged in the oldest unacknowledged chunk.
-    private var acknowledgedBytes = 0
-    private var isClosedByLibrary = false
-    /// The urgency that the client had requested when the response began.
+    private var ackedBytesInOldestChunk = 0
+    private var isClosedByQUICLibrary = false
+    /// The RFC 9218 priority urgency that the client had requested when the response began.
     private var requestedUrgency: UInt8?
 
     init(_ id: Int64, session: HTTP3Session) {
@@ -27,39 +27,43 @@ final class HTTP3Stream: MessageStream {
         super.init(of: session)
         let section = session.bufferPool.borrowRequestSection()
         section.begin(sizeLimit: session.headLimits.headerSize)
-        self.section = section
+        self.inboundHeaderSection = section
     }
 
     deinit { for chunk in self.unacknowledgedChunks { chunk.deallocate() } }
 
     // MARK: The request
 
-    /// Adds a header.
+    /// Adds a received header to the current header section.
     ///
     /// Returns false if the section is so large that the connection is closed.
     func headerArrived(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, isSensitive: Bool) -> Bool {
         self.headerSectionSize += name.count + value.count + HeadLimits.headerOverhead
-        guard self.headerSectionSize <= self.session.configuration.fatalHeaderSectionSize else {
-            self.session.end(after: .oversizedHeaders)
+        guard self.headerSectionSize <= self.session.configuration.connectionFatalHeaderSectionSize else {
+            self.session.closeConnection(forAbuse: .oversizedHeaders)
             return false
         }
-        self.section?.headerArrived(name, value)
+        self.inboundHeaderSection?.headerArrived(name, value)
         if isSensitive { self.recordSensitiveHeader(name) }
         return true
     }
 
     func headersEnded(endsStream: Bool) {
         guard self.inboundState == .section else { return self.finishHeaderSection(endsStream: true) }
-        // FIN may arrive separately from the headers. Without waiting, such a GET would appear to have a body.
+        // Buffer the request head, because the stream's FIN may arrive separately. A GET delivered before its FIN would
+        // appear to have a body.
         self.isHeadPending = true
         if endsStream {
             self.deliverPendingHead(endsStream: true)
         } else {
-            self.session.holdHead(of: self, expectsEnd: (self.section as? RequestHeaderSection)?.isBodyUnlikely == true)
+            self.session.bufferRequestHead(
+                of: self,
+                expectsFIN: (self.inboundHeaderSection as? RequestHeaderSection)?.isBodyUnlikely == true
+            )
         }
     }
 
-    /// Passes the buffered head to the delegate.
+    /// Passes the buffered request head to the stream's delegate.
     func deliverPendingHead(endsStream: Bool) {
         guard self.isHeadPending else { return }
         self.isHeadPending = false
@@ -67,8 +71,8 @@ final class HTTP3Stream: MessageStream {
     }
 
     private func finishHeaderSection(endsStream: Bool) {
-        guard let section = self.section.take() else { return }
-        if self.closeCode == nil { self.headerSectionEnded(section, endsStream: endsStream) }
+        guard let section = self.inboundHeaderSection.take() else { return }
+        if self.closeErrorCode == nil { self.headerSectionEnded(section, endsStream: endsStream) }
         self.session.bufferPool.release(section)
     }
 
@@ -76,18 +80,18 @@ final class HTTP3Stream: MessageStream {
         self.deliverPendingHead(endsStream: false)
         let section = self.session.bufferPool.borrowTrailerSection()
         section.begin(self.session.headLimits)
-        (self.section, self.headerSectionSize) = (section, 0)
+        (self.inboundHeaderSection, self.headerSectionSize) = (section, 0)
     }
 
     func bodyArrived(_ data: UnsafeRawBufferPointer) {
         self.deliverPendingHead(endsStream: false)
-        if self.closeCode == nil { self.dataArrived(data) }
+        if self.closeErrorCode == nil { self.dataArrived(data) }
     }
 
     func requestEnded() {
         self.session.delayAck()
         self.deliverPendingHead(endsStream: true)
-        if self.closeCode == nil { self.bodyEnded() }
+        if self.closeErrorCode == nil { self.bodyEnded() }
     }
 
     func requestAborted(isMalformed: Bool) {
@@ -97,47 +101,55 @@ final class HTTP3Stream: MessageStream {
             // A client that has its response may reset its sending side and keep reading (RFC 9114 section 4.1).
             return
         } else {
-            quic_reset(self.session.handle, self.id, HTTP3ErrorCode.requestCancelled.rawValue)
+            quic_reset(self.session.quicConnection, self.id, HTTP3ErrorCode.requestCancelled.rawValue)
         }
         self.session.streamClosed(self, .cancel)
     }
 
-    override func consume(_ count: Int) { self.session.withHandle { quic_grant($0, self.id, UInt(count)) } }
+    override func replenishReceiveWindow(consumedBytes count: Int) {
+        self.session.withQUICConnection { quic_grant($0, self.id, UInt(count)) }
+    }
 
-    override func consume(_ count: Int, resizingWindowBy change: Int) { self.consume(count + change) }
+    override func replenishReceiveWindow(consumedBytes count: Int, resizingWindowBy change: Int) {
+        self.replenishReceiveWindow(consumedBytes: count + change)
+    }
 
     // MARK: The response
 
-    /// Passes the urgency that the session's scheduler assigns to this response to the library.
-    func applyUrgency() {
+    /// Passes this response's RFC 9218 urgency, as adjusted by the session's scheduler, to the HTTP/3 library.
+    func applyPriorityUrgency() {
         guard let requested = self.requestedUrgency else { return }
-        quic_set_urgency(self.session.handle, self.id, self.session.scheduler.urgency(for: requested))
+        quic_set_urgency(
+            self.session.quicConnection,
+            self.id,
+            self.session.priorityScheduler.effectiveUrgency(for: requested)
+        )
     }
 
-    private func scheduleResponse() {
+    private func initializeUrgencyIfNeeded() {
         guard self.requestedUrgency == nil else { return }
-        self.requestedUrgency = quic_urgency(self.session.handle, self.id)
-        self.applyUrgency()
+        self.requestedUrgency = quic_urgency(self.session.quicConnection, self.id)
+        self.applyPriorityUrgency()
     }
 
-    override func submitInterim(_ headerList: OutboundHeaderList) {
-        self.scheduleResponse()
-        self.session.withHandle { quic_submit_interim($0, self.id, headerList.headers, UInt(headerList.count)) }
+    override func submitInterimResponse(_ headerList: OutboundHeaderList) {
+        self.initializeUrgencyIfNeeded()
+        self.session.withQUICConnection { quic_submit_interim($0, self.id, headerList.headers, UInt(headerList.count)) }
     }
 
     override func submitResponse(_ headerList: OutboundHeaderList, hasBody: Bool) {
-        self.scheduleResponse()
+        self.initializeUrgencyIfNeeded()
         headerList.markNeverIndexed(self.sensitiveHeaderNames)
-        self.session.withHandle {
+        self.session.withQUICConnection {
             quic_submit_response($0, self.id, headerList.headers, UInt(headerList.count), hasBody)
         }
     }
 
-    override func resumeBody() { self.session.withHandle { quic_resume($0, self.id) } }
+    override func resumeOutboundBody() { self.session.withQUICConnection { quic_resume($0, self.id) } }
 
-    /// The library's callback for the next body chunk.
-    func readBody(_ chunk: inout quic_bytes) -> quic_body {
-        guard self.closeCode == nil, let delegate = self.delegate else { return .goes_on }
+    /// The HTTP/3 library's callback for the next chunk of the response body.
+    func readOutboundBody(_ chunk: inout quic_bytes) -> quic_body {
+        guard self.closeErrorCode == nil, let delegate = self.delegate else { return .goes_on }
         let waiting = delegate.pendingOutboundBytes
         let isBlocked =
             !self.unacknowledgedChunks.isEmpty
@@ -152,24 +164,26 @@ final class HTTP3Stream: MessageStream {
             self.enqueueEvents(.writable)
         }
         guard count == waiting, self.outboundState == .complete else {
-            self.isBodyDeferred = count == 0
+            self.isAwaitingOutboundBody = count == 0
             return .goes_on
         }
-        defer { self.session.markSent(self) }
+        defer { self.session.markOutboundMessageSent(self) }
         guard let trailers = self.trailers.take() else { return .ends }
         trailers.withUnsafeBytes { text in
             let headerList = self.headerList(of: text)
-            quic_submit_trailers(self.session.handle, self.id, headerList.headers, UInt(headerList.count))
+            quic_submit_trailers(self.session.quicConnection, self.id, headerList.headers, UInt(headerList.count))
         }
         return .ends_with_trailers
     }
 
     /// Releases body bytes that the client has acknowledged.
-    func acknowledge(_ count: Int) {
-        self.acknowledgedBytes += count
+    func releaseAcknowledgedBytes(_ count: Int) {
+        self.ackedBytesInOldestChunk += count
         var done = 0
-        while done < self.unacknowledgedChunks.count, self.unacknowledgedChunks[done].count <= self.acknowledgedBytes {
-            self.acknowledgedBytes -= self.unacknowledgedChunks[done].count
+        while done < self.unacknowledgedChunks.count,
+            self.unacknowledgedChunks[done].count <= self.ackedBytesInOldestChunk
+        {
+            self.ackedBytesInOldestChunk -= self.unacknowledgedChunks[done].count
             self.release(self.unacknowledgedChunks[done])
             done += 1
         }
@@ -186,24 +200,24 @@ final class HTTP3Stream: MessageStream {
 
     /// Resets the stream, or only its request side if the response was sent in full.
     func finishReset() {
-        guard !self.isClosedByLibrary else { return }
-        let code = self.resetCode ?? .noError
+        guard !self.isClosedByQUICLibrary else { return }
+        let code = self.pendingResetCode ?? .noError
         if self.isOutboundMessageSent, code == .noError {
             let reason: HTTP3ErrorCode = self.inboundState == .malformed ? .messageError : .noError
-            quic_stop_reading(self.session.handle, self.id, reason.rawValue)
+            quic_stop_reading(self.session.quicConnection, self.id, reason.rawValue)
         } else {
-            quic_reset(self.session.handle, self.id, HTTP3ErrorCode(code).rawValue)
+            quic_reset(self.session.quicConnection, self.id, HTTP3ErrorCode(code).rawValue)
         }
         // Do not wait for the libraries to close the stream: the client may never acknowledge the reset.
-        if self.isFinished { self.session.streamClosed(self, code) }
+        if self.isClosedOrReset { self.session.streamClosed(self, code) }
     }
 
-    /// Handles the libraries closing the stream.
+    /// Called when the QUIC and HTTP/3 libraries have closed the stream.
     func handleClosedByLibrary() {
-        self.isClosedByLibrary = true
+        self.isClosedByQUICLibrary = true
         for chunk in self.unacknowledgedChunks { self.release(chunk) }
         self.unacknowledgedChunks = []
         self.session.streamClosed(self, self.isOutboundMessageSent ? .noError : .cancel)
-        self.session.removeLibraryStream(self)
+        self.session.releaseRetainedStream(self)
     }
 }

@@ -5,7 +5,7 @@ enum InboundBodyFraming: Equatable {
     case none
     /// Content-Length is known, and this many bytes remain.
     case length(UInt64)
-    /// Each received buffer becomes a chunk.
+    /// Chunked encoding: each buffer of received body data becomes one chunk.
     case chunked
     /// The stream is a tunnel, such as a WebSocket, whose bytes are forwarded unchanged.
     case tunnel
@@ -16,7 +16,7 @@ enum InboundBodyFraming: Equatable {
     /// Forwards body data.
     ///
     /// Throws if it exceeds Content-Length.
-    mutating func append(_ data: UnsafeRawBufferPointer, to delegate: any MessageStreamDelegate)
+    mutating func append(_ data: UnsafeRawBufferPointer, to delegate: any MultiplexedHTTPStreamDelegate)
         throws(HeaderSectionError)
     {
         switch self {
@@ -41,7 +41,7 @@ enum InboundBodyFraming: Equatable {
     /// Throws if it is shorter than Content-Length.
     ///
     /// Serialized `trailers` are dropped unless the body is chunked, because HTTP/1.1 has no other way to send them.
-    mutating func end(trailers: UnsafeRawBufferPointer?, to delegate: any MessageStreamDelegate)
+    mutating func end(trailers: UnsafeRawBufferPointer?, to delegate: any MultiplexedHTTPStreamDelegate)
         throws(HeaderSectionError)
     {
         let framing = self

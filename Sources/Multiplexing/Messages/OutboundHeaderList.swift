@@ -24,19 +24,20 @@ final class OutboundHeaderList {
 
     /// Appends a header.
     ///
-    /// Sensitive headers are never indexed, because message sizes could leak them (RFC 7541 section 7.1).
+    /// Sensitive headers are kept out of the HPACK or QPACK table, because compressed sizes could leak their values
+    /// (RFC 7541 section 7.1).
     func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, isSensitive: Bool = false) {
         if self.count == self.capacity { self.grow() }
         self.set(self.count, name, value, isSensitive: isSensitive)
         self.count += 1
     }
 
-    /// Fills a reserved entry.
+    /// Sets the pseudo-header entry that was reserved at `index`.
     func set(_ index: Int, _ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, isSensitive: Bool = false) {
         let flags = isSensitive ? NGHTTP2_NV_FLAG_NO_INDEX.rawValue : NGHTTP2_NV_FLAG_NONE.rawValue
         self.headers[index] = nghttp2_nv(
-            name: Self.bytes(name),
-            value: Self.bytes(value),
+            name: Self.mutablePointer(name),
+            value: Self.mutablePointer(value),
             namelen: name.count,
             valuelen: value.count,
             flags: UInt8(flags)
@@ -46,13 +47,13 @@ final class OutboundHeaderList {
     /// Appends a header line without its CRLF.
     ///
     /// Returns false if it is malformed.
-    func add(line: UnsafeRawBufferPointer) -> Bool {
-        guard let header = SerializedHeader(line) else { return false }
+    func addIfWellFormed(headerLine: UnsafeRawBufferPointer) -> Bool {
+        guard let header = SerializedHeader(headerLine) else { return false }
         self.add(header.name, header.value)
         return true
     }
 
-    /// Keeps the headers with these lowercase names out of the compression table.
+    /// Marks the headers with these lowercase names as never-indexed, which keeps them out of the HPACK or QPACK table.
     func markNeverIndexed(_ names: [[UInt8]]) {
         guard !names.isEmpty else { return }
         for index in self.pseudoHeaderCount..<self.count {
@@ -87,8 +88,10 @@ final class OutboundHeaderList {
         return nil
     }
 
-    /// The library takes pointers to mutable bytes, though it only reads them.
-    private static func bytes(_ text: UnsafeRawBufferPointer) -> UnsafeMutablePointer<UInt8>? {
+    /// Casts to the mutable pointer that the C library's header struct requires.
+    ///
+    /// The library only reads the bytes.
+    private static func mutablePointer(_ text: UnsafeRawBufferPointer) -> UnsafeMutablePointer<UInt8>? {
         UnsafeMutablePointer(mutating: text.bindMemory(to: UInt8.self).baseAddress)
     }
 
@@ -105,7 +108,7 @@ final class OutboundHeaderList {
 /// The name and value of a header line that the proxy serialized.
 struct SerializedHeader {
     let name: UnsafeRawBufferPointer
-    /// The trimmed value.
+    /// The header value, without surrounding whitespace.
     let value: UnsafeRawBufferPointer
 
     /// Splits a line without its CRLF; nil if it is not a header.
@@ -124,7 +127,7 @@ struct SerializedHeader {
 /// Splits the proxy's own output into CRLF-terminated lines.
 struct CRLFLineReader {
     private let text: UnsafeRawBufferPointer
-    /// The number of bytes consumed.
+    /// The byte offset at which the next line starts.
     private(set) var position = 0
 
     init(_ text: UnsafeRawBufferPointer) { self.text = text }

@@ -20,29 +20,31 @@ package struct ConnectionID: Hashable, Sendable {
     }
 
     package static let size = 20
-    /// The offsets in a connection ID of the socket index byte and of the byte that it is XORed with.
-    package static let socketSlotOffsets = (slot: 17, mask: 1)
-    /// The offsets of two bytes and of their copy, by which the kernel recognizes a connection ID that a node issued.
-    package static let checkByteOffsets = (original: 2, copy: 18)
+    /// The byte offsets, within a connection ID, of the owning UDP socket's index and of the byte that masks it by XOR.
+    package static let socketIndexOffsets = (slot: 17, mask: 1)
+    /// The offsets of two bytes that every server-issued connection ID repeats, and of their copy.
+    ///
+    /// The BPF program that steers packets to sockets compares them to tell these IDs from client-chosen ones.
+    package static let serverIssuedMarkerOffsets = (original: 2, copy: 18)
 
     /// The zero-padded ID, with its length in the last byte.
-    private var words: (UInt64, UInt64, UInt64) = (0, 0, 0)
+    private var packedBytes: (UInt64, UInt64, UInt64) = (0, 0, 0)
 
-    /// Returns nil if `bytes` is longer than 20.
+    /// Creates a connection ID; nil if it is longer than QUIC's limit of 20 bytes.
     package init?(_ bytes: UnsafeRawBufferPointer) {
         guard bytes.count <= Self.size else { return nil }
-        withUnsafeMutableBytes(of: &self.words) { storage in
+        withUnsafeMutableBytes(of: &self.packedBytes) { storage in
             storage.copyMemory(from: bytes)
             storage[storage.count - 1] = UInt8(bytes.count)
         }
     }
 
-    /// Creates an ID in the node-issued layout.
-    init(_ kind: Kind, encryptedBlock: [UInt8], socketSlot: Int) {
-        withUnsafeMutableBytes(of: &self.words) { storage in
+    /// Creates a server-issued QUIC connection ID that encodes the owning socket.
+    init(_ kind: Kind, encryptedBlock: [UInt8], socketIndex: Int) {
+        withUnsafeMutableBytes(of: &self.packedBytes) { storage in
             storage.copyBytes(
                 from: [kind.rawValue] + encryptedBlock + [
-                    UInt8(socketSlot) ^ encryptedBlock[0], encryptedBlock[1], encryptedBlock[2],
+                    UInt8(socketIndex) ^ encryptedBlock[0], encryptedBlock[1], encryptedBlock[2],
                 ]
             )
             storage[storage.count - 1] = UInt8(Self.size)
@@ -50,13 +52,13 @@ package struct ConnectionID: Hashable, Sendable {
     }
 
     package func withBytes<Result>(_ body: (UnsafeRawBufferPointer) -> Result) -> Result {
-        withUnsafeBytes(of: self.words) { body(UnsafeRawBufferPointer(rebasing: $0[..<Int($0[$0.count - 1])])) }
+        withUnsafeBytes(of: self.packedBytes) { body(UnsafeRawBufferPointer(rebasing: $0[..<Int($0[$0.count - 1])])) }
     }
 
-    /// The packet kind; nil if the ID was not issued by a node.
+    /// Whether the packet is direct or relayed; nil if no Apus node issued this connection ID.
     package var kind: Kind? {
         self.withBytes { bytes in
-            let (original, copy) = Self.checkByteOffsets
+            let (original, copy) = Self.serverIssuedMarkerOffsets
             guard bytes.count == Self.size, bytes[original] == bytes[copy], bytes[original + 1] == bytes[copy + 1]
             else {
                 return nil
@@ -65,15 +67,15 @@ package struct ConnectionID: Hashable, Sendable {
         }
     }
 
-    /// The socket index; valid only if ``kind`` is not nil.
-    package var socketSlot: Int {
-        self.withBytes { Int($0[Self.socketSlotOffsets.slot] ^ $0[Self.socketSlotOffsets.mask]) }
+    /// The index of the owning UDP socket among those on its port; valid only if ``kind`` is not nil.
+    package var socketIndex: Int {
+        self.withBytes { Int($0[Self.socketIndexOffsets.slot] ^ $0[Self.socketIndexOffsets.mask]) }
     }
 
-    /// The encrypted block; valid only if ``kind`` is not nil.
-    var encryptedBlock: [UInt8] { self.withBytes { Array($0[1...16]) } }
+    /// The AES block that holds the encrypted ``QUICSocketGroupID``; valid only if ``kind`` is not nil.
+    var encryptedSocketGroupID: [UInt8] { self.withBytes { Array($0[1...16]) } }
 
-    package static func == (one: Self, other: Self) -> Bool { one.words == other.words }
+    package static func == (one: Self, other: Self) -> Bool { one.packedBytes == other.packedBytes }
 
-    package func hash(into hasher: inout Hasher) { withUnsafeBytes(of: self.words) { hasher.combine(bytes: $0) } }
+    package func hash(into hasher: inout Hasher) { withUnsafeBytes(of: self.packedBytes) { hasher.combine(bytes: $0) } }
 }

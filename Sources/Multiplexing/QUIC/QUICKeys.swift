@@ -9,16 +9,16 @@ package struct QUICSocketGroupID: Hashable, Sendable {
     package struct Owner: Hashable, Sendable {
         let bytes: [UInt8]
 
-        /// Identifies a host as the socket owner.
+        /// Returns the owner ID, a hash of the host name, for QUIC sockets that belong to the host.
         ///
-        /// Its Apus instances share sockets that outlive each instance.
+        /// The host's Apus instances share such sockets, which outlive each instance.
         package static func host(_ name: String) -> Self {
-            Self(bytes: QUICSocketGroupID.hash("host \(name)", count: 6))
+            Self(bytes: QUICSocketGroupID.truncatedHash(of: "host \(name)", byteCount: 6))
         }
 
-        /// Identifies a node as the socket owner, for sockets that it opened itself.
+        /// Returns the owner ID, a hash of the node name, for QUIC sockets that the node opened itself.
         package static func node(_ name: String) -> Self {
-            Self(bytes: QUICSocketGroupID.hash("node \(name)", count: 6))
+            Self(bytes: QUICSocketGroupID.truncatedHash(of: "node \(name)", byteCount: 6))
         }
     }
 
@@ -30,7 +30,7 @@ package struct QUICSocketGroupID: Hashable, Sendable {
     package init(_ owner: Owner, addressHash: String, port: UInt16) {
         self.owner = owner
         self.port = port
-        self.addressHash = Self.hash(addressHash, count: 2)
+        self.addressHash = Self.truncatedHash(of: addressHash, byteCount: 2)
     }
 
     /// Decodes the socket group from the first ten bytes of a connection ID's decrypted AES block.
@@ -44,8 +44,8 @@ package struct QUICSocketGroupID: Hashable, Sendable {
         self.owner.bytes + [UInt8(self.port >> 8), UInt8(self.port & 255)] + self.addressHash
     }
 
-    private static func hash(_ text: String, count: Int) -> [UInt8] {
-        Array(SHA256.hash(Array(text.utf8)).prefix(count))
+    private static func truncatedHash(of text: String, byteCount: Int) -> [UInt8] {
+        Array(SHA256.hash(Array(text.utf8)).prefix(byteCount))
     }
 }
 
@@ -65,34 +65,42 @@ package struct QUICKeys: Sendable {
 
         fileprivate init(_ secret: SymmetricKey) {
             let root = HMACSHA256(
-                key: HKDFSHA256.key(from: secret, salt: Array("apus quic 1".utf8), info: [], count: 32)
+                key: HKDFSHA256.deriveKey(from: secret, salt: Array("apus quic 1".utf8), info: [], outputByteCount: 32)
             )
             func derive(_ purpose: String) -> [UInt8] { root.authenticationCode(of: Array(purpose.utf8)) }
-            self.connectionIDCipher = AES128(key: SymmetricKey(data: Array(derive("ids").prefix(AES128.size))))
+            self.connectionIDCipher = AES128(
+                key: SymmetricKey(data: Array(derive("ids").prefix(AES128.keyAndBlockSize)))
+            )
             self.addressTokenSecret = derive("tokens")
             self.statelessResetSecret = derive("resets")
             self.sessionTicketKey = derive("tickets 1") + derive("tickets 2")
             self.relayMAC = HMACSHA256(key: SymmetricKey(data: derive("relay")))
         }
 
-        /// Creates a connection ID that routes packets to the socket at index `slot` in a socket group.
-        package func makeConnectionID(_ socketGroup: QUICSocketGroupID, slot: Int) -> ConnectionID {
+        /// Creates a connection ID that routes packets to the socket at `socketIndex` in a socket group.
+        package func makeConnectionID(_ socketGroup: QUICSocketGroupID, socketIndex: Int) -> ConnectionID {
             var block = socketGroup.bytes
             let used = block.count
-            block += repeatElement(0, count: AES128.size - used)
-            block.withUnsafeMutableBytes { quic_random($0.baseAddress?.advanced(by: used), UInt(AES128.size - used)) }
-            return ConnectionID(.client, encryptedBlock: self.connectionIDCipher.encrypt(block), socketSlot: slot)
+            block += repeatElement(0, count: AES128.keyAndBlockSize - used)
+            block.withUnsafeMutableBytes {
+                quic_random($0.baseAddress?.advanced(by: used), UInt(AES128.keyAndBlockSize - used))
+            }
+            return ConnectionID(
+                .client,
+                encryptedBlock: self.connectionIDCipher.encrypt(block),
+                socketIndex: socketIndex
+            )
         }
 
-        /// Decrypts an ID's socket group.
+        /// Decrypts a connection ID to find the group of UDP sockets that owns the connection.
         ///
-        /// The result is random if the ID was made with another key.
+        /// The result is meaningless if the ID was encrypted with another key.
         package func socketGroup(of id: ConnectionID) -> QUICSocketGroupID {
-            QUICSocketGroupID(block: self.connectionIDCipher.decrypt(id.encryptedBlock))
+            QUICSocketGroupID(block: self.connectionIDCipher.decrypt(id.encryptedSocketGroupID))
         }
     }
 
-    /// The key for new IDs, tokens and tickets.
+    /// The keys used to issue new connection IDs, address validation tokens and TLS session tickets.
     package let current: Key
     /// The current key plus those that other nodes may use during key rotation.
     package let all: [Key]

@@ -13,17 +13,17 @@ package struct QUICPacket {
         case otherVersion
     }
 
-    /// The maximum size of an outbound datagram.
+    /// The maximum size of an outbound QUIC datagram, in bytes.
     package static let maxSize = Int(QUIC_PACKET_MAX)
-    /// The minimum size of a datagram that opens a connection (RFC 9000 section 14.1).
-    private static let minInitialSize = 1_200
+    /// The minimum size in bytes of a datagram that opens a QUIC connection (RFC 9000 section 14.1).
+    private static let minInitialDatagramSize = 1_200
 
     package let headerForm: Form
     package let datagram: UnsafeRawBufferPointer
     private let destinationIDBytes: UnsafeRawBufferPointer
     private var sourceIDBytes = UnsafeRawBufferPointer(start: nil, count: 0)
 
-    /// Returns nil if the datagram is not a valid client packet.
+    /// Parses a datagram's QUIC header; nil if it is not a valid client packet.
     package init?(_ datagram: UnsafeRawBufferPointer) {
         guard datagram.count > ConnectionID.size else { return nil }
         self.datagram = datagram
@@ -46,7 +46,7 @@ package struct QUICPacket {
 
     /// Writes a Version Negotiation packet.
     package func writeVersionNegotiation(to target: UnsafeMutableRawPointer) -> Int {
-        guard self.datagram.count >= Self.minInitialSize else { return 0 }
+        guard self.datagram.count >= Self.minInitialDatagramSize else { return 0 }
         return max(0, quic_write_versions(target, quic_bytes(self.sourceIDBytes), quic_bytes(self.destinationIDBytes)))
     }
 
@@ -63,45 +63,57 @@ package struct QUICPacket {
 ///
 /// Addresses are raw socket addresses, and dates are Unix nanoseconds.
 package struct QUICInitialPacket {
-    private(set) var raw = quic_opening()
+    private(set) var parsedHeader = quic_opening()
 
-    /// Parses a packet and verifies its token; nil if it cannot open a connection.
+    /// Parses a QUIC Initial packet and verifies its address validation token; nil if the packet cannot open a connection.
     package init?(_ packet: QUICPacket, from client: UnsafeRawBufferPointer, keys: QUICKeys, date: UInt64) {
-        guard packet.headerForm == .long, quic_opening_read(&self.raw, quic_bytes(packet.datagram)) else { return nil }
+        guard packet.headerForm == .long, quic_opening_read(&self.parsedHeader, quic_bytes(packet.datagram)) else {
+            return nil
+        }
         for key in keys.all where !self.isAddressValidated {
             key.addressTokenSecret.withUnsafeBytes {
-                quic_opening_check(&self.raw, quic_bytes($0), quic_bytes(client), date)
+                quic_opening_check(&self.parsedHeader, quic_bytes($0), quic_bytes(client), date)
             }
         }
     }
 
     /// Whether a token has validated the client's address.
-    package var isAddressValidated: Bool { self.raw.proof == .retry || self.raw.proof == .earlier }
+    package var isAddressValidated: Bool { self.parsedHeader.proof == .retry || self.parsedHeader.proof == .earlier }
 
     /// Whether the packet carries an invalid Retry token.
     ///
     /// Clients do not accept a second Retry.
-    package var hasInvalidRetryToken: Bool { self.raw.proof == .wrong }
+    package var hasInvalidRetryToken: Bool { self.parsedHeader.proof == .wrong }
 
     /// Writes a Retry packet with a new connection ID and an address validation token.
     package func writeRetry(
         to target: UnsafeMutableRawPointer,
         id: ConnectionID,
-        client: UnsafeRawBufferPointer,
+        clientAddress: UnsafeRawBufferPointer,
         keys: QUICKeys,
-        date: UInt64
+        unixNanoseconds: UInt64
     ) -> Int {
-        var opening = self.raw
+        var opening = self.parsedHeader
         return id.withBytes { id in
             keys.current.addressTokenSecret.withUnsafeBytes {
-                max(0, quic_write_retry(target, &opening, quic_bytes(id), quic_bytes($0), quic_bytes(client), date))
+                max(
+                    0,
+                    quic_write_retry(
+                        target,
+                        &opening,
+                        quic_bytes(id),
+                        quic_bytes($0),
+                        quic_bytes(clientAddress),
+                        unixNanoseconds
+                    )
+                )
             }
         }
     }
 
     /// Writes a packet that rejects the connection.
-    package func writeRejection(to target: UnsafeMutableRawPointer) -> Int {
-        var opening = self.raw
+    package func writeConnectionRejection(to target: UnsafeMutableRawPointer) -> Int {
+        var opening = self.parsedHeader
         return max(0, quic_write_refusal(target, &opening))
     }
 }

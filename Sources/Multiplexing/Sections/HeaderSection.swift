@@ -2,16 +2,17 @@ import HTTPWire
 
 /// Translates an inbound HTTP/2 or HTTP/3 header section to HTTP/1.1 as it arrives.
 ///
-/// The strict parser validates the result, so this class rejects only HTTP/2-specific errors and anything that would
-/// change meaning in HTTP/1.1. An oversized section is truncated just past its limit so that the parser rejects it.
+/// The proxy's HTTP/1.1 parser validates the result, so this class rejects only HTTP/2-specific errors and anything
+/// that would change meaning in HTTP/1.1. An oversized section is truncated just past its limit so that the parser
+/// rejects it.
 class HeaderSection {
-    /// The violated rule and, if relevant, the header's name.
+    /// A protocol error in a header section, with the name of the offending header if relevant.
     struct Violation: Error {
         let rule: HeaderSectionError
         let header: String?
     }
 
-    /// The maximum size of the translated section.
+    /// The maximum size of the header section in bytes, measured in its HTTP/1.1 form.
     final var sizeLimit = 0
     final var violation: Violation?
 
@@ -34,13 +35,13 @@ class HeaderSection {
     func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {}
 
     /// Delivers the completed section to its stream.
-    func complete(_ stream: MessageStream, endsStream: Bool) throws(HeaderSectionError) {}
+    func deliver(to stream: MultiplexedHTTPStream, endsStream: Bool) throws(HeaderSectionError) {}
 
     /// Throws the protocol violation found in an earlier header, if any; otherwise delivers the section to its stream.
-    final func finish(_ stream: MessageStream, endsStream: Bool) throws(Violation) {
+    final func deliverIfValid(to stream: MultiplexedHTTPStream, endsStream: Bool) throws(Violation) {
         if let violation = self.violation { throw violation }
         do throws(HeaderSectionError) {
-            try self.complete(stream, endsStream: endsStream)
+            try self.deliver(to: stream, endsStream: endsStream)
         } catch {
             throw Violation(rule: error, header: nil)
         }
@@ -48,9 +49,10 @@ class HeaderSection {
 }
 
 extension HeadLimits {
-    /// The per-header overhead that HTTP/2 and HTTP/3 add to a section's size (RFC 9113 section 6.5.2).
+    /// The overhead in bytes that each header adds to a header section's size in HTTP/2 and HTTP/3 (RFC 9113 section
+    /// 6.5.2).
     static let headerOverhead = 32
 
-    /// The maximum section size, including that overhead.
+    /// The maximum size of a header section in bytes, including the 32 bytes of overhead per header.
     var maxHeaderSectionSize: Int { self.headerSize + Self.headerOverhead * self.headerCount }
 }

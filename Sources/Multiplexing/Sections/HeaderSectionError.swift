@@ -1,6 +1,6 @@
 /// The reason a header or trailer section is malformed (RFC 9113 section 8) or unsupported.
 package enum HeaderSectionError: Error, Equatable, CaseIterable, Sendable {
-    /// The name is not a lowercase token.
+    /// A header name is not a lowercase HTTP token.
     case malformedName
     /// The value has a control character such as CR, LF or NUL, or whitespace around it.
     case malformedValue
@@ -13,7 +13,7 @@ package enum HeaderSectionError: Error, Equatable, CaseIterable, Sendable {
     /// A required pseudo-header is missing or empty.
     case missingPseudoHeader
     case malformedMethod
-    /// The path is missing, or would mean something else in a request line.
+    /// The `:path` pseudo-header is missing, or is not safe to use as an HTTP/1.1 request target.
     case malformedPath
     /// The status is not a number from 100 to 999, or it is 101.
     case malformedStatus
@@ -27,7 +27,7 @@ package enum HeaderSectionError: Error, Equatable, CaseIterable, Sendable {
     case malformedLength
     /// Trailers without END_STREAM.
     case unfinishedTrailers
-    /// A header section inside a tunnel.
+    /// A header section arrived on a tunnel stream, which may carry only data.
     case sectionInTunnel
     /// A plain CONNECT.
     ///

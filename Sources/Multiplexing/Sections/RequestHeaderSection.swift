@@ -6,11 +6,11 @@ final class RequestHeaderSection: HeaderSection {
     struct Metadata {
         var body = InboundBodyFraming.none
         /// Whether the method is HEAD, so the response has no body regardless of its headers.
-        var isHead = false
+        var isHeadRequest = false
         var isGRPC = false
         /// Whether this is an extended CONNECT (RFC 8441), the equivalent of an HTTP/1.1 Upgrade.
         var isExtendedConnect = false
-        /// The generated WebSocket key that the backend must accept.
+        /// The Sec-WebSocket-Key that the proxy generated for the backend handshake, if any.
         var webSocketKey: WebSocketKey?
     }
 
@@ -24,21 +24,21 @@ final class RequestHeaderSection: HeaderSection {
 
         mutating func record(_ name: UnsafeRawBufferPointer, _ value: ByteRange) throws(HeaderSectionError) {
             if name.equals(":method") {
-                try Self.set(&self.method, value)
+                try Self.setOnce(&self.method, value)
             } else if name.equals(":path") {
-                try Self.set(&self.path, value)
+                try Self.setOnce(&self.path, value)
             } else if name.equals(":scheme") {
-                try Self.set(&self.scheme, value)
+                try Self.setOnce(&self.scheme, value)
             } else if name.equals(":authority") {
-                try Self.set(&self.authority, value)
+                try Self.setOnce(&self.authority, value)
             } else if name.equals(":protocol") {
-                try Self.set(&self.upgradeProtocol, value)
+                try Self.setOnce(&self.upgradeProtocol, value)
             } else {
                 throw .unknownPseudoHeader
             }
         }
 
-        private static func set(_ header: inout ByteRange?, _ value: ByteRange) throws(HeaderSectionError) {
+        private static func setOnce(_ header: inout ByteRange?, _ value: ByteRange) throws(HeaderSectionError) {
             guard header == nil else { throw .repeatedPseudoHeader }
             header = value
         }
@@ -54,15 +54,15 @@ final class RequestHeaderSection: HeaderSection {
     private var hasRequestLine = false
     private var contentLength: UInt64?
     private var hasExpectHeader = false
-    /// Whether servers expect a Content-Length even for an empty body (RFC 9110 section 8.6).
+    /// Whether the method is POST, PUT or PATCH, for which servers expect Content-Length even if it is 0 (RFC 9110 section 8.6).
     private var methodImpliesBody = false
     private var metadata = Metadata()
-    private let randomWord: () -> UInt64
+    private let nextRandomUInt64: () -> UInt64
 
-    /// Creates a section.
+    /// Creates a request header section.
     ///
-    /// `randomWord` must return unpredictable bits.
-    init(randomWord: @escaping () -> UInt64) { self.randomWord = randomWord }
+    /// `nextRandomUInt64` generates WebSocket keys, so it must be unpredictable.
+    init(nextRandomUInt64: @escaping () -> UInt64) { self.nextRandomUInt64 = nextRandomUInt64 }
 
     /// Whether the request is valid so far, does not announce a body, and has a method that normally has none.
     var isBodyUnlikely: Bool {
@@ -114,7 +114,7 @@ final class RequestHeaderSection: HeaderSection {
             if name.equals("expect") { self.hasExpectHeader = true }
             // Drop the client's Sec-WebSocket-Key, which would conflict with the one that the proxy generates.
             if self.metadata.isExtendedConnect, name.equals("sec-websocket-key") { return }
-            self.headBuffer.appendLine(name, value)
+            self.headBuffer.appendHeaderLine(name, value)
         }
     }
 
@@ -151,10 +151,10 @@ final class RequestHeaderSection: HeaderSection {
         }
         guard HeaderSyntax.isToken(method) else { throw .malformedMethod }
         guard scheme.equals("https") || scheme.equals("http") else { throw .unknownScheme }
-        // An absolute URI here could name a different host from the one used for routing.
+        // Reject an absolute URI in `:path`, because it could name a different host from the one used for routing.
         let isRooted = path.first == UInt8(ascii: "/") || (path.equals("*") && method.equals("OPTIONS"))
         guard isRooted, HeaderSyntax.isValidTarget(path) else { throw .malformedPath }
-        self.metadata.isHead = method.equals("HEAD")
+        self.metadata.isHeadRequest = method.equals("HEAD")
         self.methodImpliesBody = method.equals("POST") || method.equals("PUT") || method.equals("PATCH")
         if upgradeProtocol == nil { self.headBuffer.append(method) } else { self.headBuffer.append("GET") }
         self.headBuffer.append(" ")
@@ -162,35 +162,39 @@ final class RequestHeaderSection: HeaderSection {
         self.headBuffer.append(" HTTP/1.1\r\n")
         if let authority = self.pseudoHeaders.authority?.slice(of: text) {
             guard !authority.isEmpty else { throw .missingPseudoHeader }
-            self.headBuffer.appendLine(UnsafeRawBufferPointer("Host"), authority)
+            self.headBuffer.appendHeaderLine(UnsafeRawBufferPointer("Host"), authority)
         }
-        if let upgradeProtocol { try self.writeUpgrade(for: upgradeProtocol, method: method) }
+        if let upgradeProtocol { try self.writeUpgradeHeaders(for: upgradeProtocol, method: method) }
     }
 
-    private func writeUpgrade(for name: UnsafeRawBufferPointer, method: UnsafeRawBufferPointer)
+    private func writeUpgradeHeaders(for protocolName: UnsafeRawBufferPointer, method: UnsafeRawBufferPointer)
         throws(HeaderSectionError)
     {
         guard method.equals("CONNECT") else { throw .unknownPseudoHeader }
-        // Allow one name with an optional version. A list would request several protocols (RFC 9110 section 7.8).
-        let parts = name.split(separator: UInt8(ascii: "/"), maxSplits: 1, omittingEmptySubsequences: false)
+        // `:protocol` must be one name with an optional version. Copied into an Upgrade header, a list would request
+        // several protocols (RFC 9110 section 7.8).
+        let parts = protocolName.split(separator: UInt8(ascii: "/"), maxSplits: 1, omittingEmptySubsequences: false)
         guard parts.allSatisfy({ HeaderSyntax.isToken(UnsafeRawBufferPointer(rebasing: $0)) }) else {
             throw .malformedValue
         }
         self.metadata.isExtendedConnect = true
-        // If the backend declines the upgrade, the client's next bytes are not a request, so close afterwards.
+        // Send `close` so that a backend that declines the upgrade does not parse the client's tunnel data as another
+        // request.
         self.headBuffer.append("Connection: close, Upgrade\r\n")
-        self.headBuffer.appendLine(UnsafeRawBufferPointer("Upgrade"), name)
-        guard ASCII.equals(name, lowercase: UnsafeRawBufferPointer("websocket")) else { return }
-        let webSocketKey = WebSocketKey((self.randomWord(), self.randomWord()))
+        self.headBuffer.appendHeaderLine(UnsafeRawBufferPointer("Upgrade"), protocolName)
+        guard ASCII.equals(protocolName, lowercase: UnsafeRawBufferPointer("websocket")) else { return }
+        let webSocketKey = WebSocketKey((self.nextRandomUInt64(), self.nextRandomUInt64()))
         self.headBuffer.append("Sec-WebSocket-Key: ")
         self.headBuffer.append(string: webSocketKey.value)
         self.headBuffer.append("\r\n")
         self.metadata.webSocketKey = webSocketKey
     }
 
-    override func complete(_ stream: MessageStream, endsStream: Bool) throws(HeaderSectionError) {
+    override func deliver(to stream: MultiplexedHTTPStream, endsStream: Bool) throws(HeaderSectionError) {
         if !self.hasRequestLine { try self.writeRequestLine() }
-        if self.cookies.count > 0 { self.headBuffer.appendLine(UnsafeRawBufferPointer("Cookie"), self.cookies.bytes) }
+        if self.cookies.count > 0 {
+            self.headBuffer.appendHeaderLine(UnsafeRawBufferPointer("Cookie"), self.cookies.bytes)
+        }
         if self.metadata.isExtendedConnect {
             guard self.contentLength == nil else { throw .malformedLength }
             self.metadata.body = .tunnel

@@ -10,9 +10,9 @@ final class ResponseHeaderSection: HeaderSection {
     /// The upgrade requested on this stream, which a 2xx status accepts.
     private var upgradeRequest: UpgradeRequest?
 
-    /// Resets the state for the next section.
-    func begin(limit: Int, upgradeRequest: UpgradeRequest?) {
-        self.begin(sizeLimit: limit)
+    /// Resets the state for the next response header section.
+    func begin(sizeLimit: Int, upgradeRequest: UpgradeRequest?) {
+        self.begin(sizeLimit: sizeLimit)
         self.headBuffer.clear()
         self.status = 0
         self.contentLength = nil
@@ -23,9 +23,9 @@ final class ResponseHeaderSection: HeaderSection {
     override func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {
         if name.first == UInt8(ascii: ":") {
             guard name.equals(":status") else { throw .unknownPseudoHeader }
-            // A section that starts with a regular header has already failed, so this must be a duplicate.
+            // A nonzero status means that `:status` was already received. A regular header before it is rejected below.
             guard self.status == 0 else { throw .repeatedPseudoHeader }
-            try self.writeStatusLine(value)
+            try self.writeStatusLine(statusDigits: value)
             return
         }
         guard self.status > 0 else { throw .missingPseudoHeader }
@@ -40,14 +40,15 @@ final class ResponseHeaderSection: HeaderSection {
             // Sec-WebSocket-Key.
             if self.upgradeRequest != nil, name.equals("sec-websocket-accept") { return }
             if name.equals("content-type") { self.isGRPC = value.isGRPCContentType }
-            self.headBuffer.appendLine(name, value)
+            self.headBuffer.appendHeaderLine(name, value)
         }
     }
 
-    private func writeStatusLine(_ value: UnsafeRawBufferPointer) throws(HeaderSectionError) {
-        let isNumber = value.count == 3 && value.allSatisfy { UInt8(ascii: "0")...UInt8(ascii: "9") ~= $0 }
-        let status = isNumber ? value.reduce(0) { $0 * 10 + Int($1 - UInt8(ascii: "0")) } : 0
-        // HTTP/2 does not switch protocols (RFC 9113 section 8.6).
+    private func writeStatusLine(statusDigits: UnsafeRawBufferPointer) throws(HeaderSectionError) {
+        let isNumber =
+            statusDigits.count == 3 && statusDigits.allSatisfy { UInt8(ascii: "0")...UInt8(ascii: "9") ~= $0 }
+        let status = isNumber ? statusDigits.reduce(0) { $0 * 10 + Int($1 - UInt8(ascii: "0")) } : 0
+        // Reject 101 Switching Protocols, which HTTP/2 does not support (RFC 9113 section 8.6).
         guard status >= 100, status != 101 else { throw .malformedStatus }
         self.status = status
         if self.upgradeRequest != nil, 200..<300 ~= status {
@@ -56,13 +57,13 @@ final class ResponseHeaderSection: HeaderSection {
             return
         }
         self.headBuffer.append("HTTP/1.1 ")
-        self.headBuffer.append(value)
+        self.headBuffer.append(statusDigits)
         self.headBuffer.append(" ")
-        self.headBuffer.append(ReasonPhrase.of(status))
+        self.headBuffer.append(ReasonPhrase.forStatus(status))
         self.headBuffer.append("\r\n")
     }
 
-    override func complete(_ stream: MessageStream, endsStream: Bool) throws(HeaderSectionError) {
+    override func deliver(to stream: MultiplexedHTTPStream, endsStream: Bool) throws(HeaderSectionError) {
         guard self.status > 0 else { throw .missingPseudoHeader }
         let body = try self.endHead(stream, endsStream: endsStream)
         let isFinal = self.status >= 200 || body == .tunnel
@@ -75,10 +76,12 @@ final class ResponseHeaderSection: HeaderSection {
     }
 
     /// Completes the head, and returns the framing of the body.
-    private func endHead(_ stream: MessageStream, endsStream: Bool) throws(HeaderSectionError) -> InboundBodyFraming {
+    private func endHead(_ stream: MultiplexedHTTPStream, endsStream: Bool) throws(HeaderSectionError)
+        -> InboundBodyFraming
+    {
         if self.status == 101, let upgradeRequest = self.upgradeRequest {
-            self.headBuffer.append(string: "Connection: Upgrade\r\nUpgrade: \(upgradeRequest.name)\r\n")
-            if let key = upgradeRequest.key {
+            self.headBuffer.append(string: "Connection: Upgrade\r\nUpgrade: \(upgradeRequest.protocolName)\r\n")
+            if let key = upgradeRequest.webSocketKey {
                 self.headBuffer.append(string: "Sec-WebSocket-Accept: \(key.acceptValue)\r\n")
             }
             self.headBuffer.append("\r\n")
@@ -99,11 +102,11 @@ final class ResponseHeaderSection: HeaderSection {
             body = .length(contentLength)
             self.headBuffer.appendContentLength(contentLength)
         } else {
-            // gRPC needs trailers, which HTTP/1.1 allows only after a chunked body.
+            // Use chunked encoding, the only HTTP/1.1 framing that can carry trailers such as gRPC's status.
             body = .chunked
             self.headBuffer.append("Transfer-Encoding: chunked\r\n")
         }
-        // An HTTP/2 stream carries one request and response, so mark it as not reusable.
+        // An HTTP/2 stream carries only one response, so its HTTP/1.1 form must not allow keep-alive.
         self.headBuffer.append("Connection: close\r\n\r\n")
         return body
     }

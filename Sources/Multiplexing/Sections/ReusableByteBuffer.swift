@@ -25,7 +25,7 @@ struct ReusableByteBuffer: ~Copyable {
         self.capacity = Self.maxRetainedCapacity
     }
 
-    /// The maximum capacity kept after `clear()`.
+    /// The maximum capacity in bytes that the buffer keeps after `clear()`.
     private static let maxRetainedCapacity = 16_384
 
     mutating func append(_ bytes: UnsafeRawBufferPointer) {
@@ -47,7 +47,7 @@ struct ReusableByteBuffer: ~Copyable {
         text.withUTF8 { self.append(UnsafeRawBufferPointer($0)) }
     }
 
-    mutating func appendLine(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
+    mutating func appendHeaderLine(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
         let count = name.count + value.count + 4
         if self.capacity - self.count < count { self.grow(by: count) }
         let line = UnsafeMutableRawBufferPointer(start: self.base + self.count, count: count)

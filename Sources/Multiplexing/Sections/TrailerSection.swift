@@ -8,7 +8,7 @@ final class TrailerSection: HeaderSection {
     /// The number of trailers received, and the limit.
     private var (count, maxCount) = (0, 0)
 
-    /// Bytes of `grpc-message` that are forwarded when the section is too long.
+    /// The maximum length in bytes of a forwarded `grpc-message` if the trailers exceed their size limit.
     private static let maxGRPCMessageLength = 4_096
 
     func begin(_ limits: HeadLimits) {
@@ -22,21 +22,21 @@ final class TrailerSection: HeaderSection {
         guard name.first != UInt8(ascii: ":") else { throw .misplacedPseudoHeader }
         guard try KnownHeader(checking: name, value) != .te else { throw .connectionSpecificHeader }
         self.count += 1
-        if self.trailerBuffer.count < self.sizeLimit { self.trailerBuffer.appendLine(name, value) }
+        if self.trailerBuffer.count < self.sizeLimit { self.trailerBuffer.appendHeaderLine(name, value) }
         if name.equals("grpc-status") || name.equals("grpc-message") {
-            self.grpcStatusTrailers.appendLine(name, Self.truncated(value))
+            self.grpcStatusTrailers.appendHeaderLine(name, Self.truncatedGRPCMessage(value))
         }
     }
 
-    /// Truncates a message without splitting a percent escape.
-    private static func truncated(_ message: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+    /// Truncates a `grpc-message` value without splitting a percent escape.
+    private static func truncatedGRPCMessage(_ message: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         guard message.count > self.maxGRPCMessageLength else { return message }
         let start = message.prefix(self.maxGRPCMessageLength)
         let cut = start.suffix(2).lastIndex(of: UInt8(ascii: "%")) ?? start.endIndex
         return UnsafeRawBufferPointer(rebasing: start[..<cut])
     }
 
-    override func complete(_ stream: MessageStream, endsStream: Bool) throws(HeaderSectionError) {
+    override func deliver(to stream: MultiplexedHTTPStream, endsStream: Bool) throws(HeaderSectionError) {
         guard endsStream else { throw .unfinishedTrailers }
         // The final CRLF counts towards the trailer size limit.
         let isTooLong = self.count > self.maxCount || self.trailerBuffer.count + 2 > self.sizeLimit

@@ -1,31 +1,31 @@
 /// Header buffers reused by all sessions of one event loop.
 package final class HeaderBufferPool {
     let headerList = OutboundHeaderList()
-    private let randomWord: () -> UInt64
+    private let nextRandomUInt64: () -> UInt64
     // Each buffer is nil while a session has borrowed it. A session keeps one between calls only if a header section
     // spans several reads.
-    private var request: RequestHeaderSection?
-    private var response: ResponseHeaderSection?
-    private var trailers: TrailerSection?
+    private var idleRequestSection: RequestHeaderSection?
+    private var idleResponseSection: ResponseHeaderSection?
+    private var idleTrailerSection: TrailerSection?
 
-    /// Creates a pool.
+    /// Creates a buffer pool.
     ///
-    /// `randomWord` must return unpredictable bits.
-    package init(randomWord: @escaping () -> UInt64) { self.randomWord = randomWord }
+    /// `nextRandomUInt64` generates WebSocket keys, so it must be unpredictable.
+    package init(nextRandomUInt64: @escaping () -> UInt64) { self.nextRandomUInt64 = nextRandomUInt64 }
 
     func borrowRequestSection() -> RequestHeaderSection {
-        self.request.take() ?? RequestHeaderSection(randomWord: self.randomWord)
+        self.idleRequestSection.take() ?? RequestHeaderSection(nextRandomUInt64: self.nextRandomUInt64)
     }
 
-    func borrowResponseSection() -> ResponseHeaderSection { self.response.take() ?? ResponseHeaderSection() }
+    func borrowResponseSection() -> ResponseHeaderSection { self.idleResponseSection.take() ?? ResponseHeaderSection() }
 
-    func borrowTrailerSection() -> TrailerSection { self.trailers.take() ?? TrailerSection() }
+    func borrowTrailerSection() -> TrailerSection { self.idleTrailerSection.take() ?? TrailerSection() }
 
     func release(_ section: HeaderSection) {
         switch section {
-        case let section as RequestHeaderSection: self.request = section
-        case let section as ResponseHeaderSection: self.response = section
-        case let section as TrailerSection: self.trailers = section
+        case let section as RequestHeaderSection: self.idleRequestSection = section
+        case let section as ResponseHeaderSection: self.idleResponseSection = section
+        case let section as TrailerSection: self.idleTrailerSection = section
         default: break
         }
     }

@@ -10,15 +10,15 @@ package class MultiplexedSession {
     /// The limits for headers and trailers, measured in HTTP/1.1 form.
     final let headLimits: HeadLimits
     /// Creates stream delegates in a server session; nil in a client session.
-    package final unowned(unsafe) var delegate: (any StreamSessionDelegate)?
+    package final unowned(unsafe) var delegate: (any StreamDelegateFactory)?
 
     /// The streams that are open, or have a request that waits to be sent.
-    package final private(set) var streams: [MessageStream] = []
+    package final private(set) var streams: [MultiplexedHTTPStream] = []
     /// The streams with undelivered events.
-    private final var streamsWithEvents: [MessageStream] = []
+    private final var streamsWithEvents: [MultiplexedHTTPStream] = []
     private final var isDispatchingEvents = false
     /// The streams to reset once their output has been flushed.
-    final var pendingResets: [MessageStream] = []
+    final var pendingResets: [MultiplexedHTTPStream] = []
 
     final var resetLimiter: RapidResetLimiter
     /// The monotonic time of the last input, in nanoseconds.
@@ -26,11 +26,11 @@ package class MultiplexedSession {
     /// Whether new requests are rejected.
     package final var rejectsNewStreams = false
     /// The abuse for which the connection was closed, if any.
-    package final internal(set) var detectedAbuse: ClientAbuse?
+    package final internal(set) var detectedAbuse: ProtocolAbuseKind?
     /// Whether all further input is ignored.
     final var ignoresInput = false
-    /// The budget from which stream windows grow; nil keeps them small.
-    package final var windowBudget: ReceiveWindowBudget?
+    /// The node-wide memory budget for growing stream receive windows; nil limits each window to its guaranteed size.
+    package final var receiveWindowBudget: ReceiveWindowBudget?
     /// The receive window of a new stream, in bytes.
     final var initialStreamWindow = StreamReceiveWindow.initialSize
 
@@ -39,16 +39,16 @@ package class MultiplexedSession {
         self.isServer = isServer
         self.headLimits = headLimits
         self.bufferPool = bufferPool
-        self.resetLimiter = RapidResetLimiter(streams: streams)
+        self.resetLimiter = RapidResetLimiter(maxConcurrentStreams: streams)
     }
 
     /// Closes the connection of an abusive client.
-    func end(after abuse: ClientAbuse) { preconditionFailure("abstract") }
+    func closeConnection(forAbuse abuse: ProtocolAbuseKind) { preconditionFailure("abstract") }
 
     /// The round-trip time to the peer in nanoseconds; nil until it is measured.
     var roundTripTime: UInt64? { preconditionFailure("abstract") }
 
-    /// The size to which a stream's receive window may grow.
+    /// The size in bytes to which a stream's receive window may grow.
     var maxStreamWindow: Int { preconditionFailure("abstract") }
 
     // MARK: Events
@@ -72,34 +72,36 @@ package class MultiplexedSession {
     }
 
     /// Queues events for a stream's delegate.
-    final func enqueueEvents(_ stream: MessageStream, _ events: StreamEvents) {
+    final func enqueueEvents(_ stream: MultiplexedHTTPStream, _ events: StreamEvents) {
         if stream.pendingEvents.isEmpty { self.streamsWithEvents.append(stream) }
         stream.pendingEvents.formUnion(events)
     }
 
     // MARK: Streams
 
-    /// Whether to accept a new request.
+    /// Returns whether the connection can accept a new request.
     ///
-    /// A rejected one is safe to retry.
+    /// The client can safely retry a rejected request.
     final func admitsRequest() -> Bool {
         let isThrottled = self.resetLimiter.isThrottled(now: self.now)
-        if isThrottled, self.resetLimiter.recordReset(now: self.now) == .abuse { self.end(after: .rapidReset) }
+        if isThrottled, self.resetLimiter.recordReset(now: self.now) == .abuse {
+            self.closeConnection(forAbuse: .rapidReset)
+        }
         return !self.rejectsNewStreams && !isThrottled
     }
 
-    final func register(_ stream: MessageStream) {
+    final func register(_ stream: MultiplexedHTTPStream) {
         stream.indexInSession = self.streams.count
         self.streams.append(stream)
     }
 
     /// Removes a stream that was closed or never opened.
-    final func streamClosed(_ stream: MessageStream, _ code: HTTP2ErrorCode) {
-        guard stream.closeCode == nil else { return }
-        stream.closeCode = code
-        stream.receiveWindow.release(in: self)
-        self.updateRapidResetLimiter(of: stream)
-        stream.isFinished = true
+    final func streamClosed(_ stream: MultiplexedHTTPStream, _ code: HTTP2ErrorCode) {
+        guard stream.closeErrorCode == nil else { return }
+        stream.closeErrorCode = code
+        stream.receiveWindow.releaseBudgetReservation(in: self)
+        self.updateRapidResetLimiter(afterClosing: stream)
+        stream.isClosedOrReset = true
         let last = self.streams.removeLast()
         if last !== stream {
             self.streams[stream.indexInSession] = last
@@ -109,13 +111,13 @@ package class MultiplexedSession {
     }
 
     /// Counts malformed requests, and those cancelled before their response started, against the reset limit.
-    private final func updateRapidResetLimiter(of stream: MessageStream) {
+    private final func updateRapidResetLimiter(afterClosing stream: MultiplexedHTTPStream) {
         guard self.isServer, !self.ignoresInput else { return }
-        guard stream.inboundState == .malformed || (!stream.isFinished && stream.outboundState == .pending) else {
-            self.resetLimiter.recordCompletion()
+        guard stream.inboundState == .malformed || (!stream.isClosedOrReset && stream.outboundState == .pending) else {
+            self.resetLimiter.recordCompletedRequest()
             return
         }
-        if self.resetLimiter.recordReset(now: self.now) == .abuse { self.end(after: .rapidReset) }
+        if self.resetLimiter.recordReset(now: self.now) == .abuse { self.closeConnection(forAbuse: .rapidReset) }
     }
 
     /// Closes all streams after the connection has closed.
@@ -130,7 +132,7 @@ package class MultiplexedSession {
     ///
     /// If the client's request is unfinished or malformed, the stream is reset after flushing. Tunnels stay open until
     /// ended.
-    final func markSent(_ stream: MessageStream) {
+    final func markOutboundMessageSent(_ stream: MultiplexedHTTPStream) {
         stream.isOutboundMessageSent = true
         guard self.isServer, stream.inboundState != .complete else { return }
         if !stream.isTunnel || stream.isTunnelEnded || stream.inboundState == .malformed {
@@ -139,5 +141,5 @@ package class MultiplexedSession {
     }
 
     /// Resets a stream after sending as much output as flow control allows.
-    final func resetWhenFlushed(_ stream: MessageStream) { self.pendingResets.append(stream) }
+    final func resetWhenFlushed(_ stream: MultiplexedHTTPStream) { self.pendingResets.append(stream) }
 }

@@ -4,10 +4,10 @@
 /// ten per second. A client that cancels thousands first has new requests rejected, which costs backends nothing, and
 /// then loses its connection.
 struct RapidResetLimiter {
-    /// The client's status after a reset.
+    /// How to treat a client after it has reset a stream.
     enum Verdict: Equatable {
         case allowed
-        /// New requests are rejected for a while.
+        /// The client has exceeded the stream reset limit, so its new requests are temporarily rejected.
         case throttled
         /// The client keeps resetting streams, so its connection must be closed.
         case abuse
@@ -16,14 +16,14 @@ struct RapidResetLimiter {
     /// The sustained number of resets allowed per second.
     static let resetsPerSecond = 200
 
-    private let burst: Int
+    private let maxResetBurst: Int
     private var remainingResets: Int
     private var currentSecond: UInt64 = 0
 
     /// Allows a burst of resets of twice the stream limit, so that closing a browser tab never closes the connection.
-    init(streams: Int) {
-        self.burst = 2 * max(128, streams)
-        self.remainingResets = self.burst
+    init(maxConcurrentStreams: Int) {
+        self.maxResetBurst = 2 * max(128, maxConcurrentStreams)
+        self.remainingResets = self.maxResetBurst
     }
 
     /// Whether new requests are currently rejected.
@@ -32,19 +32,23 @@ struct RapidResetLimiter {
         return self.remainingResets < 0
     }
 
-    /// Counts a cancelled request, or one sent while throttled.
+    /// Counts a stream that the client reset or opened while throttled, and returns whether the client exceeds the
+    /// limit.
     mutating func recordReset(now: UInt64) -> Verdict {
         self.refill(now: now)
         self.remainingResets -= 1
-        return self.remainingResets >= 0 ? .allowed : self.remainingResets >= -2 * self.burst ? .throttled : .abuse
+        return self.remainingResets >= 0
+            ? .allowed : self.remainingResets >= -2 * self.maxResetBurst ? .throttled : .abuse
     }
 
-    mutating func recordCompletion() { if self.remainingResets < self.burst { self.remainingResets += 1 } }
+    mutating func recordCompletedRequest() {
+        if self.remainingResets < self.maxResetBurst { self.remainingResets += 1 }
+    }
 
     private mutating func refill(now: UInt64) {
         let currentSecond = now / 1_000_000_000
         guard currentSecond != self.currentSecond else { return }
         self.currentSecond = currentSecond
-        self.remainingResets = min(self.burst, self.remainingResets + Self.resetsPerSecond)
+        self.remainingResets = min(self.maxResetBurst, self.remainingResets + Self.resetsPerSecond)
     }
 }

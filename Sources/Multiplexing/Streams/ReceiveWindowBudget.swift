@@ -1,44 +1,54 @@
 import Synchronization
 
-/// Limits the total growth of a node's flow control windows.
+/// A node-wide memory budget for growing HTTP/2 and HTTP/3 stream receive windows beyond their guaranteed size.
 ///
 /// Shared by all event loops.
 package final class ReceiveWindowBudget: Sendable {
-    /// The ratio of the memory limit to the budget.
+    /// The node's memory limit is divided by this to get the total budget for receive windows.
     ///
-    /// A stalled stream holds up to two windows, in buffers that may be half empty.
-    private static let memoryDivisor = 16
-    /// The fraction of memory in use at which windows shrink, before the node has to reject connections.
-    private static let maxMemoryUsage = 0.8
+    /// Actual memory use can reach four times the budget: a stalled stream holds up to two windows of data, in buffers
+    /// that may be half empty.
+    private static let memoryLimitToBudgetRatio = 16
+    /// The fraction of the node's memory limit at which receive windows shrink, before the node has to reject
+    /// connections.
+    private static let maxMemoryUsageFraction = 0.8
 
-    private let limit = Atomic(0)
-    private let reserved = Atomic(0)
+    private let limitBytes = Atomic(0)
+    private let reservedByteCounter = Atomic(0)
 
-    /// `memoryLimit` is the node's limit in bytes.
-    package init(memoryLimit: Int) { self.update(memoryLimit: memoryLimit, usage: 0) }
+    /// Creates a receive window budget for a node whose memory limit is `memoryLimit` bytes.
+    package init(memoryLimit: Int) { self.update(memoryLimit: memoryLimit, usedFraction: 0) }
 
-    var reservedBytes: Int { self.reserved.load(ordering: .relaxed) }
+    var reservedBytes: Int { self.reservedByteCounter.load(ordering: .relaxed) }
 
     /// Adapts the budget to the node's memory limit and the fraction of it that is in use.
-    package func update(memoryLimit: Int, usage: Double) {
-        self.limit.store(usage < Self.maxMemoryUsage ? memoryLimit / Self.memoryDivisor : 0, ordering: .relaxed)
+    package func update(memoryLimit: Int, usedFraction: Double) {
+        self.limitBytes.store(
+            usedFraction < Self.maxMemoryUsageFraction ? memoryLimit / Self.memoryLimitToBudgetRatio : 0,
+            ordering: .relaxed
+        )
     }
 
-    /// Changes one stream's reservation by an amount in `range`, and returns that amount.
+    /// Grows or shrinks one stream's share of the receive window budget by a byte count in `allowedChange`, and returns that count.
     ///
-    /// A stream may hold as much as it leaves unreserved, so competing streams converge on equal shares.
-    func adjust(_ reservation: Int, within range: ClosedRange<Int>) -> Int {
+    /// The target is half of the budget that other streams have not reserved, so competing streams converge on equal
+    /// shares.
+    func adjustReservation(_ reservation: Int, byAmountIn allowedChange: ClosedRange<Int>) -> Int {
         while true {
             let total = self.reservedBytes
-            let share = max(0, self.limit.load(ordering: .relaxed) - total + reservation) / 2
-            let change = min(max(share - reservation, range.lowerBound), range.upperBound)
+            let share = max(0, self.limitBytes.load(ordering: .relaxed) - total + reservation) / 2
+            let change = min(max(share - reservation, allowedChange.lowerBound), allowedChange.upperBound)
             if change == 0
-                || self.reserved.compareExchange(expected: total, desired: total + change, ordering: .relaxed).exchanged
+                || self.reservedByteCounter.compareExchange(
+                    expected: total,
+                    desired: total + change,
+                    ordering: .relaxed
+                ).exchanged
             {
                 return change
             }
         }
     }
 
-    func release(_ count: Int) { self.reserved.wrappingSubtract(count, ordering: .relaxed) }
+    func release(byteCount: Int) { self.reservedByteCounter.wrappingSubtract(byteCount, ordering: .relaxed) }
 }

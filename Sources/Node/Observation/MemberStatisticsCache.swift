@@ -10,7 +10,7 @@ final class MemberStatisticsCache: Sendable {
         var reports: [(member: String, report: NodeReport)] = []
         var unresponsive: [String] = []
         /// Members whose release is too old to report statistics.
-        var outdated: [String] = []
+        var unsupportedMembers: [String] = []
     }
 
     private static let maxAge = Duration.milliseconds(800)
@@ -18,31 +18,31 @@ final class MemberStatisticsCache: Sendable {
     private let lastQuery = NIOLockedValueBox<(time: Duration, round: Task<QueryResult, Never>)?>(nil)
 
     /// Queries all other members, unless a recent result is cached.
-    func fetchAll(by cluster: ClusterService) async -> QueryResult {
+    func fetchAll(from cluster: ClusterService) async -> QueryResult {
         let now = StatisticsSampler.now
         let round = self.lastQuery.withLockedValue { last in
             if let last, now - last.time < Self.maxAge { return last.round }
-            let round = Task { await Self.fetch(nil, by: cluster) }
+            let round = Task { await Self.fetch(members: nil, from: cluster) }
             last = (now, round)
             return round
         }
         return await round.value
     }
 
-    /// Queries the named members, or all if `names` is nil.
-    static func fetch(_ names: Set<String>?, by cluster: ClusterService) async -> QueryResult {
-        let query = Packer.bytes(StatisticsQuery(.report))
+    /// Fetches the statistics of the named members, or of all members if `memberNames` is nil.
+    static func fetch(members memberNames: Set<String>?, from cluster: ClusterService) async -> QueryResult {
+        let query = BinaryPacker.encode(StatisticsQuery(.report))
         var round = QueryResult()
-        for reply in await cluster.queryPeers(query, of: names) {
+        for reply in await cluster.queryPeers(query, named: memberNames) {
             switch reply.outcome {
             case .responded(let bytes):
-                if let report = Packer.value(NodeReport.self, in: bytes) {
-                    round.reports.append((reply.member, report))
+                if let report = BinaryPacker.decode(NodeReport.self, in: bytes) {
+                    round.reports.append((reply.memberName, report))
                 } else {
-                    round.unresponsive.append(reply.member)
+                    round.unresponsive.append(reply.memberName)
                 }
-            case .noResponse: round.unresponsive.append(reply.member)
-            case .unsupported: round.outdated.append(reply.member)
+            case .noResponse: round.unresponsive.append(reply.memberName)
+            case .unsupported: round.unsupportedMembers.append(reply.memberName)
             }
         }
         return round

@@ -5,37 +5,42 @@ import Proxy
 import ServiceLifecycle
 import Statistics
 
-/// Maintains the recent top lists and the watches of `apus tail`, and aggregates them across members.
+/// Collects the recent traffic statistics for `apus top` and the requests for `apus tail`, and aggregates them across
+/// members.
 final class RequestInspectionService: Service {
-    private static let topics = (requests: MemberRPC.Topic("requests"), top: MemberRPC.Topic("top"))
-    /// The interval for collecting counts from the event loops.
-    private static let interval = Duration.seconds(2)
+    private static let rpcTopics = (requests: MemberRPC.Topic("requests"), top: MemberRPC.Topic("top"))
+    /// How often the request counts for `apus top` are collected from the event loops.
+    private static let topTrafficCollectionInterval = Duration.seconds(2)
     /// An `apus tail` session ends if it is not polled for this long.
     private static let tailSessionTimeout = Duration.seconds(5)
     private static let maxTailSessions = 32
-    /// The maximum number of `apus top` entries per list and minute sent to another member.
-    private static let maxEntriesSentToPeers = 100
+    /// The maximum number of entries sent to another member from each `apus top` ranking, for each minute of history.
+    private static let maxTopTrafficEntriesSentToPeers = 100
 
     private let proxy: ProxyServer
     private let rpc: MemberRPC
-    private let topHistory = NIOLockedValueBox(TopTrafficHistory())
-    private let watches = NIOLockedValueBox<[RequestFilter: (watch: RequestWatch, asked: ContinuousClock.Instant)]>([:])
+    private let topTrafficHistory = NIOLockedValueBox(TopTrafficHistory())
+    private let tailSessions = NIOLockedValueBox<
+        [RequestTailFilter: (watch: LiveRequestSampler, lastPollTime: ContinuousClock.Instant)]
+    >([:])
 
     init(of proxy: ProxyServer, rpc: MemberRPC) {
         (self.proxy, self.rpc) = (proxy, rpc)
-        rpc.handle(Self.topics.requests) { (filter: RequestFilter) in self.localSample(filter) }
-        rpc.handle(Self.topics.top) { (_: NoContent) in
-            self.topHistory.withLockedValue { $0 }.trimmed(Self.maxEntriesSentToPeers)
+        rpc.registerHandler(for: Self.rpcTopics.requests) { (filter: RequestTailFilter) in
+            self.sampleLocalRequests(matching: filter)
+        }
+        rpc.registerHandler(for: Self.rpcTopics.top) { (_: EmptyPayload) in
+            self.topTrafficHistory.withLockedValue { $0 }.trimmed(toTop: Self.maxTopTrafficEntriesSentToPeers)
         }
     }
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
-            while (try? await Task.sleep(for: Self.interval)) != nil {
+            while (try? await Task.sleep(for: Self.topTrafficCollectionInterval)) != nil {
                 await self.collectTopTraffic()
-                self.watches.withLockedValue { watches in
-                    let left = watches.filter { .now - $0.value.asked < Self.tailSessionTimeout }
-                    if left.count < watches.count { self.proxy.setRequestWatches(left.values.map(\.watch)) }
+                self.tailSessions.withLockedValue { watches in
+                    let left = watches.filter { .now - $0.value.lastPollTime < Self.tailSessionTimeout }
+                    if left.count < watches.count { self.proxy.setLiveRequestSamplers(left.values.map(\.watch)) }
                     watches = left
                 }
             }
@@ -44,45 +49,49 @@ final class RequestInspectionService: Service {
 
     private func collectTopTraffic() async {
         let traffic = await self.proxy.takeTopTraffic()
-        self.topHistory.withLockedValue { $0.add(traffic, minute: WallClock.milliseconds / 60_000) }
+        self.topTrafficHistory.withLockedValue { $0.add(traffic, minute: WallClock.unixMilliseconds / 60_000) }
     }
 
     /// Returns this node's requests that match an `apus tail` filter.
     ///
     /// The first poll starts recording them.
-    private func localSample(_ filter: RequestFilter) -> RequestSample {
-        let watch = self.watches.withLockedValue { watches -> RequestWatch? in
+    private func sampleLocalRequests(matching filter: RequestTailFilter) -> SampledRequestBatch {
+        let watch = self.tailSessions.withLockedValue { watches -> LiveRequestSampler? in
             let known = watches[filter]?.watch
             guard known != nil || watches.count < Self.maxTailSessions else { return nil }
-            let watch = known ?? RequestWatch(filter)
+            let watch = known ?? LiveRequestSampler(filter)
             watches[filter] = (watch, .now)
-            if known == nil { self.proxy.setRequestWatches(watches.values.map(\.watch)) }
+            if known == nil { self.proxy.setLiveRequestSamplers(watches.values.map(\.watch)) }
             return watch
         }
-        var sample = watch?.takeSample() ?? RequestSample()
-        sample.isRejected = watch == nil
+        var sample = watch?.takeSample() ?? SampledRequestBatch()
+        sample.isFilterRejected = watch == nil
         return sample
     }
 }
 
-extension RequestInspectionService: RequestInspector {
-    func requests(_ filter: RequestFilter) async -> RequestSample {
-        let local = self.localSample(filter)
-        guard !local.isRejected else { return local }
-        var samples = await self.rpc.call(Self.topics.requests, filter, for: RequestSample.self).filter {
-            !$0.value.isRejected
+extension RequestInspectionService: LiveTrafficInspector {
+    func pollSampledRequests(matching filter: RequestTailFilter) async -> SampledRequestBatch {
+        let local = self.sampleLocalRequests(matching: filter)
+        guard !local.isFilterRejected else { return local }
+        var samples = await self.rpc.call(Self.rpcTopics.requests, filter, expecting: SampledRequestBatch.self).filter {
+            !$0.value.isFilterRejected
         }
-        samples[self.rpc.localName] = local
+        samples[self.rpc.localNodeName] = local
         var random = SystemRandomNumberGenerator()
-        var all = RequestSample(of: samples, using: &random)
-        all.missing = self.rpc.unresponsiveMembers(among: samples.keys)
+        var all = SampledRequestBatch(of: samples, using: &random)
+        all.missingMembers = self.rpc.unresponsiveMembers(excluding: samples.keys)
         return all
     }
 
-    func top(maxCount: Int) async -> TopReport {
+    func topTrafficReport(maxCount: Int) async -> TopTrafficReport {
         await self.collectTopTraffic()
-        let others = await self.rpc.call(Self.topics.top, NoContent(), for: TopTrafficHistory.self)
-        let all = others.values.reduce(into: self.topHistory.withLockedValue { $0 }) { $0.add($1) }
-        return TopReport(all, missingMembers: self.rpc.unresponsiveMembers(among: others.keys), maxCount: maxCount)
+        let others = await self.rpc.call(Self.rpcTopics.top, EmptyPayload(), expecting: TopTrafficHistory.self)
+        let all = others.values.reduce(into: self.topTrafficHistory.withLockedValue { $0 }) { $0.add($1) }
+        return TopTrafficReport(
+            all,
+            missingMembers: self.rpc.unresponsiveMembers(excluding: others.keys),
+            maxCount: maxCount
+        )
     }
 }

@@ -28,31 +28,37 @@ final class MemberRPC: Sendable {
         var view: ClusterView?
     }
 
-    private let configuredName: String
+    private let configuredNodeName: String
     let hasClusterKey: Bool
     private let state = NIOLockedValueBox(State())
 
-    init(node name: String, hasClusterKey: Bool) { (self.configuredName, self.hasClusterKey) = (name, hasClusterKey) }
+    init(node name: String, hasClusterKey: Bool) {
+        (self.configuredNodeName, self.hasClusterKey) = (name, hasClusterKey)
+    }
 
     func setCluster(_ cluster: ClusterService) { self.state.withLockedValue { $0.cluster = cluster } }
 
-    func apply(_ view: ClusterView) { self.state.withLockedValue { $0.view = view } }
+    func updateMembers(from view: ClusterView) { self.state.withLockedValue { $0.view = view } }
 
     /// Releases the cluster and the handlers to break their reference cycles.
     func shutDown() { self.state.withLockedValue { $0 = State() } }
 
     // MARK: Members
 
-    /// Waits until the gossip event loop has finished its current event, and so has published the resulting members.
-    func waitForCurrentView() async { _ = await self.state.withLockedValue { $0.cluster }?.queryPeers([], of: []) }
+    /// Waits until the member list reflects the gossip event that is currently being handled.
+    ///
+    /// It does so by running an empty query on the gossip event loop.
+    func waitForMembershipUpdate() async {
+        _ = await self.state.withLockedValue { $0.cluster }?.queryPeers([], named: [])
+    }
 
     /// The name by which the members know this node.
-    var localName: String { self.state.withLockedValue { $0.view?.local.name } ?? self.configuredName }
+    var localNodeName: String { self.state.withLockedValue { $0.view?.localIdentity.name } ?? self.configuredNodeName }
 
     /// The other live members, sorted by name.
     var liveMembers: [ClusterView.Member] {
         guard let view = self.state.withLockedValue({ $0.view }) else { return [] }
-        return view.liveMembers.filter { $0.identity.name != view.local.name }
+        return view.liveMembers.filter { $0.identity.name != view.localIdentity.name }
     }
 
     /// The members that are considered dead, which may still serve clients behind a partition.
@@ -61,61 +67,69 @@ final class MemberRPC: Sendable {
     }
 
     /// The sorted names of the live members that can receive confidential RPC requests.
-    var peers: [String] { self.hasClusterKey ? self.membersSupportingRPC : [] }
+    var membersWithEncryptedRPC: [String] { self.hasClusterKey ? self.membersSupportingRPC : [] }
 
     private var membersSupportingRPC: [String] {
-        self.liveMembers.filter { $0.protocolNumber ?? 0 >= GossipProtocol.queryTopics }.map(\.identity.name)
+        self.liveMembers.filter { $0.protocolNumber ?? 0 >= GossipProtocolVersion.firstWithQueryTopics }.map(
+            \.identity.name
+        )
     }
 
     /// Returns the names of the live members that did not respond.
-    func unresponsiveMembers(among responders: some Sequence<String>) -> [String] {
+    func unresponsiveMembers(excluding responders: some Sequence<String>) -> [String] {
         Set(self.liveMembers.map(\.identity.name)).subtracting(responders).sorted()
     }
 
     /// The sorted names of the other members that may be serving, including those that are considered dead.
-    var expectedMembers: [String] {
+    var liveOrDeadPeerNames: [String] {
         guard let view = self.state.withLockedValue({ $0.view }) else { return [] }
-        return view.members.filter { $0.state != .left && $0.identity.name != view.local.name }.map(\.identity.name)
+        return view.members.filter { $0.state != .left && $0.identity.name != view.localIdentity.name }.map(
+            \.identity.name
+        )
     }
 
     // MARK: Requests
 
     /// Registers a topic's handler, which runs on the gossip event loop and must not block.
-    func handle<Request: Packable & SendableMetatype, Response: Packable & SendableMetatype>(
-        _ topic: Topic,
-        by handler: @escaping @Sendable (Request) -> Response
+    func registerHandler<Request: BinaryPackable & SendableMetatype, Response: BinaryPackable & SendableMetatype>(
+        for topic: Topic,
+        _ handler: @escaping @Sendable (Request) -> Response
     ) {
         self.state.withLockedValue { state in
-            state.handlers[topic] = { Packer.value(Request.self, in: $0).map { Packer.bytes(handler($0)) } }
+            state.handlers[topic] = {
+                BinaryPacker.decode(Request.self, in: $0).map { BinaryPacker.encode(handler($0)) }
+            }
         }
     }
 
     /// Dispatches a request to its handler, or returns nil for an unknown topic.
-    func handle(_ request: [UInt8]) -> [UInt8]? {
+    func dispatchRequest(_ request: [UInt8]) -> [UInt8]? {
         let found = self.state.withLockedValue { $0.handlers.first { request.starts(with: $0.key.requestPrefix) } }
         guard let (topic, handler) = found, self.hasClusterKey || !topic.isConfidential else { return nil }
         return handler(Array(request.dropFirst(topic.requestPrefix.count)))
     }
 
-    /// Sends a request to the named members, or to all if `names` is nil, and returns the responses by member.
+    /// Sends a request to the named members, or to all if `memberNames` is nil, and returns the responses by member.
     ///
     /// An unresponsive member delays the result by up to one second, or four with a long timeout.
-    func call<Response: Packable>(
+    func call<Response: BinaryPackable>(
         _ topic: Topic,
-        _ request: some Packable,
-        of names: [String]? = nil,
-        for type: Response.Type
+        _ request: some BinaryPackable,
+        on memberNames: [String]? = nil,
+        expecting responseType: Response.Type
     ) async -> [String: Response] {
-        let peers = topic.isConfidential ? self.peers : self.membersSupportingRPC
-        let targets = Set(peers).intersection(names ?? peers)
+        let peers = topic.isConfidential ? self.membersWithEncryptedRPC : self.membersSupportingRPC
+        let targets = Set(peers).intersection(memberNames ?? peers)
         guard !targets.isEmpty, let cluster = self.state.withLockedValue({ $0.cluster }) else { return [:] }
         var responses: [String: Response] = [:]
         for reply in await cluster.queryPeers(
-            topic.requestPrefix + Packer.bytes(request),
-            of: targets,
+            topic.requestPrefix + BinaryPacker.encode(request),
+            named: targets,
             usesLongTimeout: topic.usesLongTimeout
         ) {
-            if case .responded(let bytes) = reply.outcome { responses[reply.member] = Packer.value(type, in: bytes) }
+            if case .responded(let bytes) = reply.outcome {
+                responses[reply.memberName] = BinaryPacker.decode(responseType, in: bytes)
+            }
         }
         return responses
     }

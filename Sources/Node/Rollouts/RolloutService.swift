@@ -11,36 +11,38 @@ import ServiceLifecycle
 ///
 /// A node whose host does not use rollouts relays them without storing anything.
 final class RolloutService: Service {
-    private static let topic = MemberRPC.Topic("rollouts")
-    /// The sync intervals during a rollout and between rollouts.
+    private static let rpcTopic = MemberRPC.Topic("rollouts")
+    /// How often the rollout history is synced with other members, during a rollout and between rollouts.
     private static let syncIntervals = (running: Duration.milliseconds(500), settled: Duration.seconds(5))
     private static let startupSyncTimeout = Duration.seconds(10)
 
     /// The request and response payload of the RPC that syncs rollout history.
-    private struct Message: Packable, Sendable {
+    private struct HistorySyncMessage: BinaryPackable, Sendable {
         var history = RolloutHistory()
-        /// The sender's name, if it is the leader.
+        /// The sender's name, if it leads the running rollout.
         var leader: String?
         var status: RolloutNodeStatus?
-        /// The number of steps whose hosts may validate the current rollout; nil from release 52edda9d.
+        /// The number of rollout steps, counted from the first, whose hosts may now validate the new revision.
+        ///
+        /// Nil if the sender runs an older Apus release (52edda9d) that lacks this field.
         var validatingStepCount: Int?
 
-        mutating func pack(_ packer: inout Packer) {
+        mutating func pack(_ packer: inout BinaryPacker) {
             self.history.pack(&packer)
-            packer.string(&self.leader)
-            packer.optional(&self.status)
-            packer.number(&self.validatingStepCount)
+            packer.packString(&self.leader)
+            packer.packOptional(&self.status)
+            packer.packInteger(&self.validatingStepCount)
         }
     }
 
     private let agent: RolloutAgent
     private let rpc: MemberRPC
     private let logger: Logger
-    private let machine: NIOLockedValueBox<RolloutStateMachine>
+    private let stateMachine: NIOLockedValueBox<RolloutStateMachine>
     private let lastReport = NIOLockedValueBox<(time: ContinuousClock.Instant, report: RolloutsDocument)?>(nil)
-    /// Whether the leader runs a release that does not report validation progress.
-    private let hasOlderLeader = NIOLockedValueBox(false)
-    /// The members whose history this node has fetched at least once.
+    /// Whether the rollout leader runs an older release that does not report validation progress.
+    private let leaderRunsOlderRelease = NIOLockedValueBox(false)
+    /// The members whose rollout history this node has fetched at least once.
     private let contactedMembers = NIOLockedValueBox<Set<String>>([])
     private let commandQueue = AsyncSerialQueue()
 
@@ -48,33 +50,39 @@ final class RolloutService: Service {
 
     init(_ host: RolloutAgent, history: RolloutHistory, rpc: MemberRPC, logger: Logger) {
         (self.agent, self.rpc, self.logger) = (host, rpc, logger)
-        self.machine = NIOLockedValueBox(RolloutStateMachine(host: host.hostName, history: history, now: Self.now))
-        rpc.handle(Self.topic) { (message: Message) in
-            let isLeading = message.leader.map { $0 < rpc.localName } ?? false
-            if message.leader != nil { self.hasOlderLeader.withLockedValue { $0 = message.validatingStepCount == nil } }
-            self.updateState {
-                $0.merge(message.history, isLeading: isLeading, now: Self.now)
-                $0.recordValidation(of: message.history.current?.id, stepCount: (message.validatingStepCount ?? 1) - 1)
+        self.stateMachine = NIOLockedValueBox(RolloutStateMachine(host: host.hostName, history: history, now: Self.now))
+        rpc.registerHandler(for: Self.rpcTopic) { (message: HistorySyncMessage) in
+            let isLeading = message.leader.map { $0 < rpc.localNodeName } ?? false
+            if message.leader != nil {
+                self.leaderRunsOlderRelease.withLockedValue { $0 = message.validatingStepCount == nil }
             }
-            return Message(history: self.history, status: self.status)
+            self.updateState {
+                $0.tryMergeHistory(message.history, isFromLeader: isLeading, now: Self.now)
+                $0.recordValidation(
+                    ofRollout: message.history.latestAttempt?.id,
+                    stepCount: (message.validatingStepCount ?? 1) - 1
+                )
+            }
+            return HistorySyncMessage(history: self.history, status: self.status)
         }
     }
 
-    private var history: RolloutHistory { self.machine.withLockedValue { $0.history } }
+    private var history: RolloutHistory { self.stateMachine.withLockedValue { $0.history } }
 
     private var status: RolloutNodeStatus {
         var status = self.agent.status
-        status.progress = self.machine.withLockedValue { $0.progress }
+        status.progressDescription = self.stateMachine.withLockedValue { $0.progressDescription }
         status.hasUnsavedHistory = self.agent.needsToSave(self.history)
         return status
     }
 
-    /// Mutates the state machine, and wakes the agent if the history or the validation progress changed.
+    /// Mutates the rollout state machine, and wakes the ``RolloutAgent`` if the rollout history or validation progress
+    /// changed.
     @discardableResult
     private func updateState<Value>(_ change: (inout RolloutStateMachine) -> Value) -> Value {
-        let (old, value, new) = self.machine.withLockedValue { ($0, change(&$0), $0) }
+        let (old, value, new) = self.stateMachine.withLockedValue { ($0, change(&$0), $0) }
         if old.history != new.history || old.validatedStepCount != new.validatedStepCount { self.agent.wake() }
-        if let after = new.history.current, after.state != .running, let before = old.history.current,
+        if let after = new.history.latestAttempt, after.state != .running, let before = old.history.latestAttempt,
             before.state == .running || before.id != after.id && after.state == .done
         {
             self.logger.log(
@@ -89,14 +97,15 @@ final class RolloutService: Service {
     func run() async throws {
         await cancelWhenGracefulShutdown {
             await withDiscardingTaskGroup { group in
-                group.addTask { await self.agent.run { self.machine.withLockedValue { $0 } } }
-                if self.agent.isParticipating { await self.syncHistoryAtStartup() }
+                group.addTask { await self.agent.run { self.stateMachine.withLockedValue { $0 } } }
+                if self.agent.participatesInRollouts { await self.syncHistoryAtStartup() }
                 var last = ContinuousClock.now
                 while (try? await Task.sleep(
-                    for: self.history.current == nil && !self.agent.isParticipating
+                    for: self.history.latestAttempt == nil && !self.agent.participatesInRollouts
                         ? Self.syncIntervals.settled : Self.syncIntervals.running
                 )) != nil {
-                    guard self.history.current?.state == .running || .now - last >= Self.syncIntervals.settled else {
+                    guard self.history.latestAttempt?.state == .running || .now - last >= Self.syncIntervals.settled
+                    else {
                         continue
                     }
                     last = .now
@@ -112,91 +121,120 @@ final class RolloutService: Service {
     private func syncHistoryAtStartup() async {
         await self.agent.waitUntilJoined()
         let deadline = ContinuousClock.now + Self.startupSyncTimeout
-        while .now < deadline {
+        while true {
+            guard .now < deadline else {
+                self.logger.warning(
+                    "timed out fetching the rollout history from members; using the stored revision",
+                    metadata: ["remedy": "allow TCP connections to the cluster port between all hosts"]
+                )
+                break
+            }
             let isKnown = self.rpc.liveMembers.allSatisfy { $0.protocolNumber != nil }
-            if isKnown, self.rpc.peers.isEmpty { break }
-            if isKnown, await self.sync(nil).count > 1 { break }
+            if isKnown, self.rpc.membersWithEncryptedRPC.isEmpty { break }
+            if isKnown, await self.syncHistory(with: nil).count > 1 { break }
             guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
         }
-        self.updateState { $0.finishStartup(clock: WallClock.milliseconds) }
+        self.updateState { $0.abandonInterruptedRollout(unixMilliseconds: WallClock.unixMilliseconds) }
         self.agent.markHistorySynced()
     }
 
     /// Maps each live node that supports rollouts to its host.
     private var hostsByLiveNode: [String: String] {
-        let able = Set(self.rpc.peers)
+        let able = Set(self.rpc.membersWithEncryptedRPC)
         let others = self.rpc.liveMembers.filter { able.contains($0.identity.name) }.map {
             ($0.identity.name, $0.metadata.host)
         }
-        return Dictionary(others + [(self.rpc.localName, self.agent.hostName)]) { _, own in own }
+        return Dictionary(others + [(self.rpc.localNodeName, self.agent.hostName)]) { _, own in own }
     }
 
     private func runSyncRound() async {
-        let (name, hostsByLiveNode) = (self.rpc.localName, self.hostsByLiveNode)
-        guard self.agent.isParticipating,
-            self.machine.withLockedValue({ $0.shouldLead(as: name, among: hostsByLiveNode, now: Self.now) })
+        let (name, hostsByLiveNode) = (self.rpc.localNodeName, self.hostsByLiveNode)
+        guard self.agent.participatesInRollouts,
+            self.stateMachine.withLockedValue({
+                $0.shouldLeadRollout(asNode: name, among: hostsByLiveNode, now: Self.now)
+            })
         else {
             self.updateState { $0.becomeFollower() }
-            if self.history.running?.startedStepCount == 0, self.hasOlderLeader.withLockedValue({ $0 }) {
-                let statuses = await self.sync(nil)
-                self.updateState { $0.recordValidation(statuses, living: hostsByLiveNode) }
-            } else if self.agent.isParticipating || self.history.current != nil {
-                _ = await self.sync(self.rpc.peers.randomElement().map { [$0] } ?? [])
+            if self.history.runningRollout?.startedStepCount == 0, self.leaderRunsOlderRelease.withLockedValue({ $0 }) {
+                let statuses = await self.syncHistory(with: nil)
+                self.updateState { $0.recordValidation(statuses, hostsByLiveNode: hostsByLiveNode) }
+            } else if self.agent.participatesInRollouts || self.history.latestAttempt != nil {
+                _ = await self.syncHistory(with: self.rpc.membersWithEncryptedRPC.randomElement().map { [$0] } ?? [])
             }
             return
         }
         let (statuses, before) = (
-            await self.sync(nil, leader: name), self.machine.withLockedValue { ($0.history, $0.validatedStepCount) }
+            await self.syncHistory(with: nil, leader: name),
+            self.stateMachine.withLockedValue { ($0.history, $0.validatedStepCount) }
         )
-        self.updateState { $0.advance(statuses, living: hostsByLiveNode, now: Self.now, clock: WallClock.milliseconds) }
-        if self.machine.withLockedValue({ ($0.history, $0.validatedStepCount) }) != before {
-            _ = await self.sync(nil, leader: name)
+        self.updateState {
+            $0.advanceRollout(
+                statuses,
+                hostsByLiveNode: hostsByLiveNode,
+                now: Self.now,
+                unixMilliseconds: WallClock.unixMilliseconds
+            )
+        }
+        if self.stateMachine.withLockedValue({ ($0.history, $0.validatedStepCount) }) != before {
+            _ = await self.syncHistory(with: nil, leader: name)
         }
     }
 
     /// Exchanges rollout histories with the named members, or all if nil.
     ///
     /// Returns each node's status, including this one's.
-    private func sync(_ names: [String]?, leader: String? = nil) async -> [String: RolloutNodeStatus] {
-        // Release 52edda9d merges any history that it receives, so fetch a member's history before sending one.
-        let unknown = self.contactedMembers.withLockedValue { [peers = names ?? self.rpc.peers] in
+    private func syncHistory(with memberNames: [String]?, leader: String? = nil) async -> [String: RolloutNodeStatus] {
+        // Fetch a new member's rollout history before sending it the local one, because an older Apus release
+        // (52edda9d) would merge even an unrelated history.
+        let unknown = self.contactedMembers.withLockedValue {
+            [peers = memberNames ?? self.rpc.membersWithEncryptedRPC] in
             Set(peers).subtracting($0)
         }
-        if !unknown.isEmpty { _ = await self.exchange(Message(), with: Array(unknown)) }
-        let message = self.machine.withLockedValue {
-            Message(history: $0.history, leader: leader, validatingStepCount: $0.validatedStepCount + 1)
+        if !unknown.isEmpty { _ = await self.exchangeHistories(HistorySyncMessage(), with: Array(unknown)) }
+        let message = self.stateMachine.withLockedValue {
+            HistorySyncMessage(history: $0.history, leader: leader, validatingStepCount: $0.validatedStepCount + 1)
         }
         let contacted = self.contactedMembers.withLockedValue { $0 }
-        let responses = await self.exchange(message, with: (names ?? self.rpc.peers).filter(contacted.contains))
-        return responses.compactMapValues(\.status).merging([self.rpc.localName: self.status]) { _, own in own }
+        let responses = await self.exchangeHistories(
+            message,
+            with: (memberNames ?? self.rpc.membersWithEncryptedRPC).filter(contacted.contains)
+        )
+        return responses.compactMapValues(\.status).merging([self.rpc.localNodeName: self.status]) { _, own in own }
     }
 
-    /// Sends a message and merges the responses; an unrelated history makes this node poll all members.
-    private func exchange(_ message: Message, with names: [String]) async -> [String: Message] {
-        let responses = await self.rpc.call(Self.topic, message, of: names, for: Message.self)
+    /// Exchanges rollout histories with the named members and merges theirs.
+    ///
+    /// If a history is unrelated to the local one and so cannot be merged, this node asks all members for theirs to
+    /// decide which to keep.
+    private func exchangeHistories(_ message: HistorySyncMessage, with names: [String]) async -> [String:
+        HistorySyncMessage]
+    {
+        let responses = await self.rpc.call(Self.rpcTopic, message, on: names, expecting: HistorySyncMessage.self)
         let unrelated = self.updateState { machine in
-            responses.values.count { !machine.merge($0.history, now: Self.now) }
+            responses.values.count { !machine.tryMergeHistory($0.history, now: Self.now) }
         }
         if unrelated > 0 {
-            let all = await self.rpc.call(Self.topic, Message(), for: Message.self)
+            let all = await self.rpc.call(Self.rpcTopic, HistorySyncMessage(), expecting: HistorySyncMessage.self)
             let members = all.values.map { (host: $0.status?.host ?? "", history: $0.history) }
             let silent = Set(self.rpc.liveMembers.map(\.metadata.host)).subtracting(
                 members.map(\.host) + [self.agent.hostName]
             )
-            if self.updateState({ $0.chooseHistory(among: members, silentHostCount: silent.count) }) {
-                self.logger.warning("replaced an unrelated rollout history with the cluster's")
+            if self.updateState({ $0.adoptMostCommonHistory(among: members, unresponsiveHostCount: silent.count) }) {
+                self.logger.warning(
+                    "replaced this node's rollout history with the cluster's, because the two were unrelated"
+                )
             }
         }
-        let peers = self.rpc.peers
+        let peers = self.rpc.membersWithEncryptedRPC
         self.contactedMembers.withLockedValue { $0 = $0.union(responses.keys).intersection(peers) }
         return responses
     }
 
-    /// The redacted report for the dashboard, at most a second old.
+    /// The rollout list for the dashboard, without authors, notes and errors, cached for up to a second.
     ///
     /// Nil before the first rollout.
     func dashboardReport() async -> RolloutsDocument? {
-        guard self.history.current != nil else { return nil }
+        guard self.history.latestAttempt != nil else { return nil }
         let last = self.lastReport.withLockedValue {
             $0.flatMap { .now - $0.time < .milliseconds(900) ? $0.report : nil }
         }
@@ -205,115 +243,125 @@ final class RolloutService: Service {
     }
 }
 
-extension RolloutService: RolloutAdmin {
+extension RolloutService: RolloutCommandHandler {
     func report() async -> RolloutsDocument {
-        let (statuses, able) = (await self.sync(nil), Set(self.rpc.peers))
+        let (statuses, able) = (await self.syncHistory(with: nil), Set(self.rpc.membersWithEncryptedRPC))
         let dead = self.rpc.deadMembers
         let all =
             (self.rpc.liveMembers + dead).map { ($0.identity.name, $0.metadata.host) } + [
-                (self.rpc.localName, self.agent.hostName)
+                (self.rpc.localNodeName, self.agent.hostName)
             ]
         let members = all.sorted { $0.0 < $1.0 }.map { name, host -> RolloutsDocument.Member in
             guard let status = statuses[name] else {
                 let isSilent = able.contains(name) || dead.contains { $0.identity.name == name }
                 return .init(name: name, host: host, participation: isSilent ? .unresponsive : .unsupported)
             }
-            let errors = status.servedRevision == self.history.revision(for: host) ? nil : status.errors
+            let errors = status.servedRevision == self.history.desiredRevision(forHost: host) ? nil : status.errors
             return .init(
                 name: name,
                 host: host,
-                participation: status.isParticipating ? .participating : .notConfigured,
-                revision: status.servedRevision?.number,
+                participation: status.hasRolloutsEnabled ? .participating : .notConfigured,
+                servedRevision: status.servedRevision?.number,
                 errors: errors,
-                isUnsaved: status.hasUnsavedHistory ? true : nil,
+                hasUnsavedHistory: status.hasUnsavedHistory ? true : nil,
                 storageError: status.storageError
             )
         }
-        let progress = statuses.sorted { $0.key < $1.key }.compactMap(\.value.progress).first
-        let report = RolloutsDocument(self.history, members: members, progress: progress)
+        let progress = statuses.sorted { $0.key < $1.key }.compactMap(\.value.progressDescription).first
+        let report = RolloutsDocument(self.history, members: members, progressDescription: progress)
         self.lastReport.withLockedValue { $0 = (.now, report) }
         return report
     }
 
-    func receiveChunk(_ part: [UInt8], at offset: Int, of hash: String) throws(RolloutCommandError) {
-        try self.agent.bundles.appendChunk(part, at: offset, of: hash)
+    func receiveBundleChunk(_ chunk: [UInt8], at offset: Int, bundleHash hash: String) throws(RolloutCommandError) {
+        try self.agent.bundleCache.appendChunk(chunk, at: offset, bundleHash: hash)
     }
 
-    func bundle(_ number: Int?) async throws(RolloutCommandError) -> [UInt8] {
-        if self.history.current == nil { _ = await self.sync(nil) }
+    func packedBundle(revision number: Int?) async throws(RolloutCommandError) -> [UInt8] {
+        if self.history.latestAttempt == nil { _ = await self.syncHistory(with: nil) }
         guard let revision = number.map(self.history.revision) ?? self.history.stableRevision else {
             throw RolloutCommandError(
                 number.map { "no rollout has the number \($0); see apus rollout list" }
-                    ?? "no shared configuration is served"
+                    ?? "no configuration has been rolled out to all hosts yet"
             )
         }
         return try await self.fetchBundle(of: revision)
     }
 
-    private func fetchBundle(of revision: Revision) async throws(RolloutCommandError) -> [UInt8] {
-        guard let bytes = await self.agent.bundles.fetch(revision.hash, from: [], timeout: .seconds(3)) else {
+    private func fetchBundle(of revision: ConfigurationRevision) async throws(RolloutCommandError) -> [UInt8] {
+        guard
+            let bytes = await self.agent.bundleCache.fetchBundle(
+                hash: revision.bundleHash,
+                preferredMembers: [],
+                timeout: .seconds(3)
+            )
+        else {
             throw RolloutCommandError("no live member has the files of revision \(revision.number)")
         }
         return bytes
     }
 
-    func startOrAbortRollout(_ subject: RolloutTarget, _ options: Rollout.Options) async throws(RolloutCommandError)
+    func startOrAbortRollout(_ content: RolloutTargetConfiguration, _ options: Rollout.Options)
+        async throws(RolloutCommandError)
         -> UInt64?
     {
-        let outcome = await self.commandQueue.run { () -> Result<UInt64?, RolloutCommandError> in
+        let outcome = await self.commandQueue.runUnlessQueueIsFull { () -> Result<UInt64?, RolloutCommandError> in
             do throws(RolloutCommandError) {
-                return .success(try await self.performStartOrAbort(subject, options))
+                return .success(try await self.performStartOrAbort(content, options))
             } catch {
                 return .failure(error)
             }
         }
-        return try (outcome ?? .failure(RolloutCommandError("too many commands are waiting"))).get()
+        return try (outcome ?? .failure(RolloutCommandError("too many rollout commands are queued"))).get()
     }
 
-    private func performStartOrAbort(_ subject: RolloutTarget, _ options: Rollout.Options)
+    private func performStartOrAbort(_ content: RolloutTargetConfiguration, _ options: Rollout.Options)
         async throws(RolloutCommandError)
         -> UInt64?
     {
-        let statuses = await self.sync(nil)
+        let statuses = await self.syncHistory(with: nil)
         var draft = Rollout()
-        (draft.id, draft.options, draft.origin) = (.random(in: 1 ... .max), options, self.rpc.localName)
-        draft.times.began = WallClock.milliseconds
-        try await self.checkPreconditions(of: subject, statuses)
+        (draft.id, draft.options, draft.originNode) = (.random(in: 1 ... .max), options, self.rpc.localNodeName)
+        draft.times.began = WallClock.unixMilliseconds
+        try await self.checkPreconditions(of: content, statuses)
         let result = self.updateState { machine -> Result<UInt64?, RolloutCommandError> in
             do throws(RolloutStateMachine.Rejection) {
-                switch subject {
+                switch content {
                 case .bundle(let hash, let flags):
-                    draft.revision.hash = hash
-                    try machine.begin(draft, statuses, flags: flags, now: Self.now)
+                    draft.revision.bundleHash = hash
+                    try machine.beginRollout(draft, statuses, flags: flags, now: Self.now)
                 case .rollback(let number):
-                    guard try machine.rollBack(to: number, draft, statuses, now: Self.now) else { return .success(nil) }
+                    guard try machine.rollBack(toRevision: number, draft, statuses, now: Self.now) else {
+                        return .success(nil)
+                    }
                 }
-                return .success(machine.history.current?.id)
+                return .success(machine.history.latestAttempt?.id)
             } catch {
                 return .failure(RolloutCommandError(error.message))
             }
         }
-        _ = await self.sync(nil)
+        _ = await self.syncHistory(with: nil)
         return try result.get()
     }
 
     /// Checks that the bundle is available and, except for a rollback, that all live members respond.
-    private func checkPreconditions(of subject: RolloutTarget, _ statuses: [String: RolloutNodeStatus])
+    private func checkPreconditions(of content: RolloutTargetConfiguration, _ statuses: [String: RolloutNodeStatus])
         async throws(RolloutCommandError)
     {
-        switch subject {
+        switch content {
         case .bundle(let hash, _):
-            guard await self.agent.bundles.localBundle(hash) != nil else {
+            guard await self.agent.bundleCache.localBundle(hash: hash) != nil else {
                 throw RolloutCommandError("the upload is incomplete; try again")
             }
-            let unresponsive = self.rpc.peers.filter { statuses[$0] == nil }
+            let unresponsive = self.rpc.membersWithEncryptedRPC.filter { statuses[$0] == nil }
             guard unresponsive.isEmpty else {
                 throw RolloutCommandError(
                     "\(unresponsive.joined(separator: ", ")) did not respond and may be starting or failing; try again"
                 )
             }
         case .rollback(let number):
-            guard let target = self.machine.withLockedValue({ try? $0.rollbackTarget(number) }) else { return }
+            guard let target = self.stateMachine.withLockedValue({ try? $0.rollbackTarget(revisionNumber: number) })
+            else { return }
             _ = try await self.fetchBundle(of: target)
         }
     }

@@ -4,14 +4,15 @@ import Glibc
 import NIOConcurrencyHelpers
 import Rollouts
 
-/// A node's rollout directory, with the history, the bundles, and the unpacked files being validated or served.
+/// A node's rollout directory, which holds the rollout history, configuration bundles, and the unpacked files being
+/// validated or served.
 ///
 /// All methods block.
 struct RolloutStore: Sendable {
-    /// The checkpoint file, and a copy from which a node without members can recover.
-    private static let checkpointNames = ["book", "book.copy"]
+    /// The names of the checkpoint file and of its backup, from which a node can recover without other members.
+    private static let checkpointFileNames = ["book", "book.copy"]
 
-    private let path: String
+    private let directoryPath: String
     private let settings: Configuration.Rollouts
     /// Serializes writes, because two tasks that store the same bundle use the same temporary files.
     private let writeLock = NIOLock()
@@ -19,105 +20,115 @@ struct RolloutStore: Sendable {
     /// Creates the store, or returns nil if the host does not use rollouts.
     init?(of configuration: Configuration, node name: String) {
         guard let settings = configuration.rollouts else { return nil }
-        (self.path, self.settings) = (
+        (self.directoryPath, self.settings) = (
             "\(configuration.node.stateDirectory)/rollouts-\(PercentEncoding.encode(name))", settings
         )
     }
 
-    /// Reads the first intact checkpoint, which is empty if there is none, and names each unusable file.
+    /// Returns the first intact checkpoint file's contents, or an empty checkpoint, along with an error message for
+    /// each unusable file.
     func readCheckpoint(movesDamagedFiles: Bool) -> (checkpoint: RolloutCheckpoint, problems: [String]) {
         var problems: [String] = []
-        for path in Self.checkpointNames.map({ "\(self.path)/\($0)" }) {
+        for path in Self.checkpointFileNames.map({ "\(self.directoryPath)/\($0)" }) {
             do throws(FileReadError) {
-                let bytes = try FileContents(path: path, maxSize: 16 << 20, isRegular: true).bytes
-                if let checkpoint = RolloutCheckpoint(file: bytes) { return (checkpoint, problems) }
+                let bytes = try FileContents(path: path, maxSize: 16 << 20, requiresRegularFile: true).bytes
+                if let checkpoint = RolloutCheckpoint(encodedFile: bytes) { return (checkpoint, problems) }
                 problems.append("the rollout history \(path) is damaged")
             } catch {
                 if error.isMissing { continue }
-                problems.append("the rollout history \(path) cannot be read: \(error.text)")
+                problems.append("the rollout history \(path) cannot be read: \(error.reason)")
             }
             if movesDamagedFiles { FileOperations.move(path, to: "\(path).damaged") }
         }
         return (RolloutCheckpoint(), problems)
     }
 
-    /// Writes the checkpoint, and deletes bundles that are neither in it nor being served.
-    func write(_ checkpoint: RolloutCheckpoint, serving revision: Revision?) throws(InvalidConfigurationError) {
-        for name in Self.checkpointNames { try self.write(name, checkpoint.file) }
+    /// Saves the rollout state, and deletes configuration bundles that it does not reference and that are not being
+    /// served.
+    func write(_ checkpoint: RolloutCheckpoint, serving revision: ConfigurationRevision?)
+        throws(InvalidConfigurationError)
+    {
+        for name in Self.checkpointFileNames { try self.writeFile(named: name, contents: checkpoint.encodedFile) }
         let history = checkpoint.history
         // Committed revisions stay unpacked, so that a rollback needs no disk space.
-        let inUse = [revision, checkpoint.servedRevision, history.current?.revision].compactMap(\.self)
-        let unpacked = Set((inUse + history.committedRevisions).map(\.hash))
+        let inUse = [revision, checkpoint.servedRevision, history.latestAttempt?.revision].compactMap(\.self)
+        let unpacked = Set((inUse + history.committedRevisions).map(\.bundleHash))
         let kept = history.bundleHashes.union(unpacked)
-        for name in FileOperations.entryNames(in: self.path) where !name.hasPrefix("book") && !name.hasPrefix(".") {
+        for name in FileOperations.entryNames(in: self.directoryPath)
+        where !name.hasPrefix("book") && !name.hasPrefix(".") {
             let hash = String(name.prefix { $0 != "." })
-            if !(name == hash ? kept : unpacked).contains(hash) { unlink("\(self.path)/\(name)") }
+            if !(name == hash ? kept : unpacked).contains(hash) { unlink("\(self.directoryPath)/\(name)") }
         }
     }
 
-    /// Reads a bundle, or returns nil if it is missing or corrupt.
+    /// Reads a configuration bundle from disk, or returns nil if it is missing or corrupt.
     func readBundle(_ hash: String) -> [UInt8]? {
         guard hash.allSatisfy(\.isHexDigit) else { return nil }
         let file = try? FileContents(
-            path: "\(self.path)/\(hash)",
+            path: "\(self.directoryPath)/\(hash)",
             maxSize: ConfigurationBundle.maxPackedSize,
-            isRegular: true
+            requiresRegularFile: true
         )
-        return file.flatMap { ConfigurationBundle.hash(of: $0.bytes) == hash ? $0.bytes : nil }
+        return file.flatMap { ConfigurationBundle.contentHash(of: $0.bytes) == hash ? $0.bytes : nil }
     }
 
-    /// Returns the files of a stored revision; see ``unpack(_:hash:isReadOnly:)``.
-    func fragment(of revision: Revision, isReadOnly: Bool) throws(InvalidConfigurationError) -> SharedFragment {
-        guard let packed = self.readBundle(revision.hash) else {
+    /// Reads a revision's configuration bundle from disk, and returns its unpacked files.
+    ///
+    /// With `isReadOnly`, nothing is written, so the files must have been unpacked before.
+    func configurationFiles(of revision: ConfigurationRevision, isReadOnly: Bool) throws(InvalidConfigurationError)
+        -> RolloutConfigurationFiles
+    {
+        guard let packed = self.readBundle(revision.bundleHash) else {
             throw InvalidConfigurationError([
-                "the bundle of revision \(revision.number), \(self.path)/\(revision.hash), is missing or damaged"
+                "the bundle of revision \(revision.number), \(self.directoryPath)/\(revision.bundleHash), is missing or damaged"
             ])
         }
-        return try self.unpack(packed, hash: revision.hash, isReadOnly: isReadOnly)
+        return try self.unpackBundle(packed, hash: revision.bundleHash, isReadOnly: isReadOnly)
     }
 
     /// Stores a verified bundle and unpacks its files.
     ///
     /// File names in the bundle cannot choose the destination directory. With `isReadOnly`, the files must have been
     /// unpacked before.
-    func unpack(_ packed: [UInt8], hash: String, isReadOnly: Bool = false) throws(InvalidConfigurationError)
-        -> SharedFragment
+    func unpackBundle(_ packedBundle: [UInt8], hash: String, isReadOnly: Bool = false) throws(InvalidConfigurationError)
+        -> RolloutConfigurationFiles
     {
-        guard let bundle = Packer.value(ConfigurationBundle.self, in: packed), let first = bundle.files.first,
+        guard let bundle = BinaryPacker.decode(ConfigurationBundle.self, in: packedBundle),
+            let first = bundle.files.first,
             bundle.files.count <= ConfigurationBundle.limits.files
-        else { throw InvalidConfigurationError(["error: the bundle is corrupt or from a newer release"]) }
-        if !isReadOnly { try self.write(hash, packed) }
-        var places: [String: String] = [:]
+        else { throw InvalidConfigurationError(["error: the configuration bundle is corrupt or from a newer release"]) }
+        if !isReadOnly { try self.writeFile(named: hash, contents: packedBundle) }
+        var localPaths: [String: String] = [:]
         for (index, file) in bundle.files.enumerated() {
             // Keep the extension, which determines the format of an error page.
             let name =
                 "\(hash).\(index).\(PercentEncoding.encode(String(file.path.suffix(20).reversed().prefix { $0 != "/" }.reversed())).suffix(100))"
-            if !isReadOnly { try self.write(name, file.bytes) }
-            places[file.path] = "\(self.path)/\(name)"
+            if !isReadOnly { try self.writeFile(named: name, contents: file.bytes) }
+            localPaths[file.path] = "\(self.directoryPath)/\(name)"
         }
-        return SharedFragment(
-            name: first.path,
-            localPaths: places,
-            includeMatches: bundle.pathsByIncludePattern,
-            directory: self.settings.directory
+        return RolloutConfigurationFiles(
+            mainFileName: first.path,
+            localPathsByRelativePath: localPaths,
+            includedFilesByPattern: bundle.pathsByIncludePattern,
+            allowedDirectory: self.settings.allowedDirectory
         )
     }
 
-    private func write(_ name: String, _ bytes: [UInt8])
+    private func writeFile(named name: String, contents: [UInt8])
         throws(InvalidConfigurationError)
     {
         self.writeLock.lock()
         defer { self.writeLock.unlock() }
-        let path = "\(self.path)/\(name)"
-        if (try? FileContents(path: path, maxSize: bytes.count, isRegular: true))?.bytes == bytes {
+        let path = "\(self.directoryPath)/\(name)"
+        if (try? FileContents(path: path, maxSize: contents.count, requiresRegularFile: true))?.bytes == contents {
             return
         }
-        mkdir(self.path, 0o700)
+        mkdir(self.directoryPath, 0o700)
         do throws(FileOperations.Failure) {
-            try FileOperations.replace(path, with: bytes, isPrivate: true)
+            try FileOperations.replaceAtomically(path, with: contents, isPrivate: true)
         } catch {
             throw InvalidConfigurationError([
-                "error: cannot write to \(self.path): \(error.text); check node.state_directory and its disk"
+                "error: cannot write to \(self.directoryPath): \(error.message); check node.state_directory and its disk"
             ])
         }
     }

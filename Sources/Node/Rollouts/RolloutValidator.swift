@@ -9,68 +9,83 @@ import Systemd
 
 /// Validates a shared configuration on a running node's host, including its files, ports and DNS names.
 struct RolloutValidator: Sendable {
-    let load: SharedConfiguration.Load
-    let inherited: [InheritedSocket]
-    let lookup: any NameLookup
+    let loadConfiguration: RolloutConfigurationLoader.LoadFunction
+    let inheritedSockets: [InheritedSocket]
+    let nameResolver: any NameResolver
 
     /// Returns the errors in a shared fragment, one per line.
     ///
-    /// `current` is the active configuration, and `instances` is the highest instance number on this host.
-    func errors(of part: SharedFragment, beside current: Configuration, instances: Int) async -> [String] {
+    /// `activeConfiguration` is the active configuration, and `highestInstance` is the highest instance number on this host.
+    func errors(in files: RolloutConfigurationFiles, activeConfiguration: Configuration, highestInstance: Int) async
+        -> [String]
+    {
         let configuration: Configuration
         do {
             configuration = try await NIOThreadPool.singleton.runIfActive {
-                try self.load(part, self.hostInfo(current, instances))
+                try self.loadConfiguration(
+                    files,
+                    self.localMachineInfo(activeConfiguration, highestInstance: highestInstance)
+                )
             }
         } catch {
-            return (error as? InvalidConfigurationError)?.lines ?? ["error: \(error)"]
+            return (error as? InvalidConfigurationError)?.messages ?? ["error: \(error)"]
         }
         var errors = ConfigurationReloader.keysRequiringRestart(
-            from: current,
-            to: configuration.assigningSockets(self.inherited)
+            from: activeConfiguration,
+            to: configuration.assigningInheritedSockets(self.inheritedSockets)
         )
         .map {
             "error: \($0): changed in the host's local file since startup; restart the node first"
         }
-        if configuration.servesNothing, !current.servesNothing {
-            errors.append("\(part.name): error: listeners: the host would have no listener left; add one")
+        if configuration.hasNoListenersOrSources, !activeConfiguration.hasNoListenersOrSources {
+            errors.append("\(files.mainFileName): error: listeners: the host would have no listener left; add one")
         }
         for listener in configuration.listeners
-        where listener.address == nil && !self.inherited.contains(where: { $0.name == listener.socket }) {
-            let name = listener.socket ?? ""
+        where listener.address == nil
+            && !self.inheritedSockets.contains(where: { $0.name == listener.systemdSocketName })
+        {
+            let name = listener.systemdSocketName ?? ""
             errors.append(
-                "\(await Self.location(of: "socket: \(name)", in: part))error: listeners.\(listener.name).socket: systemd has passed no socket \(name); run /usr/libexec/apus/hold-port \(name) PORT, or set 'address'"
+                "\(await Self.fileAndLinePrefix(of: "socket: \(name)", in: files))error: listeners.\(listener.name).socket: systemd has passed no socket \(name); run /usr/libexec/apus/hold-port \(name) PORT, or set 'address'"
             )
         }
         errors += await Self.directoryErrors(
-            Self.directories(in: configuration).subtracting(Self.directories(in: current)),
-            in: part
+            Self.staticFileDirectories(in: configuration).subtracting(
+                Self.staticFileDirectories(in: activeConfiguration)
+            ),
+            in: files
         )
         return errors
-            + (await self.resolutionErrors(
-                Self.backendHostNames(in: configuration).subtracting(Self.backendHostNames(in: current)),
-                in: part
+            + (await self.dnsResolutionErrors(
+                Self.backendHostNames(in: configuration).subtracting(Self.backendHostNames(in: activeConfiguration)),
+                in: files
             ))
     }
 
     // MARK: Ports
 
-    private func hostInfo(_ current: Configuration, _ instances: Int) -> HostInfo {
+    private func localMachineInfo(_ activeConfiguration: Configuration, highestInstance: Int) -> LocalMachineInfo {
         var sockets: [String: [Endpoint]] = [:]
-        for socket in self.inherited {
+        for socket in self.inheritedSockets {
             if let address = ListeningSocket.boundAddress(of: socket.descriptor) {
                 sockets[socket.name, default: []].append(Endpoint(address))
             }
         }
-        // Ports already bound by this node or another instance on the host.
+        // Collect the ports that this node or another instance on the host has already bound, so that the bind check skips them.
         let moving =
-            [current.admin, current.metrics, current.cluster?.address]
-            + current.adminAccess.otherAddresses.map(Optional.some)
-        let own = (1...instances).flatMap { instance in moving.map { $0?.forInstance(instance) } }
-        let taken = Set((own + [current.health?.address] + current.listeners.map(\.address)).compactMap { $0?.port })
-        return HostInfo(instanceCount: instances, sockets: sockets) { address, use in
+            [
+                activeConfiguration.adminAddress, activeConfiguration.metricsAddress,
+                activeConfiguration.cluster?.address,
+            ]
+            + activeConfiguration.adminAccess.additionalListenAddresses.map(Optional.some)
+        let own = (1...highestInstance).flatMap { instance in moving.map { $0?.forInstance(instance) } }
+        let taken = Set(
+            (own + [activeConfiguration.healthEndpoint?.address] + activeConfiguration.listeners.map(\.address))
+                .compactMap { $0?.port }
+        )
+        return LocalMachineInfo(instanceCount: highestInstance, systemdAddressesBySocketName: sockets) { address, use in
             guard use != .systemd, let port = address.port, port != 0, !taken.contains(port) else { return nil }
-            return Self.bindError(at: address, isDatagram: use == .udp).map { FileProblem($0) }
+            return Self.bindError(at: address, isDatagram: use == .udp).map { ReferencedFileDiagnostic($0) }
         }
     }
 
@@ -84,20 +99,20 @@ struct RolloutValidator: Sendable {
             ListeningSocket.boundAddress(of: STDERR_FILENO + 1 + $0)?.port
         }
         return listeners.compactMap { listener in
-            if let socket = listener.socket, names.contains(socket) { return nil }
+            if let socket = listener.systemdSocketName, names.contains(socket) { return nil }
             guard let address = listener.address else {
                 return "error: listeners.\(listener.name).socket: systemd has passed no such socket"
             }
             guard let port = address.port, !inheritedPorts.contains(port) else { return nil }
-            let isDatagram = listener.sessions != nil
-            return Self.bindError(at: address, isDatagram: isDatagram, isShared: isDatagram).map {
+            let isDatagram = listener.udpSessionLimits != nil
+            return Self.bindError(at: address, isDatagram: isDatagram, reusesPort: isDatagram).map {
                 "error: listeners.\(listener.name).address: \(address) \($0)"
             }
         }
     }
 
     /// Briefly binds an address without listening, and returns the error if that fails.
-    private static func bindError(at endpoint: Endpoint, isDatagram: Bool, isShared: Bool = false) -> String? {
+    private static func bindError(at endpoint: Endpoint, isDatagram: Bool, reusesPort: Bool = false) -> String? {
         guard case .ip(let host, let port) = endpoint, let address = try? SocketAddress(ipAddress: host, port: port)
         else { return nil }
         let kind = CInt((isDatagram ? SOCK_DGRAM : SOCK_STREAM).rawValue) | CInt(SOCK_CLOEXEC.rawValue)
@@ -106,30 +121,32 @@ struct RolloutValidator: Sendable {
         defer { close(probe) }
         var (one, isAhead): (CInt, Bool) = (1, false)
         if !isDatagram { setsockopt(probe, SOL_SOCKET, SO_REUSEADDR, &one, socklen_t(MemoryLayout<CInt>.size)) }
-        if isShared { setsockopt(probe, SOL_SOCKET, SO_REUSEPORT, &one, socklen_t(MemoryLayout<CInt>.size)) }
+        if reusesPort { setsockopt(probe, SOL_SOCKET, SO_REUSEPORT, &one, socklen_t(MemoryLayout<CInt>.size)) }
         guard ListeningSocket.bind(probe, to: address, isFreeBound: &isAhead) != 0 else { return nil }
         let remedy =
-            errno == EACCES ? "let systemd hold it with /usr/libexec/apus/hold-port" : "free it, or use another port"
+            errno == EACCES ? "let systemd bind it with /usr/libexec/apus/hold-port" : "free it, or use another port"
         return "cannot be bound: \(String(cString: strerror(errno))); \(remedy)"
     }
 
     // MARK: Directories
 
-    private static func directories(in configuration: Configuration) -> Set<String> {
-        Set(configuration.listeners.flatMap(\.routes).compactMap { $0.files?.directory })
+    private static func staticFileDirectories(in configuration: Configuration) -> Set<String> {
+        Set(configuration.listeners.flatMap(\.routes).compactMap { $0.staticFiles?.directory })
     }
 
-    /// Reports inaccessible directories.
+    /// Returns an error for each static file directory that is inaccessible.
     ///
-    /// At startup these are only warnings, since a disk may be mounted later.
-    private static func directoryErrors(_ directories: Set<String>, in part: SharedFragment) async -> [String] {
+    /// A starting node only warns about these, since a disk may be mounted later.
+    private static func directoryErrors(_ directories: Set<String>, in files: RolloutConfigurationFiles) async
+        -> [String]
+    {
         var errors: [String] = []
         for directory in directories.sorted() {
             let problems = try? await NIOThreadPool.singleton.runIfActive {
                 Node.validateFile(.directory(directory), isStrict: true)
             }
             for problem in problems ?? [] {
-                errors.append("\(await Self.location(of: directory, in: part))error: \(problem.message)")
+                errors.append("\(await Self.fileAndLinePrefix(of: directory, in: files))error: \(problem.message)")
             }
         }
         return errors
@@ -145,11 +162,11 @@ struct RolloutValidator: Sendable {
         )
     }
 
-    private func resolutionErrors(_ names: Set<String>, in part: SharedFragment) async -> [String] {
+    private func dnsResolutionErrors(_ hostNames: Set<String>, in files: RolloutConfigurationFiles) async -> [String] {
         let found = await withTaskGroup(of: (name: String, reason: String?).self) { group in
-            for name in names.sorted().prefix(1_024) {
+            for name in hostNames.sorted().prefix(1_024) {
                 group.addTask {
-                    switch await self.lookup.addresses(of: name) {
+                    switch await self.nameResolver.addresses(of: name) {
                     case .found: (name, nil)
                     case .none(let reason, _), .failed(let reason): (name, reason)
                     }
@@ -162,18 +179,20 @@ struct RolloutValidator: Sendable {
         var errors: [String] = []
         for (name, reason) in found.sorted(by: { $0.key < $1.key }).prefix(20) {
             errors.append(
-                "\(await Self.location(of: name, in: part))error: \(name) does not resolve: \(reason); fix the name or add it to DNS first"
+                "\(await Self.fileAndLinePrefix(of: name, in: files))error: \(name) does not resolve: \(reason); fix the name or add it to DNS first"
             )
         }
         return errors
     }
 
     /// Returns `FILE:LINE: ` for the first line containing a string, or just the main file if there is none.
-    private static func location(of text: String, in part: SharedFragment) async -> String {
+    private static func fileAndLinePrefix(of text: String, in files: RolloutConfigurationFiles) async -> String {
         let found = try? await NIOThreadPool.singleton.runIfActive { () -> String? in
-            for name in [part.name] + part.localPaths.keys.filter({ $0.hasSuffix("ml") }).sorted() {
-                guard let path = part.localPaths[name],
-                    let file = try? FileContents(path: path, maxSize: Configuration.fileSizeLimit)
+            for name in [files.mainFileName]
+                + files.localPathsByRelativePath.keys.filter({ $0.hasSuffix("ml") }).sorted()
+            {
+                guard let path = files.localPathsByRelativePath[name],
+                    let file = try? FileContents(path: path, maxSize: Configuration.maxFileBytes)
                 else { continue }
                 let lines = YAMLDocument.lenientlyDecodedText(of: file.bytes).components(separatedByASCII: "\n")
                 if let index = lines.firstIndex(where: { $0.prefix { $0 != "#" }.contains(text) }) {
@@ -182,7 +201,7 @@ struct RolloutValidator: Sendable {
             }
             return nil
         }
-        return found ?? "\(part.name): "
+        return found ?? "\(files.mainFileName): "
     }
 }
 

@@ -15,26 +15,26 @@ final class DatagramAcceptor: ConnectionAcceptor {
         self.listeners = listeners
     }
 
-    /// Starts receiving datagrams.
+    /// Opens a UDP socket for each event loop in `dispatchers`, and starts receiving datagrams.
     ///
-    /// The socket of `bound` reserves the address and is closed on success. `dispatchers` has one entry per datagram
-    /// event loop. Throws ``ListeningSocket/Failure``.
+    /// The socket of `bound` only reserves the address, and is closed on success. Throws ``ListeningSocket/Failure``.
     static func start(
         _ bound: BoundListener,
         settings: UDPSessionSettings,
         dispatchers: [ConnectionDispatcher],
         errorLogger: AcceptErrorLogger
     ) async throws -> DatagramAcceptor {
-        // All sockets are opened before any is used, since the kernel redistributes clients with each new one.
-        let sockets = try self.open(bound.socket, count: dispatchers.count)
+        // Open all sockets before using any, since each one that joins the `SO_REUSEPORT` group makes the kernel
+        // redistribute clients.
+        let sockets = try self.openSockets(bound.socket, count: dispatchers.count)
         var listeners: [DatagramListener] = []
         for (dispatcher, socket) in zip(dispatchers, sockets) {
             let begun = try await dispatcher.worker.eventLoop.submit {
-                dispatcher.worker.datagrams?.startListener(
+                dispatcher.worker.udpListeners?.startListener(
                     dispatcher.listener,
                     settings: settings,
                     socket: socket,
-                    isInherited: bound.socket.isInherited,
+                    isInherited: bound.socket.isInheritedFromSystemd,
                     on: dispatcher.worker,
                     errorLogger: errorLogger
                 )
@@ -45,19 +45,19 @@ final class DatagramAcceptor: ConnectionAcceptor {
         return DatagramAcceptor(listeners)
     }
 
-    private static func open(_ held: ListeningSocket, count: Int) throws -> [CInt] {
+    private static func openSockets(_ reservedSocket: ListeningSocket, count: Int) throws -> [CInt] {
         var sockets: [CInt] = []
         do {
             for _ in 0..<count {
-                if held.isInherited {
-                    let socket = fcntl(held.descriptor, F_DUPFD_CLOEXEC, 0)
+                if reservedSocket.isInheritedFromSystemd {
+                    let socket = fcntl(reservedSocket.descriptor, F_DUPFD_CLOEXEC, 0)
                     guard socket >= 0 else {
-                        let address = Endpoint(held.localAddress).text
+                        let address = Endpoint(reservedSocket.localAddress).text
                         throw ListeningSocket.Failure(address: address, systemCall: "fcntl", errno: errno)
                     }
                     sockets.append(socket)
                 } else {
-                    sockets.append(try DatagramSocket.open(held.localAddress))
+                    sockets.append(try DatagramSocket.open(reservedSocket.localAddress))
                 }
             }
         } catch {
@@ -68,9 +68,9 @@ final class DatagramAcceptor: ConnectionAcceptor {
     }
 
     /// Always false, because only this process can close its UDP socket.
-    var isBroken: Bool { false }
+    var hasSocketFailed: Bool { false }
 
-    func close(settle: () async -> Void) async {
+    func close(waitForEventLoops: () async -> Void) async {
         for listener in self.listeners {
             try? await listener.worker.eventLoop.submit {
                 listener.drain(now: NIODeadline.now().uptimeNanoseconds)

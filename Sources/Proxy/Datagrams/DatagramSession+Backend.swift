@@ -12,7 +12,7 @@ extension DatagramSession {
         ///
         /// The value is the errno, or 0 on success.
         case sent(CInt)
-        /// The session must wait for the limit coordinator to grant it a slot.
+        /// The UDP session must wait for quota under a cluster-wide connection limit.
         case awaitingGrant
         /// No backend is available.
         case undeliverable(UDPSessionEndReason)
@@ -20,23 +20,27 @@ extension DatagramSession {
 
     /// Sends to the session's backend, failing over to as many others as an HTTP request would try.
     ///
-    /// `mayRetryFailed` allows failed backends to be retried when no other is left. `send` writes to the given socket.
-    func deliver(mayRetryFailed: Bool, now: UInt64, _ send: (CInt) -> CInt) -> DeliveryResult {
-        for _ in 0...TriedIndices.capacity {
-            if self.backendSocket < 0, let obstacle = self.connectToBackend(mayRetryFailed: mayRetryFailed, now: now) {
+    /// `mayRetryFailedBackends` allows failed backends to be retried when no other is left. `send` writes to the given
+    /// socket.
+    func sendWithFailover(mayRetryFailedBackends: Bool, now: UInt64, _ send: (CInt) -> CInt) -> DeliveryResult {
+        for _ in 0...TriedBackendIndices.capacity {
+            if self.backendSocket < 0,
+                let obstacle = self.connectToBackend(mayRetryFailedBackends: mayRetryFailedBackends, now: now)
+            {
                 return obstacle
             }
-            // An ICMP error refers to an earlier datagram; this one has not been sent.
+            // If `send` returns an ICMP error, an earlier datagram caused it and this one was not sent, so retrying is
+            // safe.
             let code = send(self.backendSocket)
-            guard DatagramSocket.isUnreachable(code) else { return .sent(code) }
-            self.handleUnreachable(code, now: now)
+            guard DatagramSocket.isUnreachableErrno(code) else { return .sent(code) }
+            self.tryFailOverToNextAddress(errno: code, now: now)
         }
         return .undeliverable(.noBackend)
     }
 
     /// Sends a buffered datagram.
-    func deliver(_ datagram: [UInt8], now: UInt64) -> DeliveryResult {
-        self.deliver(mayRetryFailed: false, now: now) { socket in
+    func sendWithFailover(_ datagram: [UInt8], now: UInt64) -> DeliveryResult {
+        self.sendWithFailover(mayRetryFailedBackends: false, now: now) { socket in
             Glibc.send(socket, datagram, datagram.count, CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL)) < 0 ? errno : 0
         }
     }
@@ -44,13 +48,13 @@ extension DatagramSession {
     /// Handles an unreachable backend by resending the first datagram to another, if it has had no response yet.
     ///
     /// `code` is the errno.
-    func backendRefused(_ code: CInt, now: UInt64) {
-        let mayGoOn = self.handleUnreachable(code, now: now)
-        guard let datagram = self.retryDatagram else { return }
-        let delivery: DeliveryResult = mayGoOn ? self.deliver(datagram, now: now) : .undeliverable(.noBackend)
-        if case .awaitingGrant = delivery { self.holdUntilGrant([datagram], now: now) }
+    func handleBackendRefused(errno code: CInt, now: UInt64) {
+        let mayGoOn = self.tryFailOverToNextAddress(errno: code, now: now)
+        guard let datagram = self.firstDatagramForFailover else { return }
+        let delivery: DeliveryResult = mayGoOn ? self.sendWithFailover(datagram, now: now) : .undeliverable(.noBackend)
+        if case .awaitingGrant = delivery { self.queueAwaitingConnectionQuota([datagram], now: now) }
         if case .undeliverable(let end) = delivery {
-            self.listener.countDropped(1, .noBackend)
+            self.listener.countDroppedDatagrams(1, .noBackend)
             self.end(end, now: now)
         }
     }
@@ -59,12 +63,12 @@ extension DatagramSession {
     ///
     /// Returns false if too many backends have failed and the datagram should be dropped.
     @discardableResult
-    private func handleUnreachable(_ code: CInt, now: UInt64) -> Bool {
+    private func tryFailOverToNextAddress(errno code: CInt, now: UInt64) -> Bool {
         guard let backend = self.backend else { return false }
         let shared = backend.shared
-        if let address = self.address { shared.recordConnectFailure(at: address) }
-        self.failedAddressCount += 1
-        guard self.failedAddressCount >= min(AddressFailover.maxAddresses, shared.addresses.count) else {
+        if let address = self.backendAddress { shared.recordConnectFailure(at: address) }
+        self.failedBackendAddressCount += 1
+        guard self.failedBackendAddressCount >= min(BackendAddressFailover.maxAddresses, shared.addresses.count) else {
             self.releaseBackend(now: now)
             return true
         }
@@ -72,7 +76,7 @@ extension DatagramSession {
         shared.reportUnreachable(now: now)
         self.pool.recordFailure(reason, backend: backend)
         backend.counts.retries &+= 1
-        self.retries += 1
+        self.backendFailureCount += 1
         self.releaseBackend(now: now)
         return self.triedBackends.insert(backend)
     }
@@ -81,22 +85,28 @@ extension DatagramSession {
     ///
     /// A removed backend gets no more datagrams. A draining or zero-weight backend keeps the sessions that it responds
     /// to.
-    func revalidateBackend(now: UInt64) {
+    func recheckPoolAndBackend(now: UInt64) {
         // If a reload removed the client's route, keep the current pool.
-        let pool = self.listener.pool(for: self.path.client) ?? self.pool
+        let (routeNumber, pool) = self.listener.route(for: self.addressPair.client) ?? (self.routeNumber, self.pool)
+        self.routeNumber = routeNumber
         if pool !== self.pool { self.move(to: pool, now: now) }
         guard self.backendSocket >= 0, let backend = self.backend else { return }
-        let isSilent = self.progress.isBackendSilent(now: now)
-        let isOver = backend.index.map { pool.currentSnapshot.shouldEndUDPSession(at: $0, isSilent: isSilent) } ?? true
-        if isOver || self.isAddressStale(of: backend, isSilent: isSilent, now: now) { self.releaseBackend(now: now) }
+        let isBackendSilent = self.stateTracker.isBackendSilent(now: now)
+        let isOver =
+            backend.indexInPool.map {
+                pool.currentSnapshot.shouldEndUDPSession(onBackend: $0, isBackendSilent: isBackendSilent)
+            } ?? true
+        if isOver || self.isAddressStale(of: backend, isBackendSilent: isBackendSilent, now: now) {
+            self.releaseBackend(now: now)
+        }
     }
 
     /// Moves the session to another pool, keeping the backend if that pool has it too.
-    func move(to pool: LoopPool, now: UInt64) {
-        self.held?.leaveQueue()
+    func move(to pool: PerLoopPoolState, now: UInt64) {
+        self.pendingDatagrams?.leavePoolQueue()
         let own = self.backend?.shared
         if self.backendSocket >= 0, let same = pool.backends.first(where: { $0.shared === own }) {
-            self.lease?.move(to: pool, same)
+            self.lease?.move(to: pool, backend: same)
             self.backend = same
         } else {
             self.releaseBackend(now: now)
@@ -107,21 +117,22 @@ extension DatagramSession {
     }
 
     /// Whether the backend address was removed from DNS and has either stopped responding or outlived its grace period.
-    private func isAddressStale(of backend: LoopBackend, isSilent: Bool, now: UInt64) -> Bool {
-        guard self.staleAddressDeadline < .max, isSilent || now >= self.staleAddressDeadline, let address = self.address
+    private func isAddressStale(of backend: PerLoopBackendState, isBackendSilent: Bool, now: UInt64) -> Bool {
+        guard self.staleBackendAddressDeadline < .max, isBackendSilent || now >= self.staleBackendAddressDeadline,
+            let address = self.backendAddress
         else {
             return false
         }
-        self.staleAddressDeadline = .max
-        return !backend.shared.isResolved(at: address)
+        self.staleBackendAddressDeadline = .max
+        return !backend.shared.hasAddress(address)
     }
 
-    /// Closes the backend socket and releases the lease, if any.
+    /// Closes the backend socket, and stops counting the session toward the backend's load.
     func releaseBackend(now: UInt64) {
-        self.staleAddressDeadline = .max
+        self.staleBackendAddressDeadline = .max
         guard self.backendSocket >= 0 else { return }
-        self.progress.resetResponseTimer()
-        self.listener.datagrams.loop.close(self.backendSocket)
+        self.stateTracker.resetResponseTimer()
+        self.listener.udpListeners.loop.close(self.backendSocket)
         self.backendSocket = -1
         _ = self.lease.take()
     }
@@ -129,13 +140,13 @@ extension DatagramSession {
     /// Picks a backend and connects to it.
     ///
     /// Returns the reason on failure, or nil on success.
-    private func connectToBackend(mayRetryFailed: Bool, now: UInt64) -> DeliveryResult? {
-        var mayRetryFailed = mayRetryFailed && !self.triedBackends.isEmpty
+    private func connectToBackend(mayRetryFailedBackends: Bool, now: UInt64) -> DeliveryResult? {
+        var mayRetryFailedBackends = mayRetryFailedBackends && !self.triedBackends.isEmpty
         while true {
-            switch self.pool.acquire(key: self.hashKey, tried: self.triedBackends, now: now) {
+            switch self.pool.acquireBackend(hashKey: self.loadBalancingHashKey, tried: self.triedBackends, now: now) {
             case .backend(let lease):
                 let backend = lease.backend
-                if self.backend !== backend { self.failedAddressCount = 0 }
+                if self.backend !== backend { self.failedBackendAddressCount = 0 }
                 self.backend = backend
                 do throws(DatagramSocket.Failure) {
                     try self.connect(backend)
@@ -144,7 +155,7 @@ extension DatagramSession {
                 } catch {
                     backend.counts.connectFailures &+= 1
                     _ = consume lease
-                    if self.listener.isResourceExhaustion(by: error) { return .undeliverable(.resourcesExhausted) }
+                    if self.listener.logIfResourceExhaustion(error) { return .undeliverable(.resourcesExhausted) }
                     self.pool.recordFailure(.backendUnreachable, backend: backend)
                     guard self.triedBackends.insert(backend) else { return .undeliverable(.noBackend) }
                 }
@@ -153,18 +164,18 @@ extension DatagramSession {
             case .awaitingGrant:
                 return .awaitingGrant
             case .none:
-                guard mayRetryFailed else { return .undeliverable(.noBackend) }
-                mayRetryFailed = false
+                guard mayRetryFailedBackends else { return .undeliverable(.noBackend) }
+                mayRetryFailedBackends = false
                 self.triedBackends = TriedBackends()
             }
         }
     }
 
     /// Connects a socket to the first of the backend's addresses that this host has a route to.
-    private func connect(_ backend: LoopBackend) throws(DatagramSocket.Failure) {
+    private func connect(_ backend: PerLoopBackendState) throws(DatagramSocket.Failure) {
         let shared = backend.shared
         var failure: DatagramSocket.Failure?
-        for address in shared.addresses.prefix(AddressFailover.maxAddresses) {
+        for address in shared.addresses.prefix(BackendAddressFailover.maxAddresses) {
             do throws(DatagramSocket.Failure) {
                 try self.connect(to: address)
                 shared.markAddressUsed(address)
@@ -184,24 +195,24 @@ extension DatagramSession {
 
     private func connect(to address: SocketAddress) throws(DatagramSocket.Failure) {
         let socket = try DatagramSocket.connect(to: address)
-        guard self.listener.datagrams.loop.watch(socket, for: self) else {
+        guard self.listener.udpListeners.loop.watch(socket, for: self) else {
             let failure = DatagramSocket.Failure(errno: errno)
             close(socket)
             throw failure
         }
         if self.listener.settings.responsesPerRequest == nil { DatagramSocket.enableGRO(socket) }
         self.backendSocket = socket
-        self.address = address
+        self.backendAddress = address
     }
 
     /// The key for hash-based load balancing.
     ///
     /// UDP always hashes the client's address and ignores the pool's `hash_key`.
-    private var hashKey: UInt64 {
+    private var loadBalancingHashKey: UInt64 {
         if case .none = self.pool.settings.hashKeySource {
             0
         } else {
-            HashKeySource.clientKey(self.path.client.address)
+            HashKeySource.clientAddressHashKey(self.addressPair.client.address)
         }
     }
 }

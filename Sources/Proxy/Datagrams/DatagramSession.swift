@@ -12,89 +12,101 @@ import Routing
 /// session counts as in flight for its whole life.
 ///
 /// Confined to its event loop.
-final class DatagramSession: SocketSource {
-    /// The largest datagram that is buffered for a retry: the Ethernet MTU.
-    private static let maxRetryBytes = 1_500
+final class DatagramSession: SocketEventSource {
+    /// The size in bytes of the largest datagram that is buffered for a retry: the Ethernet MTU.
+    private static let maxRetryDatagramBytes = 1_500
 
-    let path: DatagramPath
+    let addressPair: DatagramAddressPair
     unowned(unsafe) let listener: DatagramListener
     /// The pool that the session's backend belongs to.
-    var pool: LoopPool
+    var pool: PerLoopPoolState
+    /// The position of the route that most recently matched the client, starting at 1.
+    var routeNumber = 0
     /// The current or most recent backend, or nil if none has been picked yet.
-    var backend: LoopBackend?
+    var backend: PerLoopBackendState?
     /// The socket connected to the backend, or -1 if there is none.
     var backendSocket: CInt = -1
     /// The backend address that the socket is connected to, or nil before the first connect.
-    var address: SocketAddress?
+    var backendAddress: SocketAddress?
     /// The number of backend addresses that have failed since the last response.
-    var failedAddressCount = 0
+    var failedBackendAddressCount = 0
     /// Counts the session toward the backend's load while its socket is open.
-    var lease: Lease?
+    var lease: BackendLease?
     /// The backends that have failed since the last response.
     var triedBackends = TriedBackends()
     /// The client's first datagram, buffered for failover until a response arrives.
-    var retryDatagram: [UInt8]?
-    /// The datagrams that wait for the limit coordinator to grant the session a slot.
-    var held: HeldDatagrams?
-    /// When the session stops using an address that has left DNS, or `UInt64.max` for never.
-    var staleAddressDeadline = UInt64.max
+    var firstDatagramForFailover: [UInt8]?
+    /// The datagrams buffered while the session waits for quota under a cluster-wide connection limit.
+    var pendingDatagrams: PendingDatagramQueue?
+    /// When the session must stop using a backend address that was removed from DNS, or `UInt64.max` for never.
+    var staleBackendAddressDeadline = UInt64.max
     /// The number of backend failures over the whole session.
-    var retries = 0
+    var backendFailureCount = 0
 
-    /// The session's slot in `client_limit`, if one is set.
-    var clientSlot: ClientConnectionSlot?
+    /// The slot that counts this UDP session against the listener's per-client limit (`client_limit`), if one is set.
+    var clientLimitSlot: ClientConnectionSlot?
 
-    var progress: UDPSessionProgress
+    var stateTracker: UDPSessionStateTracker
     private let startTime: UInt64
     private var requestBytes: UInt64 = 0
     private var responseBytes: UInt64 = 0
     private var isEnded = false
 
-    // Intrusive list links, maintained by `UnverifiedSessionQueue`.
-    var isUnverified = false
-    unowned(unsafe) var previousUnverified: DatagramSession?
-    unowned(unsafe) var nextUnverified: DatagramSession?
+    // Whether the client's source address may still be spoofed, which keeps the session in `UnverifiedUDPSessionQueue`.
+    // The next two properties are its links in that queue.
+    var isSourceAddressUnverified = false
+    unowned(unsafe) var previousInUnverifiedQueue: DatagramSession?
+    unowned(unsafe) var nextInUnverifiedQueue: DatagramSession?
 
     /// Creates a UDP session.
     ///
     /// Its backend is selected when the first datagram is forwarded.
-    init(_ path: DatagramPath, pool: LoopPool, listener: DatagramListener, now: UInt64) {
-        self.path = path
+    init(_ path: DatagramAddressPair, pool: PerLoopPoolState, listener: DatagramListener, now: UInt64) {
+        self.addressPair = path
         self.listener = listener
         self.pool = pool
-        self.progress = UDPSessionProgress(responsesPerRequest: listener.settings.responsesPerRequest)
+        self.stateTracker = UDPSessionStateTracker(responsesPerRequest: listener.settings.responsesPerRequest)
         self.startTime = now
     }
 
-    private var batch: DatagramBatch { self.listener.datagrams.batch }
+    private var batch: DatagramBatch { self.listener.udpListeners.batch }
 
-    /// Forwards the client datagrams in one slot of the batch.
-    func forwardToBackend(_ slot: Int, _ arrival: ReceivedDatagrams, now: UInt64) {
-        self.revalidateBackend(now: now)
-        self.progress.recordClientDatagrams(arrival.count, now: now)
-        if self.isUnverified, self.progress.isSourceAddressVerified { self.listener.markVerified(self) }
-        self.requestBytes &+= UInt64(arrival.byteCount)
+    /// Forwards the client datagrams in one buffer of the `recvmmsg` batch to the backend.
+    func forwardToBackend(batchSlot: Int, _ sizes: ReceivedDatagramSizes, now: UInt64) {
+        self.recheckPoolAndBackend(now: now)
+        self.stateTracker.recordClientDatagrams(sizes.datagramCount, now: now)
+        if self.isSourceAddressUnverified, self.stateTracker.isSourceAddressVerified {
+            self.listener.markSourceAddressVerified(self)
+        }
+        self.requestBytes &+= UInt64(sizes.byteCount)
         let batch = self.batch
         let delivery: DeliveryResult =
-            self.held != nil
-            ? .awaitingGrant : self.deliver(mayRetryFailed: true, now: now) { batch.forward(slot, arrival, to: $0) }
+            self.pendingDatagrams != nil
+            ? .awaitingGrant
+            : self.sendWithFailover(mayRetryFailedBackends: true, now: now) {
+                batch.forwardReturningErrno(slot: batchSlot, sizes, to: $0)
+            }
         switch delivery {
         case .awaitingGrant:
-            self.holdUntilGrant(HeldDatagrams.split(batch.payload(slot, arrival), arrival), now: now)
+            self.queueAwaitingConnectionQuota(
+                PendingDatagramQueue.splitCoalescedDatagrams(batch.payload(batchSlot, sizes), sizes),
+                now: now
+            )
             if self.isEnded { return }
         case .sent(let code):
-            if code != 0 { self.listener.countDropped(arrival.count, .backendSendFailed) }
+            if code != 0 { self.listener.countDroppedDatagrams(sizes.datagramCount, .backendSendFailed) }
         case .undeliverable(let end):
-            self.listener.countDropped(arrival.count, .noBackend)
+            self.listener.countDroppedDatagrams(sizes.datagramCount, .noBackend)
             self.end(end, now: now)
             return
         }
-        if self.progress.responseCount == 0, self.retryDatagram == nil, arrival.byteCount <= Self.maxRetryBytes,
-            arrival.count == 1
+        if self.stateTracker.responseCount == 0, self.firstDatagramForFailover == nil,
+            sizes.byteCount <= Self.maxRetryDatagramBytes,
+            sizes.datagramCount == 1
         {
-            self.retryDatagram = Array(batch.payload(slot, arrival))
+            self.firstDatagramForFailover = Array(batch.payload(batchSlot, sizes))
         }
-        if self.progress.isComplete, self.held == nil {
+        if self.stateTracker.hasAllExpectedResponses, self.pendingDatagrams == nil {
             self.end(.answered, now: now)
         } else {
             self.listener.resetIdleTimer(self, now: now)
@@ -104,78 +116,77 @@ final class DatagramSession: SocketSource {
     /// Handles responses or an ICMP error from the backend.
     override func becameReady(_ events: SocketEvents, now: UInt64) {
         guard self.backendSocket >= 0 else { return }
-        let limit = self.progress.outstandingResponses ?? DatagramBatch.slotCount
+        let limit = self.stateTracker.outstandingResponses ?? DatagramBatch.slotCount
         switch self.batch.receiveResponses(
             from: self.backendSocket,
             atMost: max(1, limit),
             for: self.listener.replySocket
         ) {
-        case .datagrams(let slots): self.forwardToClient(slots, now: now)
-        case .failure(let code) where DatagramSocket.isUnreachable(code): self.backendRefused(code, now: now)
-        case .failure: if events.contains(.failed) { DatagramSocket.dropError(of: self.backendSocket) }
+        case .datagrams(let slots): self.forwardToClient(batchSlots: slots, now: now)
+        case .failure(let code) where DatagramSocket.isUnreachableErrno(code):
+            self.handleBackendRefused(errno: code, now: now)
+        case .failure: if events.contains(.socketError) { DatagramSocket.discardQueuedError(of: self.backendSocket) }
         }
     }
 
-    private func forwardToClient(_ slots: Range<Int>, now: UInt64) {
+    private func forwardToClient(batchSlots: Range<Int>, now: UInt64) {
         if let backend = self.backend { self.pool.recordSuccess(backend: backend) }
         self.triedBackends = TriedBackends()
-        self.failedAddressCount = 0
-        self.retryDatagram = nil
+        self.failedBackendAddressCount = 0
+        self.firstDatagramForFailover = nil
         let batch = self.batch
-        for slot in slots {
-            let arrival = batch.receivedDatagrams(slot, batch.controlMessages(slot))
-            batch.enqueueResponse(slot, arrival, to: self.path)
-            self.progress.recordBackendDatagrams(arrival.count)
+        for slot in batchSlots {
+            let arrival = batch.datagramSizes(inSlot: slot, batch.controlMessages(slot))
+            batch.enqueueResponse(slot, arrival, to: self.addressPair)
+            self.stateTracker.recordBackendDatagrams(arrival.datagramCount)
             self.responseBytes &+= UInt64(arrival.byteCount)
             self.listener.countResponses(arrival)
         }
-        guard self.progress.isComplete else {
+        guard self.stateTracker.hasAllExpectedResponses else {
             self.listener.resetIdleTimer(self, now: now)
             return
         }
-        self.pool.metrics.duration.record(nanoseconds: now &- self.startTime)
+        self.pool.metrics.requestDurations.record(nanoseconds: now &- self.startTime)
         self.end(.answered, now: now)
     }
 
     /// Handles the expiry of the session's idle timeout.
     override func deadlineReached(now: UInt64) {
-        self.end((self.progress.outstandingResponses ?? 0) > 0 ? .unanswered : .idle, now: now)
+        self.end((self.stateTracker.outstandingResponses ?? 0) > 0 ? .unanswered : .idle, now: now)
     }
 
     /// Releases the backend and removes the session from its listener.
     ///
     /// Later calls have no effect.
-    func end(_ end: UDPSessionEndReason, now: UInt64) {
+    func end(_ reason: UDPSessionEndReason, now: UInt64) {
         guard !self.isEnded else { return }
         self.isEnded = true
-        self.discardHeldDatagrams()
+        self.discardPendingDatagrams()
         self.releaseBackend(now: now)
         self.pool.metrics.requestBytes &+= self.requestBytes
         self.pool.metrics.responseBytes &+= self.responseBytes
-        self.log(end, now: now)
-        self.listener.sessionEnded(self, end)
+        self.writeAccessLog(reason, now: now)
+        self.listener.sessionEnded(self, reason)
     }
 
-    private func log(_ end: UDPSessionEndReason, now: UInt64) {
+    private func writeAccessLog(_ reason: UDPSessionEndReason, now: UInt64) {
         let worker = self.listener.worker
-        if end == .noBackend || end == .resourcesExhausted {
-            let reason: LocalResponseReason = end == .noBackend ? .noBackend : .resourcesExhausted
-            worker.failures.add(reason, listener: self.listener.listener.name, pool: self.pool.settings.name)
-        }
+        worker.unloggedFailures.add(reason, of: self)
         guard let log = worker.accessLog else { return }
         let record = UDPSessionLogRecord(
-            client: self.path.client.addressText,
-            listener: self.listener.listener.name,
+            clientAddress: self.addressPair.client.addressText,
+            listenerName: self.listener.listener.name,
+            routeNumber: self.routeNumber,
             pool: self.pool,
             backend: self.backend?.shared,
-            endReason: end,
-            retries: self.retries,
-            requests: (self.progress.requestCount, self.requestBytes),
-            responses: (self.progress.responseCount, self.responseBytes),
+            endReason: reason,
+            retries: self.backendFailureCount,
+            requests: (self.stateTracker.requestCount, self.requestBytes),
+            responses: (self.stateTracker.responseCount, self.responseBytes),
             durationNanoseconds: now &- self.startTime
         )
         var line = worker.buffers.take()
-        log.write(record, &line)
+        log.write(record, using: &line)
         worker.buffers.recycle(line)
     }
 }

@@ -3,14 +3,13 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// Closing a client connection.
 extension ClientConnection {
     /// The number of bytes that TCP sends without waiting for the client: an initial congestion window (RFC 6928).
-    private static let initialWindowSize = 14_600
+    private static let initialCongestionWindowBytes = 14_600
 
-    /// Whether the connection is draining while the client has yet to download part of a written response.
-    private var isDrainingDuringDownload: Bool {
-        self.isDraining && (self.connection?.unacknowledgedBytes ?? 0) > Self.initialWindowSize
+    /// Whether the connection is to close gracefully, but the client has yet to acknowledge much of the last response.
+    private var isDrainingWithUnackedResponse: Bool {
+        self.isDraining && (self.connection?.unacknowledgedBytes ?? 0) > Self.initialCongestionWindowBytes
     }
 
     /// Closes the connection once all queued data is written.
@@ -21,11 +20,12 @@ extension ClientConnection {
         guard !self.isDisconnected else { return }
         self.closeState = .writing
         // Buffered input is part of the request body, so parse it to find where the body ends.
-        if let bytes = self.input.bytes.take(), self.lingeringInput != nil { self.discard(bytes) }
-        self.setDeadline(.closing, now: now, after: self.listener.settings.bounds.idleTimeout)
-        if self.stream == nil, linger || self.tls != nil || self.isDrainingDuringDownload, !self.input.isClosed {
-            // Only half-close, because a TLS client still sends its close_notify alert, and a client that did not
-            // expect the close may pipeline another request.
+        if let bytes = self.input.unprocessedBytes.take(), self.lingeringCloseReader != nil { self.discardInput(bytes) }
+        self.setDeadline(.closing, now: now, after: self.listener.settings.limitsAndTimeouts.idleTimeout)
+        if self.stream == nil, linger || self.tls != nil || self.isDrainingWithUnackedResponse, !self.input.isHalfClosed
+        {
+            // Only half-close, since more input would trigger a reset: a TLS client still sends close_notify, and a
+            // client that did not expect the close may pipeline another request.
             self.endOutput()
         } else {
             self.connection?.closeWhenSent()
@@ -35,25 +35,29 @@ extension ClientConnection {
 
     /// Starts the lingering close once the write side is shut down.
     func outputEnded() {
-        // In a tunnel the client may still send.
+        // Linger only if the connection is closing. After a tunnel's half-close, the client may keep sending.
         guard self.closeState == .writing else { return }
         self.closeState = .lingering
         let now = self.worker.now
-        self.setDeadline(.closing, now: now, after: self.lingeringInput?.timeout ?? LingeringInput.lingerTimeout)
-        self.lingeringInput?.beginWaitingForClient(now: now)
+        self.setDeadline(
+            .closing,
+            now: now,
+            after: self.lingeringCloseReader?.readTimeout ?? LingeringCloseReader.lingerTimeout
+        )
+        self.lingeringCloseReader?.beginWaitingForClient(now: now)
     }
 
     /// Discards input received after the last response.
-    func discard(_ bytes: ByteBuffer) {
-        let input = self.lingeringInput ?? LingeringInput()
-        self.lingeringInput = input
+    func discardInput(_ bytes: ByteBuffer) {
+        let input = self.lingeringCloseReader ?? LingeringCloseReader()
+        self.lingeringCloseReader = input
         let (now, wasBody) = (self.worker.now, input.expectsBody)
-        guard input.discard(bytes, now: now) else {
+        guard input.discardWithinLimits(bytes, now: now) else {
             self.closeNow()
             return
         }
         // Some clients read the response only after sending the whole request, so restart the timeout.
-        if self.closeState == .lingering, wasBody { self.setDeadline(.closing, now: now, after: input.timeout) }
+        if self.closeState == .lingering, wasBody { self.setDeadline(.closing, now: now, after: input.readTimeout) }
     }
 
     /// Closes the connection immediately, even in the middle of a response.
@@ -64,18 +68,19 @@ extension ClientConnection {
     /// Flushes pending writes and closes the connection.
     ///
     /// - Parameters:
-    ///   - isPartial: Whether the response is truncated.
-    ///   - byReset: Whether to send a reset, so that the client cannot mistake a truncated response for a complete one.
-    func flushAndClose(isPartial: Bool = false, byReset: Bool = false) {
+    ///   - isResponseTruncated: Whether the response is truncated.
+    ///   - sendReset: Whether to send a reset, so that the client cannot mistake a truncated response for a complete
+    ///     one.
+    func flushAndClose(isResponseTruncated: Bool = false, sendReset: Bool = false) {
         self.flush()
-        if byReset { self.connection?.reset() } else { self.closeNow(isOrderly: !isPartial) }
+        if sendReset { self.connection?.reset() } else { self.closeNow(sendsCloseNotify: !isResponseTruncated) }
     }
 
-    /// Closes the connection if it has been idle between requests for at least the given time.
-    func closeIfIdle(for idleTime: UInt64, now: UInt64) {
-        guard self.exchange == nil, self.closeState == .notClosing, self.input.bytes == nil,
-            now &- self.idleSince >= idleTime,
-            self.stream == nil, self.queuedBytes == 0, !self.isDrainingDuringDownload
+    /// Closes the connection if it has been idle between requests for at least `idleNanoseconds`.
+    func closeIfIdle(for idleNanoseconds: UInt64, now: UInt64) {
+        guard self.exchange == nil, self.closeState == .notClosing, self.input.unprocessedBytes == nil,
+            now &- self.idleSince >= idleNanoseconds,
+            self.stream == nil, self.queuedOutputBytes == 0, !self.isDrainingWithUnackedResponse
         else { return }
         self.closeNow()
     }

@@ -11,7 +11,7 @@ extension ClientConnection: ConnectionDelegate {
     func begin(on connection: Connection) {
         self.connection = connection
         connection.delegate = self
-        self.identifyPeer(connection)
+        self.recordPeerAddress(of: connection)
         if self.stream == nil {
             self.listener.metrics.openConnections += 1
             self.listener.metrics.acceptedConnections &+= 1
@@ -21,14 +21,14 @@ extension ClientConnection: ConnectionDelegate {
         self.idleSince = now
         if self.stream == nil { self.lifetime = ConnectionLifetime(openedAt: now, random: self.worker.random.next()) }
         // The header timeout also applies to a client that sends nothing.
-        self.setDeadline(.nextRequest, now: now, after: self.listener.settings.bounds.headTimeout)
-        // With the PROXY protocol, the handshake starts after that header.
-        if let tls = self.tls, !self.expectsProxyHeader { self.beginHandshake(tls, now: now) }
+        self.setDeadline(.nextRequest, now: now, after: self.listener.settings.limitsAndTimeouts.requestHeadTimeout)
+        // If a PROXY protocol header is expected, the TLS handshake starts only after it has arrived.
+        if let tls = self.tls, !self.expectsProxyHeader { self.beginTLSHandshake(tls, now: now) }
     }
 
     func connected() { self.readMore() }
 
-    func tlsEstablished(_ agreed: String?) { self.handshakeCompleted(agreed) }
+    func tlsEstablished(_ negotiatedProtocol: String?) { self.handshakeCompleted(negotiatedProtocol) }
 
     func userEventTriggered(_ event: Any) {
         switch event {
@@ -38,7 +38,7 @@ extension ClientConnection: ConnectionDelegate {
         }
     }
 
-    func readEnded() {
+    func readCompleted() {
         self.exchange?.flushBackend()
         self.readMore()
     }
@@ -59,7 +59,7 @@ extension ClientConnection: ConnectionDelegate {
         self.worker.clients.remove(self)
         if self.stream == nil { self.listener.metrics.openConnections -= 1 }
         self.exchange?.clientDisconnected(now: self.worker.now)
-        self.perClientUpstreams.closeAll()
+        self.dedicatedUpstreams.closeAll()
     }
 
     // MARK: Calls to the connection
@@ -75,8 +75,8 @@ extension ClientConnection: ConnectionDelegate {
     func enqueue(_ bytes: ByteBuffer) { self.connection?.enqueue(bytes) }
 
     /// Sends as much of a file range as the connection accepts.
-    func send(_ file: OpenFile, _ part: Range<Int>) -> Connection.SendFileResult {
-        let sending = self.connection?.send(file, part) ?? .full
+    func send(_ file: OpenFile, _ range: Range<Int>) -> Connection.SendFileResult {
+        let sending = self.connection?.send(file, range) ?? .full
         self.updateWritability()
         return sending
     }
@@ -93,7 +93,7 @@ extension ClientConnection: ConnectionDelegate {
     /// Handles a malformed request or body on an HTTP/2 or HTTP/3 stream.
     func streamFailed(_ failure: DownstreamStream.MalformedRequest) {
         guard self.closeState == .notClosing else { return }
-        self.input.bytes = nil
+        self.input.unprocessedBytes = nil
         if let exchange = self.exchange {
             exchange.fail(.malformedBody, now: self.worker.now)
         } else {
@@ -109,6 +109,6 @@ extension ClientConnection: ConnectionDelegate {
 
     /// Closes the connection without waiting for queued writes.
     ///
-    /// If `isOrderly`, a TLS close_notify alert is sent first.
-    func closeNow(isOrderly: Bool = true) { self.connection?.close(isOrderly: isOrderly) }
+    /// If `sendsCloseNotify`, a TLS close_notify alert is sent first.
+    func closeNow(sendsCloseNotify: Bool = true) { self.connection?.close(isOrderly: sendsCloseNotify) }
 }

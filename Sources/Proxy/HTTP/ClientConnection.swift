@@ -11,7 +11,7 @@ import TLS
 /// ``input``. An idle connection holds no exchange, to save memory.
 ///
 /// Confined to its event loop, which makes the unchecked conformance sound.
-final class ClientConnection: TimedObject, @unchecked Sendable {
+final class ClientConnection: TimerWheelEntry, @unchecked Sendable {
     enum DeadlinePurpose {
         /// The deadline for completing the TLS handshake.
         case handshake
@@ -21,14 +21,14 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         case head
         /// The deadline for the exchange's next step, by the client or the backend.
         case exchange
-        /// The deadline for completing a graceful close.
+        /// The connection is waiting for a graceful close to complete.
         case closing
     }
 
     /// The progress of a graceful close.
     enum CloseState {
         case notClosing
-        /// The last bytes are being written.
+        /// The connection is sending its remaining output before it closes.
         case writing
         /// The write side is shut down, and further input is discarded.
         case lingering
@@ -37,38 +37,39 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     /// Buffered client input and its processing state.
     struct Input {
         /// Unprocessed bytes: an incomplete head, a body that has no backend yet, or pipelined requests.
-        var bytes: ByteBuffer?
+        var unprocessedBytes: ByteBuffer?
         /// The position at which parsing of an incomplete request head resumes.
         var headScanProgress = HeadScanProgress()
         /// Whether processing is blocked on something other than more input, such as a backend connection.
         var isStalled = false
         /// Whether the client has half-closed the connection.
-        var isClosed = false
+        var isHalfClosed = false
         /// Guards against reentrant processing.
         fileprivate var isProcessing = false
         /// Whether reads are paused by back-pressure.
         fileprivate var isReadPaused = false
     }
 
-    private enum HeadResult {
+    private enum RequestHeadOutcome {
         case incomplete
         case began(length: Int, RequestDestination)
         case rejected(LocalResponseReason)
     }
 
     let worker: Worker
-    let listener: LoopListener
+    let listener: PerLoopListenerState
     /// The connection's TLS state, or nil for plaintext connections and HTTP/2 or HTTP/3 streams.
-    let tls: ClientTLS?
+    let tls: DownstreamTLSState?
     /// The HTTP/2 or HTTP/3 stream, or nil for an HTTP/1 connection.
     let stream: DownstreamStream?
-    /// Whether this hop uses TLS.
+    /// Whether the connection to the immediate peer uses TLS.
     ///
-    /// See ``client`` for the original client's scheme.
+    /// Behind a proxy, the original client's scheme may differ, and is stored in ``client``.
     let isSecure: Bool
     /// Whether the connection begins with a PROXY header.
     let expectsProxyHeader: Bool
-    /// The listener's client CA generation at the time the connection was accepted.
+    /// The version of the listener's trusted client CAs when the connection was accepted, used to detect that they
+    /// changed.
     let clientCAGeneration: UInt32
 
     /// The underlying transport; nil before it starts and after it closes.
@@ -76,38 +77,40 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     var input = Input()
     /// The exchange in progress, or nil between requests.
     private(set) var exchange: Exchange?
-    /// The age and use of an HTTP/1 connection; a stream is counted by its parent connection.
+    /// The age and request count of an HTTP/1 connection.
+    ///
+    /// An HTTP/2 or HTTP/3 stream is counted by its parent connection.
     var lifetime = ConnectionLifetime()
-    /// Whether the next request waits for the previous backend connection to return to the pool.
-    private var awaitsBackendRelease = false
+    /// Whether the client's next request is delayed until the previous request's backend connection is available for reuse.
+    private var isAwaitingUpstreamReturnToPool = false
     /// The transport's writability, cached because querying the channel is slower.
     private(set) var isWritable = true
 
     /// The client of the current or most recent request.
-    var client = RequestClient()
-    var clientAddress = ""
-    /// Set if the connection has a PROXY header or comes from a trusted proxy.
-    var origin: ClientOrigin?
+    var client = EffectiveClientInfo()
+    var clientAddressString = ""
+    /// The original client, if the connection has a PROXY header or comes from a trusted proxy; otherwise nil.
+    var proxiedClient: ProxiedClientInfo?
     /// The backend connections dedicated to this connection's clients.
-    var perClientUpstreams = PerClientUpstreams()
+    var dedicatedUpstreams = DedicatedBackendConnectionTracker()
 
     var closeState = CloseState.notClosing
-    /// Discards input after the last response; nil until then.
-    var lingeringInput: LingeringInput?
+    /// The reader that discards client input during a lingering close, or nil before the last response.
+    var lingeringCloseReader: LingeringCloseReader?
     private(set) var deadlinePurpose = DeadlinePurpose.nextRequest
     /// When the connection became idle, in monotonic nanoseconds.
     var idleSince: UInt64 = 0
     /// The bytes still queued for a slow client at the last check, or -1 before the first check.
-    var unsentBytes = -1
+    var queuedBytesAtLastCheck = -1
 
-    // Links of the worker's list of connections.
+    // The links of the worker's intrusive list of client connections.
     var nextConnection: ClientConnection?
     unowned(unsafe) var previousConnection: ClientConnection?
 
     init(
         worker: Worker,
-        listener: LoopListener,
-        tls: ClientTLS? = nil,
+        listener: PerLoopListenerState,
+        tls: DownstreamTLSState? = nil,
         expectsProxyHeader: Bool = false,
         stream: DownstreamStream? = nil
     ) {
@@ -115,19 +118,19 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         self.listener = listener
         self.tls = tls
         self.stream = stream
-        self.isSecure = tls != nil || stream?.peer.tls != nil
+        self.isSecure = tls != nil || stream?.clientInfo.tls != nil
         self.expectsProxyHeader = expectsProxyHeader
-        self.clientCAGeneration = stream?.peer.clientCAGeneration ?? listener.clientCAGeneration
+        self.clientCAGeneration = stream?.clientInfo.clientCAGeneration ?? listener.clientCAGeneration
     }
 
     /// The TLS details of this connection or the stream's parent, if any.
-    var clientTLS: (any ClientTLSInfo)? { self.tls ?? self.stream?.peer.tls }
+    var clientTLS: (any ClientTLSInfo)? { self.tls ?? self.stream?.clientInfo.tls }
 
-    /// Whether to close after the next response, due to shutdown, listener removal, a change of trusted client
-    /// certificates or the connection's release.
+    /// Whether to close after the next response, because the node is shutting down, the listener was removed or changed
+    /// its client CAs, or the connection was marked for graceful close.
     var isDraining: Bool {
         self.worker.isDraining || self.listener.isRemoved || self.clientCAGeneration != self.listener.clientCAGeneration
-            || (self.lifetime.isReleased && !self.isInAuthHandshake)
+            || (self.lifetime.isMarkedForClose && !self.isInAuthHandshake)
     }
 
     // MARK: Request processing
@@ -135,33 +138,35 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     /// Buffers and processes bytes from the client.
     func received(_ bytes: consuming ByteBuffer) {
         if self.closeState != .notClosing {
-            self.discard(bytes)
+            self.discardInput(bytes)
             return
         }
-        if self.input.bytes == nil {
-            self.input.bytes = bytes
+        if self.input.unprocessedBytes == nil {
+            self.input.unprocessedBytes = bytes
         } else {
             // Compact the input buffer, or it would grow with every byte received on the connection.
-            self.input.bytes?.discardReadBytes()
-            self.input.bytes?.writeBuffer(&bytes)
+            self.input.unprocessedBytes?.discardReadBytes()
+            self.input.unprocessedBytes?.writeBuffer(&bytes)
         }
         if !self.input.isStalled { self.processInput() }
     }
 
     /// Processes as much buffered input as possible.
     func processInput() {
-        // Not reentrant: a local response ends its exchange inside this loop, which then handles the next request.
+        // Ignore reentrant calls, which occur when Apus responds to a request immediately. The outer call's loop goes
+        // on to the next request.
         guard !self.input.isProcessing else { return }
         self.input.isProcessing = true
         defer { self.input.isProcessing = false }
-        while self.closeState == .notClosing, let available = self.input.bytes?.readableBytes, available > 0 {
-            guard self.exchange?.processInput() ?? self.beginRequest() else { break }
+        while self.closeState == .notClosing, let available = self.input.unprocessedBytes?.readableBytes, available > 0
+        {
+            guard self.exchange?.processClientInput() ?? self.tryBeginRequest() else { break }
         }
-        if self.closeState == .notClosing, self.input.isClosed { self.inputClosed() }
+        if self.closeState == .notClosing, self.input.isHalfClosed { self.inputClosed() }
     }
 
-    /// Resumes processing after a stall.
-    func processStalledInput() {
+    /// Resumes processing buffered client input after it was blocked, for example on a backend connection.
+    func resumeProcessingInput() {
         self.input.isStalled = false
         self.processInput()
         if !self.input.isProcessing { self.exchange?.flushBackend() }
@@ -180,12 +185,12 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     }
 
     /// Parses a request's head and starts its exchange; false when more bytes are needed or the connection ends.
-    private func beginRequest() -> Bool {
-        guard self.isWritable, !self.awaitsBackendRelease else {
+    private func tryBeginRequest() -> Bool {
+        guard self.isWritable, !self.isAwaitingUpstreamReturnToPool else {
             self.input.isStalled = true
             return false
         }
-        guard var bytes = self.input.bytes.take() else { return false }
+        guard var bytes = self.input.unprocessedBytes.take() else { return false }
         let now = self.worker.now
         switch bytes.withUnsafeReadableBytes({ self.parseHead($0, now: now) }) {
         case .incomplete:
@@ -194,32 +199,32 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
                 self.input.headScanProgress.reset()
                 return false
             }
-            self.input.bytes = bytes
+            self.input.unprocessedBytes = bytes
             if self.deadlinePurpose != .head {
-                self.setDeadline(.head, now: now, after: self.listener.settings.bounds.headTimeout)
+                self.setDeadline(.head, now: now, after: self.listener.settings.limitsAndTimeouts.requestHeadTimeout)
             }
             return false
         case .rejected(let reason):
-            self.input.bytes = bytes
-            if !HTTP2Handover.detectPreface(on: self) { self.reject(reason, bytes, now: now) }
+            self.input.unprocessedBytes = bytes
+            if !HTTP2PrefaceDetector.detectPreface(on: self) { self.reject(reason, bytes, now: now) }
             return false
         case .began(let length, let destination):
             bytes.moveReaderIndex(forwardBy: length)
-            if bytes.readableBytes > 0 { self.input.bytes = bytes }
+            if bytes.readableBytes > 0 { self.input.unprocessedBytes = bytes }
             self.input.headScanProgress.reset()
             self.exchange?.start(destination, now: now)
             return true
         }
     }
 
-    private func parseHead(_ raw: UnsafeRawBufferPointer, now: UInt64) -> HeadResult {
-        let limits = self.listener.settings.bounds.headLimits
-        guard self.input.headScanProgress.mayBeComplete(raw, limits: limits) else { return .incomplete }
-        switch self.worker.parser.parseRequest(raw, limits: limits) {
+    private func parseHead(_ rawHead: UnsafeRawBufferPointer, now: UInt64) -> RequestHeadOutcome {
+        let limits = self.listener.settings.limitsAndTimeouts.headLimits
+        guard self.input.headScanProgress.mayBeComplete(rawHead, limits: limits) else { return .incomplete }
+        switch self.worker.parser.parseRequest(rawHead, limits: limits) {
         case .incomplete: return .incomplete
         case .failed(let error): return .rejected(LocalResponseReason(error))
         case .complete(let length):
-            return .began(length: length, self.takeExchange(now: now).begin(raw, now: now))
+            return .began(length: length, self.acquireExchange(now: now).begin(rawHead, now: now))
         }
     }
 
@@ -227,14 +232,17 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     ///
     /// `head` is whatever was received of it.
     func reject(_ reason: LocalResponseReason, _ head: ByteBuffer = ByteBuffer(), now: UInt64) {
-        self.takeExchange(now: now).reject(reason, head, now: now)
+        self.acquireExchange(now: now).reject(reason, head, now: now)
     }
 
-    private func takeExchange(now: UInt64) -> Exchange {
+    private func acquireExchange(now: UInt64) -> Exchange {
         let exchange = self.worker.clients.takeExchange(for: self)
         self.exchange = exchange
         if self.stream == nil {
-            self.lifetime.requestBegan(limits: self.listener.settings.bounds.lifetimeLimits, now: now)
+            self.lifetime.requestBegan(
+                limits: self.listener.settings.limitsAndTimeouts.connectionLifetimeLimits,
+                now: now
+            )
         }
         return exchange
     }
@@ -248,13 +256,13 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     /// Continues with the next request or closes the connection, as `action` says.
     func exchangeEnded(_ action: ExchangeStateMachine.EndAction.Downstream, now: UInt64) {
         self.input.isStalled = false
-        self.unsentBytes = -1
+        self.queuedBytesAtLastCheck = -1
         switch action {
         case .keep:
             self.flush()
             self.idleSince = now
-            self.setDeadline(.nextRequest, now: now, after: self.listener.settings.bounds.idleTimeout)
-            if self.input.bytes != nil || self.input.isClosed {
+            self.setDeadline(.nextRequest, now: now, after: self.listener.settings.limitsAndTimeouts.idleTimeout)
+            if self.input.unprocessedBytes != nil || self.input.isHalfClosed {
                 self.processInput()
                 if !self.input.isProcessing { self.exchange?.flushBackend() }
             }
@@ -265,20 +273,20 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
     }
 
     /// Delays the next request until the previous backend connection is back in the pool.
-    func awaitBackendRelease() { self.awaitsBackendRelease = true }
+    func pauseUntilBackendConnectionReleased() { self.isAwaitingUpstreamReturnToPool = true }
 
     /// Resumes requests once the previous backend connection is pooled or closed.
-    func backendReleased() {
-        guard self.awaitsBackendRelease, !self.isDisconnected else { return }
-        self.awaitsBackendRelease = false
-        if self.input.isStalled, self.exchange == nil, self.closeState == .notClosing { self.processStalledInput() }
+    func backendConnectionReleased() {
+        guard self.isAwaitingUpstreamReturnToPool, !self.isDisconnected else { return }
+        self.isAwaitingUpstreamReturnToPool = false
+        if self.input.isStalled, self.exchange == nil, self.closeState == .notClosing { self.resumeProcessingInput() }
     }
 
     /// Handles the client's half-close.
     ///
     /// Requests already received still get responses (RFC 9112 section 9.6).
     func inputClosed() {
-        self.input.isClosed = true
+        self.input.isHalfClosed = true
         switch self.closeState {
         case .lingering:
             self.closeNow()
@@ -303,7 +311,7 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         if self.closeState != .notClosing { return true }
         if self.input.isStalled { return false }
         // Stop reading requests from a client that does not read its responses.
-        return self.exchange?.acceptsInput ?? self.isWritable
+        return self.exchange?.acceptsClientInput ?? self.isWritable
     }
 
     /// Reads more from the client, or pauses under back-pressure.
@@ -322,20 +330,20 @@ final class ClientConnection: TimedObject, @unchecked Sendable {
         self.isWritable = isWritable
         if let exchange = self.exchange, !exchange.clientWritabilityChanged(now: self.worker.now) { return }
         guard isWritable else { return }
-        self.unsentBytes = -1
-        if self.input.isStalled, self.exchange == nil, !self.awaitsBackendRelease {
-            self.processStalledInput()
+        self.queuedBytesAtLastCheck = -1
+        if self.input.isStalled, self.exchange == nil, !self.isAwaitingUpstreamReturnToPool {
+            self.resumeProcessingInput()
         } else {
             self.resumeReading()
         }
     }
 
     /// The output bytes waiting for the kernel or, on a stream, for the flow control window.
-    var queuedBytes: Int { self.connection?.queuedBytes ?? 0 }
+    var queuedOutputBytes: Int { self.connection?.queuedBytes ?? 0 }
 
     // MARK: Time
 
-    /// Sets the connection's only deadline.
+    /// Schedules the client connection's timeout, replacing any earlier one.
     func setDeadline(_ deadlinePurpose: DeadlinePurpose, now: UInt64, after nanoseconds: UInt64) {
         // Do not schedule a closed connection, or it would leak in the timer wheel.
         guard !self.isDisconnected else { return }

@@ -10,23 +10,27 @@ extension Exchange {
     /// Responds to an invalid request with an error.
     func reject(_ reason: LocalResponseReason, _ head: ByteBuffer, now: UInt64) {
         self.method = .other
-        self.requestBody = BodyReader(RequestFraming.none)
+        self.requestBodyReader = BodyReader(RequestFraming.none)
         self.stateMachine.requestBegan(isIdempotent: false, hasBody: true, keepAlive: false, isHTTP10: false)
-        self.beginAccounting(now: now)
+        self.countRequestAndResetState(now: now)
         self.pool = nil
-        self.requestLine.clear()
-        self.connection.resetClient()
-        if let log = self.worker.accessLog { self.logLine = Accounting.beginLogLine(of: self, in: log) }
-        self.connection.listener.settings.filters.beforeRouting?.onInvalidRequest(head, FilterContext(self))
+        self.requestSummary.clear()
+        self.connection.resetClientToPeer()
+        if let log = self.worker.accessLog {
+            self.accessLogLine = RequestMetricsAndLogRecorder.beginLogLine(of: self, in: log)
+        }
+        self.connection.listener.settings.filterChains.preRoutingChain?.onInvalidRequest(head, FilterContext(self))
         self.respond(reason, now: now)
     }
 
     /// Sends an error response and ends the exchange.
     ///
-    /// `retryAfter` is in seconds; nil uses the reason's default.
-    func respond(_ reason: LocalResponseReason, retryAfter: Int? = nil, now: UInt64) {
+    /// If `retryAfterSeconds` is nil, `Retry-After` has the reason's default value.
+    func respond(_ reason: LocalResponseReason, retryAfterSeconds: Int? = nil, now: UInt64) {
         self.releaseBackends()
-        self.write(LocalResponse(reason, retryAfter: retryAfter ?? reason.retryAfter, for: self))
+        self.writeToClient(
+            LocalResponse(reason, retryAfterSeconds: retryAfterSeconds ?? reason.retryAfterSeconds, for: self)
+        )
         self.finish(reason, now: now)
     }
 
@@ -47,7 +51,7 @@ extension Exchange {
         let needsReset = isPartial && self.isCloseDelimited
         if isPartial { connection.stream?.endGRPCCall(reason) }
         self.cancel(reason, now: now)
-        connection.flushAndClose(isPartial: isPartial, byReset: needsReset)
+        connection.flushAndClose(isResponseTruncated: isPartial, sendReset: needsReset)
     }
 
     /// Ends the exchange without closing the client connection.
@@ -55,22 +59,22 @@ extension Exchange {
         let connection = self.connection
         self.releaseBackends()
         self.stateMachine.aborted()
-        self.close(reason, now: now)
+        self.releaseResourcesAndLog(reason, now: now)
         connection.releaseExchange()
     }
 
     /// Leaves the pool's queue and cancels all attempts, closing connections with unfinished responses.
     func releaseBackends() {
-        if let waiter = self.extras?.waiter, waiter.isWaiting { waiter.leaveQueue() }
+        if let waiter = self.rarelyUsedState?.queuedRequest, waiter.isQueued { waiter.leaveQueue() }
         let attempt = self.attempt.take()
         let isConnecting = self.stateMachine.upstream == .connecting
         self.stateMachine.upstreamDetached()
         if let attempt { attempt.abandon(isConnecting: isConnecting) }
-        if self.extras != nil { Hedge.cancelEarlierAttempt(of: self) }
+        if self.rarelyUsedState != nil { RequestHedging.cancelEarlierAttempt(of: self) }
     }
 
-    /// Cancels the current attempt.
-    func endAttempt() {
+    /// Cancels the current attempt to get a response from a backend.
+    func cancelAttempt() {
         guard let attempt = self.attempt.take() else { return }
         attempt.abandon()
     }

@@ -8,39 +8,49 @@ import Routing
 extension Exchange {
     // MARK: The backend's connection
 
-    /// Opens a connection to the leased backend.
-    func connect(to backend: LoopBackend, of pool: LoopPool, now: UInt64) {
+    /// Opens a connection to the backend that was selected for this request.
+    func connect(to backend: PerLoopBackendState, of pool: PerLoopPoolState, now: UInt64) {
         self.stateMachine.connectStarted()
-        // The connect timeout is tracked separately.
+        // Clear the client connection's deadline, because the backend connect timeout has a separate timer.
         self.worker.timers.clearDeadline(self.connection)
         if !pool.connect(backend: backend, for: self) {
-            self.perform(Failover.connectFailed(self, .backendUnreachable, now: now), now: now)
+            self.perform(BackendFailover.connectFailed(self, .backendUnreachable, now: now), now: now)
         }
     }
 
-    func upstreamConnected(_ upstream: UpstreamHandler) {
+    func upstreamConnected(_ upstream: UpstreamConnection) {
         guard let pool = self.pool else { return }
-        pool.markReachable()
+        pool.markBackendReachable()
         self.attach(upstream, pool: pool, now: self.worker.now)
     }
 
     func upstreamConnectFailed(error: any Error) {
         let now = self.worker.now
         if case HTTP2BackendError.refused = error, let pool = self.pool {
-            // The HTTP/2 connection was established, and ended just before this exchange got its stream.
-            self.perform(Failover.attemptFailed(self, .refused, pool: pool, now: now), now: now)
+            // The HTTP/2 connection closed just before this request's stream was opened, so treat the request as
+            // refused rather than as a connect failure.
+            self.perform(BackendFailover.attemptFailed(self, .refused, pool: pool, now: now), now: now)
         } else {
-            self.perform(Failover.connectFailed(self, LocalResponseReason(connectError: error), now: now), now: now)
+            self.perform(
+                BackendFailover.connectFailed(self, LocalResponseReason(connectError: error), now: now),
+                now: now
+            )
         }
     }
 
-    func upstreamClosed(_ upstream: UpstreamHandler, error: (any Error)?) {
+    func upstreamClosed(_ upstream: UpstreamConnection, error: (any Error)?) {
         let now = self.worker.now
-        guard !Hedge.earlierAttemptFailed(upstream, of: self, after: .connection(.connectionTerminated), now: now),
+        guard
+            !RequestHedging.failEarlierAttempt(
+                ifUsing: upstream,
+                of: self,
+                after: .connection(.connectionTerminated),
+                now: now
+            ),
             self.upstream === upstream
         else { return }
         self.upstream = nil
-        self.perform(Failover.connectionClosed(self, upstream, error: error, now: now), now: now)
+        self.perform(BackendFailover.backendConnectionClosed(self, upstream, error: error, now: now), now: now)
     }
 
     /// Flushes pending writes to the backend connection.
@@ -54,7 +64,7 @@ extension Exchange {
     func upstreamBecameWritable() {
         if self.stateMachine.request == .receivingBody {
             let now = self.worker.now
-            self.extras?.uploadRateTracker?.beginWaitingForClient(now: now)
+            self.rarelyUsedState?.uploadRateTracker?.beginWaitingForClient(now: now)
             self.setDeadline(now: now)
         }
         self.connection.resumeReading()
@@ -62,33 +72,38 @@ extension Exchange {
 
     /// Flushes the response to the client at the end of a backend read.
     func responseReadComplete() {
-        if let bodyFilter = self.extras?.bodyFilter { bodyFilter.backendPaused() }
+        if let bodyFilter = self.rarelyUsedState?.bodyFilter { bodyFilter.backendPaused() }
         self.connection.flush()
     }
 
-    /// Handles the backend's half-close, which only a tunnel survives.
+    /// Handles the backend's half-close.
+    ///
+    /// Only an upgraded connection, such as a WebSocket, stays open after it.
     func upstreamHalfClosed() { Tunnel.backendHalfClosed(in: self, now: self.worker.now) }
 
     /// Whether more response data can be accepted from the backend.
-    var isClientWritable: Bool { self.connection.isWritable && self.extras?.bodyFilter?.hasPendingWork != true }
+    var isClientWritable: Bool {
+        self.connection.isWritable && self.rarelyUsedState?.bodyFilter?.hasPendingWork != true
+    }
 
     // MARK: The client's connection
 
     /// Processes client input.
     ///
     /// Returns false if the rest must wait or the exchange has ended.
-    func processInput() -> Bool {
+    func processClientInput() -> Bool {
         switch self.stateMachine.request {
         case .receivingBody:
-            // Read only the suspension's kind: a second reference to the buffered body would trigger copy-on-write.
-            let purpose = self.extras?.suspension?.purpose
+            // Read only why the request is suspended. Copying the whole value would add a reference to the buffered
+            // body and trigger copy-on-write.
+            let purpose = self.rarelyUsedState?.suspensionReason?.purpose
             switch purpose {
-            case .route: return BodyRouting.inspectBody(of: self)
-            case .body: return RequestBuffering.bufferInput(self)
-            case .filter, nil: return self.forwardBody()
+            case .route: return RequestBodyBasedRouting.tryRouteByReceivedBody(of: self)
+            case .body: return RequestBuffering.tryFinishBufferingBody(self)
+            case .filter, nil: return self.forwardRequestBody()
             }
         case .tunnel:
-            Tunnel.forwardInput(of: self)
+            Tunnel.forwardClientInput(of: self)
             return false
         case .complete, .idle:
             self.connection.input.isStalled = true
@@ -99,16 +114,16 @@ extension Exchange {
     /// Forwards the request body received so far.
     ///
     /// Returns false if the rest must wait or the exchange has ended.
-    private func forwardBody() -> Bool {
+    private func forwardRequestBody() -> Bool {
         let now = self.worker.now
-        switch RequestSender.forwardBody(of: self, now: now) {
+        switch RequestBodyForwarder.forwardBody(of: self, now: now) {
         case .awaitingBackend: break
         case .needsMore: self.setDeadline(now: now)
         case .complete:
             self.stateMachine.requestEnded()
             self.recordRequestSent(now: now)
             self.setDeadline(now: now)
-            if self.extras != nil { RequestSender.notifyObserversIfComplete(self) }
+            if self.rarelyUsedState != nil { RequestBodyForwarder.notifyObserversIfComplete(self) }
             return true
         case .failed(let reason): self.fail(reason, now: now)
         }
@@ -118,10 +133,10 @@ extension Exchange {
     /// Whether to read more from the client.
     ///
     /// Back-pressure limits buffered input to one read.
-    var acceptsInput: Bool {
+    var acceptsClientInput: Bool {
         switch self.stateMachine.request {
         case .idle, .complete:
-            return self.connection.isWritable && self.connection.input.bytes == nil
+            return self.connection.isWritable && self.connection.input.unprocessedBytes == nil
         case .receivingBody, .tunnel:
             guard case .attached = self.stateMachine.upstream, let upstream = self.upstream else { return true }
             return upstream.isWritable
@@ -132,19 +147,21 @@ extension Exchange {
     ///
     /// Returns false if the client was disconnected as too slow.
     func clientWritabilityChanged(now: UInt64) -> Bool {
-        guard SlowClientGuard.checkDownloadRate(self, now: now) else { return false }
+        guard SlowClientGuard.enforceMinimumDownloadRate(self, now: now) else { return false }
         if self.connection.isWritable {
-            self.extras?.bodyFilter?.clientResumed()
+            self.rarelyUsedState?.bodyFilter?.clientBecameWritable()
             if self.isClientWritable { self.upstream?.resumeReading() }
-            self.extras?.earlierAttempt?.connection?.resumeReading()
-            self.extras?.bodySource?.sendMore(to: ResponseBodyStream(self))
+            self.rarelyUsedState?.hedgedFirstAttempt?.connection?.resumeReading()
+            self.rarelyUsedState?.bodySource?.sendMore(to: ResponseBodyStream(self))
         }
         return true
     }
 
     /// Handles the client's half-close, after which it may still want the response.
     func clientHalfClosed(now: UInt64) {
-        if let waiter = self.extras?.waiter, waiter.isQueuedAtFullPool { return waiter.clientHalfClosed(now: now) }
+        if let waiter = self.rarelyUsedState?.queuedRequest, waiter.isQueuedAtFullPool {
+            return waiter.clientHalfClosed(now: now)
+        }
         switch self.stateMachine.request {
         case .tunnel: Tunnel.clientHalfClosed(in: self, now: now)
         case .receivingBody where !self.connection.input.isStalled: self.abort(.clientGone, now: now)
@@ -164,13 +181,19 @@ extension Exchange {
 
     /// Sets the deadline of the exchange's next step.
     func setDeadline(now: UInt64) {
-        if let pool = self.pool { self.setDeadline(pool, now: now) }
+        if let pool = self.pool { self.setDeadline(usingTimeoutsOf: pool, now: now) }
     }
 
     /// Sets the timeout for the exchange's next step from the given pool's settings.
-    func setDeadline(_ pool: LoopPool, now: UInt64) {
-        self.connection.setDeadline(.exchange, now: now, after: ExchangeDeadline.timeout(of: self, pool))
+    func setDeadline(usingTimeoutsOf pool: PerLoopPoolState, now: UInt64) {
+        self.connection.setDeadline(
+            .exchange,
+            now: now,
+            after: ExchangeTimeoutHandler.timeoutNanoseconds(of: self, pool)
+        )
     }
 
-    func deadlineReached(now: UInt64) { self.perform(ExchangeDeadline.handleExpiry(by: self, now: now), now: now) }
+    func deadlineReached(now: UInt64) {
+        self.perform(ExchangeTimeoutHandler.handleExpiry(of: self, now: now), now: now)
+    }
 }

@@ -7,7 +7,7 @@ import Routing
 ///
 /// An upgraded exchange becomes a tunnel, and neither connection is reused.
 struct ExchangeStateMachine {
-    enum Request: Equatable {
+    enum RequestState: Equatable {
         /// No exchange: between two requests. Can transition to ``receivingBody`` and ``complete``.
         case idle
         /// The head is parsed and the body is incomplete.
@@ -22,24 +22,30 @@ struct ExchangeStateMachine {
         case tunnel
     }
 
-    /// The backend's side of the request.
-    enum Upstream: Equatable {
+    /// The state of the request's backend connection.
+    enum UpstreamState: Equatable {
         /// No backend is chosen. Can transition to ``queued``, ``connecting`` and ``attached(reused:)``.
         case none
-        /// Every usable backend is at its limit, or none can be reached. Can transition to ``none``, ``connecting`` and ``attached(reused:)``.
+        /// The request waits in the pool's queue, because every usable backend is at its limit or none can be reached.
+        ///
+        /// Can transition to ``none``, ``connecting`` and ``attached(reused:)``.
         case queued
         /// A connection is being opened. Can transition to ``none`` and ``attached(reused:)``.
         case connecting
-        /// A connection is leased and the request's head was written to it. Can transition to ``none``.
+        /// The request has a backend connection, and its head has been written to it.
+        ///
+        /// Can transition to ``none``.
         case attached(reused: Bool)
     }
 
-    enum Response: Equatable {
+    enum ResponseState: Equatable {
         /// No final response head has been sent to the client.
         ///
         /// Can transition to ``receivingBody``, ``complete`` and ``tunnel``.
         case pending
-        /// The head was sent. Can transition to ``complete``.
+        /// The response head was sent to the client, and the body is incomplete.
+        ///
+        /// Can transition to ``complete``.
         case receivingBody
         /// The whole response was sent.
         ///
@@ -55,7 +61,7 @@ struct ExchangeStateMachine {
     enum AttemptFailure: Equatable {
         /// Connecting failed, so nothing was sent.
         case connect(LocalResponseReason)
-        /// The connection ended after the request, or a part of it, was sent.
+        /// The backend connection closed after some or all of the request was sent.
         case closed
         /// The backend reset the stream but kept the multiplexed connection open.
         case reset
@@ -109,12 +115,12 @@ struct ExchangeStateMachine {
     /// The maximum number of interim responses before the final one.
     static let maxInterimResponses = 16
 
-    private(set) var request = Request.idle
-    private(set) var upstream = Upstream.none
-    private(set) var response = Response.pending
-    /// Whether everything sent so far is still buffered for a retry.
+    private(set) var request = RequestState.idle
+    private(set) var upstream = UpstreamState.none
+    private(set) var response = ResponseState.pending
+    /// Whether all request bytes sent to the backend so far are still buffered for a retry.
     private(set) var isReplayable = true
-    /// Whether the connection ends after this response.
+    /// Whether the client connection is closed after this response.
     private(set) var closeAfterResponse = false
     /// The retry rules of the request's pool or route.
     private(set) var retryRules = RetryRules()
@@ -137,7 +143,7 @@ struct ExchangeStateMachine {
     /// Whether an exchange is in progress.
     var isActive: Bool { self.request != .idle }
 
-    /// A request's head was accepted.
+    /// Records that a valid request head has arrived, which starts the exchange.
     mutating func requestBegan(isIdempotent: Bool, hasBody: Bool, keepAlive: Bool, isHTTP10: Bool) {
         precondition(self.request == .idle, "a request began during an exchange")
         self.request = hasBody ? .receivingBody : .complete
@@ -163,7 +169,7 @@ struct ExchangeStateMachine {
         if rules.retriesNonIdempotent { self.isTreatedAsIdempotent = true }
     }
 
-    /// The client requested an upgrade that will be forwarded to the backend.
+    /// Records that the client requested a protocol upgrade that will be forwarded to the backend.
     mutating func upgradeRequested() {
         self.requestsUpgrade = true
     }
@@ -173,12 +179,12 @@ struct ExchangeStateMachine {
         self.request = .complete
     }
 
-    /// The request is queued until a backend has capacity.
+    /// Records that the request is queued until a backend has capacity.
     mutating func requestQueued() {
         self.upstream = .queued
     }
 
-    /// A connection to a backend is being opened.
+    /// Records that a connection to a backend is being opened.
     mutating func connectStarted() {
         self.upstream = .connecting
         self.attemptCount += 1
@@ -194,30 +200,31 @@ struct ExchangeStateMachine {
     }
 
     /// Whether the request may wait for an unreachable backend to recover.
-    var mayAwaitRecovery: Bool {
-        !self.mayHaveReachedBackend && self.response == .pending && self.retryRules.onConnectFailure
+    var canWaitForBackendRecovery: Bool {
+        !self.mayHaveReachedBackend && self.response == .pending && self.retryRules.retriesOnConnectFailure
             && self.retryRules.maxAttempts > 1
     }
 
-    /// The request waits for a backend to recover.
+    /// Records that the request waits for a backend to recover.
     ///
-    /// Earlier attempts no longer count.
-    mutating func recoveryWaitBegan() {
+    /// Earlier attempts no longer count toward the retry limit.
+    mutating func backendRecoveryWaitBegan() {
         self.upstream = .queued
         self.attemptCount = 0
     }
 
-    /// The exchange falls back to an earlier connection that already has the whole request.
-    mutating func upstreamReattached() {
+    /// Records that a hedged request has fallen back to its earlier backend connection, on which the whole request was
+    /// already sent.
+    mutating func fellBackToEarlierAttempt() {
         self.upstream = .attached(reused: false)
     }
 
-    /// The exchange has no upstream connection any more.
+    /// Records that the exchange no longer has a backend connection.
     mutating func upstreamDetached() {
         self.upstream = .none
     }
 
-    /// Part of the body was sent without being buffered for a retry.
+    /// Records that part of the request body was sent without being buffered, so the request cannot be retried.
     mutating func markBodyNotReplayable() {
         self.isReplayable = false
     }
@@ -235,11 +242,11 @@ struct ExchangeStateMachine {
         let mayTryAgain = self.attemptCount < self.retryRules.maxAttempts
         switch failure {
         case .connect(let reason):
-            return mayTryAgain && self.retryRules.onConnectFailure ? .retryOnOtherBackend : .respond(reason)
+            return mayTryAgain && self.retryRules.retriesOnConnectFailure ? .retryOnOtherBackend : .respond(reason)
         case .closed, .reset:
             guard self.isTreatedAsIdempotent, self.isReplayable else { return .respond(.connectionTerminated) }
-            // A stale connection is not a backend failure, so it does not count as an attempt. Allow this only once:
-            // with multiplexing, the next connection may be a reused one too.
+            // Retry after a stale keep-alive connection without blaming the backend. Allow this only once per request:
+            // with HTTP/2 the retry may get another stale connection.
             if failure == .closed, previous == .attached(reused: true), !self.hitStaleConnection,
                 self.attemptCount < max(2, self.retryRules.maxAttempts)
             {
@@ -247,7 +254,7 @@ struct ExchangeStateMachine {
                 self.mayHaveReachedBackend = false
                 return .retryOnNewConnection
             }
-            let shouldRetry = mayTryAgain && self.retryRules.onReset && hasRetryBudget()
+            let shouldRetry = mayTryAgain && self.retryRules.retriesOnConnectionReset && hasRetryBudget()
             return shouldRetry ? .retryOnOtherBackend : .respond(.connectionTerminated)
         case .refused:
             guard mayTryAgain, self.isReplayable else { return .respond(.connectionTerminated) }
@@ -271,10 +278,10 @@ struct ExchangeStateMachine {
         return self.isTreatedAsIdempotent && self.isReplayable && self.attemptCount < self.retryRules.maxAttempts
     }
 
-    /// Health checks marked the backend down before it responded.
+    /// Decides whether to retry on another backend when health checks mark the current one down before it responds.
     ///
     /// - Returns: True to fail over, false to keep waiting.
-    mutating func backendWentDown() -> Bool {
+    mutating func tryFailOverFromDownBackend() -> Bool {
         guard self.canFailOver else { return false }
         self.upstream = .none
         return true
@@ -285,10 +292,11 @@ struct ExchangeStateMachine {
     /// - Parameters:
     ///   - status: The status code, 100 to 599.
     ///   - keepAlive: Whether the backend keeps its connection open.
-    ///   - endsByClosing: Whether the body sent to the client is close-delimited.
+    ///   - isCloseDelimited: Whether the body sent to the client is close-delimited.
     ///   - draining: Whether the client connection is draining.
     /// - Returns: The action to take.
-    mutating func responseHead(status: Int, keepAlive: Bool, endsByClosing: Bool, draining: Bool) -> ResponseHeadAction
+    mutating func responseHeadReceived(status: Int, keepAlive: Bool, isCloseDelimited: Bool, draining: Bool)
+        -> ResponseHeadAction
     {
         if status < 200 {
             if status == 101, self.requestsUpgrade { return .upgrade }
@@ -300,11 +308,11 @@ struct ExchangeStateMachine {
         }
         self.response = .receivingBody
         self.upstreamKeepAlive = keepAlive
-        if endsByClosing || draining || self.request == .receivingBody { self.closeAfterResponse = true }
+        if isCloseDelimited || draining || self.request == .receivingBody { self.closeAfterResponse = true }
         return .forward(close: self.closeAfterResponse)
     }
 
-    /// The upgrade succeeded.
+    /// Records that the protocol upgrade succeeded, so the exchange becomes a tunnel.
     mutating func tunnelOpened() {
         self.request = .tunnel
         self.response = .tunnel
@@ -318,12 +326,12 @@ struct ExchangeStateMachine {
     }
 
     /// The response turned out to be invalid before any of it was sent, so it can be replaced.
-    mutating func responseRetracted() {
+    mutating func unsentResponseDiscarded() {
         self.response = .pending
     }
 
     /// Starts a local response, and returns whether it needs `Connection: close`.
-    mutating func localResponseBegan(closing: Bool, draining: Bool) -> Bool {
+    mutating func localResponseBegan(forcesClose closing: Bool, isDraining draining: Bool) -> Bool {
         self.response = .receivingBody
         if closing || draining || self.request != .complete { self.closeAfterResponse = true }
         return self.closeAfterResponse
@@ -331,12 +339,12 @@ struct ExchangeStateMachine {
 
     /// The last response byte was forwarded.
     ///
-    /// - Parameter unreadBytes: Whether unprocessed client input is buffered.
+    /// - Parameter hasUnreadInput: Whether unprocessed client input is buffered.
     /// - Returns: The action for both connections.
-    mutating func responseEnded(unreadBytes: Bool) -> EndAction {
+    mutating func responseEnded(hasUnreadInput: Bool) -> EndAction {
         let requestComplete = self.request == .complete
         let keepUpstream = self.upstreamKeepAlive && requestComplete
-        let linger = !requestComplete || unreadBytes
+        let linger = !requestComplete || hasUnreadInput
         self.request = .idle
         self.upstream = .none
         self.response = .complete

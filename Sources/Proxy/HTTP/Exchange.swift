@@ -11,7 +11,7 @@ import Tracing
 ///
 /// ``RequestPipeline`` decides the request's ``RequestDestination``. This file has the phases that follow, in order: pick,
 /// send, response, account. Each has a directory with the details. ``ExchangeStateMachine`` interprets the events from
-/// the ``ClientConnection`` and the ``Attempt``s.
+/// the ``ClientConnection`` and the ``UpstreamAttempt``s.
 ///
 /// Exchange objects are reused, even by other connections, so code that ends an exchange must not touch it afterwards.
 /// Confined to its event loop.
@@ -20,48 +20,52 @@ final class Exchange {
     ///
     /// The reference is strong because Swift retains and releases an unowned one at each use. Workers are never freed.
     let worker: Worker
-    /// The worker's parser; stored here, since each access through the worker would cost a reference count.
+    /// The worker's HTTP head parser, cached here to avoid a retain and release on each access.
     let parser: HeadParser
     /// The client connection, which outlives the exchange.
     unowned(unsafe) private(set) var connection: ClientConnection
     var stateMachine = ExchangeStateMachine()
 
-    // Request state.
+    // The request's method.
     var method = HTTPWire.Method.other
     private(set) var isHTTP10 = false
     /// The HTTP/3 port to advertise in `Alt-Svc`, or 0 for none.
     var altSvcPort: UInt16 = 0
     /// The rewritten head, buffered for retries until the response starts.
     var requestHead: ByteBuffer?
-    var requestBody = BodyReader(RequestFraming.none)
+    var requestBodyReader = BodyReader(RequestFraming.none)
     /// The body sent so far, buffered for retries as long as it is a single chunk.
     var replayBody: ByteBuffer?
-    /// The route's settings, or nil if the route only names a pool.
-    var route: RouteSettings?
-    /// Set from routing until the destination is decided, unless the route only names a pool.
+    /// The route's settings, or nil if the route does nothing but forward to a pool.
+    var routeSettings: RouteSettings?
+    /// The matched route, stored until the request is assigned to a pool, given a local response or rejected.
+    ///
+    /// Nil if the route does nothing but forward to a pool.
     var matchedRoute: MatchedRoute?
-    var identity = RequestIdentity()
+    var identity = RequestUserIdentity()
     var filterStates = FilterStateStore()
     /// Rarely needed state, allocated on demand.
-    var extras: ExchangeExtras?
+    var rarelyUsedState: RarelyUsedExchangeState?
+    /// Set if the request is only simulated, for `apus explain`.
+    var explainCommandDryRun: HTTPRequestDryRun?
 
-    // Backend state.
-    var pool: LoopPool?
+    // The pool that the request was routed to, if any.
+    var pool: PerLoopPoolState?
     /// The most recently tried backend, or nil before the first attempt.
-    var backend: LoopBackend?
-    /// The current attempt, if any.
-    var attempt: Attempt?
-    var selection = BackendSelection()
-    /// Whether a new connection is required, since a reused one was stale.
-    var needsNewConnection = false
+    var backend: PerLoopBackendState?
+    /// The current attempt to get a response from a backend, if any.
+    var attempt: UpstreamAttempt?
+    var pickContext = BackendPickContext()
+    /// Whether the retry needs a new backend connection, because a pooled keep-alive connection was stale.
+    var needsNewUpstreamConnection = false
 
-    // Response state.
-    var responseBody = BodyReader(RequestFraming.none)
+    // The reader for the backend's response body.
+    var responseBodyReader = BodyReader(RequestFraming.none)
     /// Whether closing the client connection marks the end of the response body.
     var isCloseDelimited = false
-    var record = ExchangeRecord()
-    var requestLine = RequestLine()
-    var logLine: ByteBuffer?
+    var timingsAndOutcome = ExchangeTimingsAndOutcome()
+    var requestSummary = FixedSizeRequestSummary()
+    var accessLogLine: ByteBuffer?
     /// The request's tracing span, or nil if the request is not traced.
     var span: SpanRecord?
 
@@ -72,33 +76,33 @@ final class Exchange {
     }
 
     /// Reassigns this pooled exchange to a connection.
-    func assign(_ connection: ClientConnection) { self.connection = connection }
+    func assign(to connection: ClientConnection) { self.connection = connection }
 
     // MARK: Route
 
     /// Processes a parsed request head and returns its destination.
     ///
-    /// `raw` is valid only during this call.
-    func begin(_ raw: UnsafeRawBufferPointer, now: UInt64) -> RequestDestination {
+    /// `rawHead` is valid only during this call.
+    func begin(_ rawHead: UnsafeRawBufferPointer, now: UInt64) -> RequestDestination {
         let head = self.parser.request
         self.method = head.method
         self.isHTTP10 = head.minorVersion == 0
-        self.requestBody = BodyReader(head.framing)
+        self.requestBodyReader = BodyReader(head.framing)
         self.stateMachine.requestBegan(
             isIdempotent: head.method.isIdempotent,
-            hasBody: !self.requestBody.isComplete,
+            hasBody: !self.requestBodyReader.isComplete,
             keepAlive: head.keepAlive,
             isHTTP10: self.isHTTP10
         )
-        self.beginAccounting(now: now)
-        self.requestLine.store(head, raw)
+        self.countRequestAndResetState(now: now)
+        self.requestSummary.store(head, rawHead)
         let (connection, listener) = (self.connection, self.connection.listener)
-        if let origin = connection.origin { connection.identifyClient(raw, from: origin) }
-        self.recordVersion(raw)
+        if let origin = connection.proxiedClient { connection.resolveForwardedClient(rawHead, from: origin) }
+        self.countVersionAndSetAltSvcPort(rawHead)
         if let traces = listener.settings.traceSettings {
-            self.span = ExchangeTracing.begin(for: self, raw, by: traces)
+            self.span = ExchangeTracing.beginSpan(for: self, headBytes: rawHead, settings: traces)
         }
-        return RequestPipeline(self, raw).start()
+        return RequestPipeline(self, rawHead).start()
     }
 
     // MARK: Pick
@@ -110,70 +114,70 @@ final class Exchange {
         case .response(let response, let body): self.respond(response, body: body, now: now)
         case .rejection(let rejection):
             self.discardBodyIfComplete()
-            self.respond(rejection.reason, retryAfter: rejection.retryAfter, now: now)
+            self.respond(rejection.reason, retryAfterSeconds: rejection.retryAfterSeconds, now: now)
         case .unrouted(let reason): self.respond(reason, now: now)
         case .suspended:
-            switch self.extras?.suspension {
+            switch self.rarelyUsedState?.suspensionReason {
             case .route(let suspended):
-                RequestBuffering.awaitBody(of: self, sendContinue: suspended.handlesExpect, now: now)
-            case .filter(let suspended): suspended.startOperation()
+                RequestBuffering.awaitBody(of: self, sendContinue: suspended.handlesExpectContinue, now: now)
+            case .filter(let suspended): suspended.startFilterOperation()
             case .body, nil: break
             }
         }
     }
 
-    private func start(in pool: LoopPool, _ forwarding: ForwardingOptions, now: UInt64) {
-        if let length = self.requestBody.remainingContentLength, length > self.maxBodySize {
-            return self.respond(.bodyTooLarge, now: now)
-        }
-        guard RequestBuffering.begin(self, for: pool) else { return self.dispatch(to: pool, now: now) }
-        RequestBuffering.awaitBody(of: self, sendContinue: forwarding.handlesExpect, now: now)
+    private func start(in pool: PerLoopPoolState, _ forwarding: ForwardingOptions, now: UInt64) {
+        if self.declaresTooLargeBody { return self.respond(.bodyTooLarge, now: now) }
+        guard RequestBuffering.beginIfNeeded(self, for: pool) else { return self.dispatch(to: pool, now: now) }
+        RequestBuffering.awaitBody(of: self, sendContinue: forwarding.handlesExpectContinue, now: now)
     }
 
     /// Picks a backend once any body buffering is done.
-    func dispatch(to pool: LoopPool, now: UInt64) {
+    func dispatch(to pool: PerLoopPoolState, now: UInt64) {
         let connection = self.connection
-        if self.extras != nil { RequestBuffering.convertToContentLength(of: self) }
+        if self.rarelyUsedState != nil { RequestBuffering.convertToContentLength(of: self) }
         self.pickBackend(from: pool, now: now)
         // Picking a backend may have ended this exchange.
-        if connection.exchange === self, self.extras != nil { RequestSender.notifyObserversIfComplete(self) }
+        if connection.exchange === self, self.rarelyUsedState != nil {
+            RequestBodyForwarder.notifyObserversIfComplete(self)
+        }
     }
 
     /// Sends the request to a backend, or queues it, or fails with `reason` if no backend is left.
-    func pickBackend(from pool: LoopPool, orFailWith reason: LocalResponseReason = .noBackend, now: UInt64) {
-        // New requests join the back of the queue; a retry has already waited.
-        if self.selection.triedBackends.isEmpty, pool.hasQueuedRequests {
-            if let lease = self.selection.acquireStickyOnlyBackend(from: pool, now: now) {
-                self.send(lease, of: pool, now: now)
+    func pickBackend(from pool: PerLoopPoolState, orFailWith reason: LocalResponseReason = .noBackend, now: UInt64) {
+        // A first attempt must wait behind the requests already queued for a backend. A retry skips the queue.
+        if self.pickContext.triedBackends.isEmpty, pool.hasQueuedRequests {
+            if let lease = self.pickContext.acquireStickyOnlyBackend(from: pool, now: now) {
+                self.sendRequest(using: lease, of: pool, now: now)
             } else {
-                BackendWaiter.of(self).enterQueue(of: pool, now: now)
+                QueuedRequest.findOrCreate(for: self).enterQueue(of: pool, now: now)
             }
             return
         }
-        switch self.selection.acquire(from: pool, for: self.connection, now: now) {
-        case .backend(let lease): self.send(lease, of: pool, now: now)
-        case .none: BackendWaiter.of(self).handleNoBackend(in: pool, because: reason, now: now)
-        default: BackendWaiter.of(self).enterQueue(of: pool, after: reason, now: now)
+        switch self.pickContext.acquireBackend(from: pool, for: self.connection, now: now) {
+        case .backend(let lease): self.sendRequest(using: lease, of: pool, now: now)
+        case .none: QueuedRequest.findOrCreate(for: self).handleNoBackend(in: pool, because: reason, now: now)
+        default: QueuedRequest.findOrCreate(for: self).enterQueue(of: pool, after: reason, now: now)
         }
     }
 
     /// Moves an exchange with no active attempt to the pool that replaced its pool in a reload.
-    func changePool(to successor: LoopPool) {
+    func changePool(to successor: PerLoopPoolState) {
         self.pool = successor
-        self.selection.move(to: successor)
+        self.pickContext.move(to: successor)
         self.backend = nil
     }
 
     // MARK: Send
 
-    /// Sends the request to the leased backend, on a pooled connection if possible.
-    func send(_ lease: consuming Lease, of pool: LoopPool, now: UInt64) {
+    /// Sends the request to the selected backend, on a pooled connection if possible.
+    func sendRequest(using lease: consuming BackendLease, of pool: PerLoopPoolState, now: UInt64) {
         let backend = lease.backend
         self.backend = backend
-        self.attempt = Attempt(lease)
-        if !self.needsNewConnection {
+        self.attempt = UpstreamAttempt(lease)
+        if !self.needsNewUpstreamConnection {
             let pooled =
-                pool.hasDedicatedConnections
+                pool.mayHavePerClientOrHostConnections
                 ? pool.takeDedicatedIdleConnection(for: self) : pool.takeIdleConnection(backend: backend)
             if let pooled {
                 self.attach(pooled, pool: pool, now: now)
@@ -186,27 +190,33 @@ final class Exchange {
     // MARK: Response
 
     /// Handles response bytes from a backend.
-    func handleResponseBytes(_ arrived: consuming ByteBuffer, from upstream: UpstreamHandler) {
-        var bytes = arrived
-        if self.extras != nil, !Hedge.resolveRace(self, by: &bytes, from: upstream) { return }
+    func handleResponseBytes(_ receivedBytes: consuming ByteBuffer, from upstream: UpstreamConnection) {
+        var bytes = receivedBytes
+        if self.rarelyUsedState != nil,
+            !RequestHedging.decideWhetherAttemptWins(self, receiving: &bytes, from: upstream)
+        {
+            return
+        }
         let (pool, now) = (upstream.pool, self.worker.now)
         switch ResponseReader.read(self, &bytes, pool: pool, now: now) {
         case .retry(let step):
             RetryHandler.discardResponse(bytes, of: self, pool: pool, now: now)
             self.perform(step, now: now)
-        case .replaced(let lines): self.replaceResponse(keeping: lines, rest: bytes, pool: pool, now: now)
+        case .replaced(let lines): self.replaceWithErrorPage(keeping: lines, receivedBody: bytes, pool: pool, now: now)
         case .unusable(let reason): self.fail(reason, now: now)
-        case .invalid(let failure): self.perform(Failover.rejectResponse(self, failure), now: now)
+        case .invalid(let failure): self.perform(BackendFailover.rejectInvalidResponse(self, failure), now: now)
         case .complete:
             // Extra bytes after the response make the connection unsafe to reuse.
-            let isClean = bytes.readableBytes == 0 && !self.responseBody.hasAmbiguousFraming
-            self.finish(nil, isClean: isClean, now: now)
+            let isUpstreamReusable = bytes.readableBytes == 0 && !self.responseBodyReader.hasAmbiguousFraming
+            self.finish(nil, isUpstreamReusable: isUpstreamReusable, now: now)
         case .inProgress:
             if bytes.readableBytes > 0 { self.attempt?.unparsedBytes = bytes }
             // A partial response head does not extend the response timeout.
             if self.stateMachine.response != .pending { self.setDeadline(now: now) }
-            if self.stateMachine.request == .tunnel, self.connection.input.isStalled || self.connection.input.isClosed {
-                self.connection.processStalledInput()
+            if self.stateMachine.request == .tunnel,
+                self.connection.input.isStalled || self.connection.input.isHalfClosed
+            {
+                self.connection.resumeProcessingInput()
             }
         }
     }
@@ -215,35 +225,41 @@ final class Exchange {
 
     /// Ends the exchange after a complete response; it must not be touched afterwards.
     ///
-    /// `reason` is set if Apus ended it with an error. `isClean` allows the backend connection to be reused.
-    func finish(_ reason: LocalResponseReason?, isClean: Bool = false, now: UInt64) {
+    /// `reason` is set if Apus ended it with an error. `isUpstreamReusable` allows the backend connection to be reused.
+    func finish(_ reason: LocalResponseReason?, isUpstreamReusable: Bool = false, now: UInt64) {
         let connection = self.connection
         // Drain the rest of the upload so that the client can read the response.
-        if self.stateMachine.request == .receivingBody { connection.lingeringInput = LingeringInput(restOf: self) }
-        let action = self.stateMachine.responseEnded(unreadBytes: (connection.input.bytes?.readableBytes ?? 0) > 0)
+        if self.stateMachine.request == .receivingBody {
+            connection.lingeringCloseReader = LingeringCloseReader(restOf: self)
+        }
+        let action = self.stateMachine.responseEnded(
+            hasUnreadInput: (connection.input.unprocessedBytes?.readableBytes ?? 0) > 0
+        )
         let attempt = self.attempt.take()
-        self.close(reason, now: now)
+        self.releaseResourcesAndLog(reason, now: now)
         connection.releaseExchange()
-        if let attempt { attempt.end(for: connection, keepsConnection: action.keepUpstream && isClean, now: now) }
+        if let attempt { attempt.end(for: connection, keepAlive: action.keepUpstream && isUpstreamReusable, now: now) }
         connection.exchangeEnded(action.downstream, now: now)
     }
 
     /// Releases the exchange's resources and records it in metrics and logs.
-    func close(_ reason: LocalResponseReason?, now: UInt64) {
-        self.worker.exchangeCount -= 1
-        let trace = self.span == nil ? nil : ExchangeTracing.close(self, reason)
-        let extras = self.extras.take()
-        extras?.release(on: self.worker)
-        self.route = nil
+    func releaseResourcesAndLog(_ reason: LocalResponseReason?, now: UInt64) {
+        self.worker.inFlightCount -= 1
+        let trace = self.span == nil ? nil : ExchangeTracing.finishSpan(self, reason)
+        let extras = self.rarelyUsedState.take()
+        extras?.releaseResources(on: self.worker)
+        self.routeSettings = nil
         self.matchedRoute = nil
-        self.selection.stickySession = nil
+        self.pickContext.stickySession = nil
         self.releaseReplayBuffers()
-        Accounting.recordMetrics(self, reason, extras?.errorDetail, now: now)
+        RequestMetricsAndLogRecorder.recordMetrics(self, reason, extras?.errorDetail, now: now)
         if self.connection.listener.writesAccessLog { self.worker.requestRecorder.record(self, reason, now: now) }
-        if !self.filterStates.active.isEmpty { Accounting.notifyFilters(of: self, reason) }
-        if let line = self.logLine.take() {
-            Accounting.finishLogLine(line, of: self, extras, reason, trace: trace, now: now)
+        if !self.filterStates.activeStates.isEmpty {
+            RequestMetricsAndLogRecorder.notifyFiltersOfCompletion(of: self, reason)
         }
-        self.identity = RequestIdentity()
+        if let line = self.accessLogLine.take() {
+            RequestMetricsAndLogRecorder.finishLogLine(line, of: self, extras, reason, trace: trace, now: now)
+        }
+        self.identity = RequestUserIdentity()
     }
 }

@@ -5,7 +5,7 @@ enum HTTPVersion: Int, CaseIterable {
     case http2
     case http3
 
-    /// The name used in the access log.
+    /// The HTTP version as written in the access log.
     var name: StaticString {
         switch self {
         case .http10: "HTTP/1.0"
@@ -27,12 +27,12 @@ enum HTTPVersion: Int, CaseIterable {
 }
 
 extension Exchange {
-    var version: HTTPVersion { self.connection.stream?.peer.version ?? (self.isHTTP10 ? .http10 : .http11) }
+    var version: HTTPVersion { self.connection.stream?.clientInfo.version ?? (self.isHTTP10 ? .http10 : .http11) }
 
     /// Counts the just-parsed request by version, and decides whether its response advertises HTTP/3.
-    func recordVersion(_ raw: UnsafeRawBufferPointer) {
+    func countVersionAndSetAltSvcPort(_ rawHead: UnsafeRawBufferPointer) {
         let listener = self.connection.listener
         listener.metrics.requestsByVersion[self.version.rawValue] &+= 1
-        if listener.settings.http3 != nil { self.altSvcPort = AltSvcHeader.port(for: self, raw) }
+        if listener.settings.http3 != nil { self.altSvcPort = AltSvcHeader.advertisedPort(for: self, rawHead) }
     }
 }

@@ -1,9 +1,11 @@
 import EventLoops
 import Routing
 
-/// Enforces a route's `timeouts.request`, which limits the whole exchange regardless of its progress.
-final class RequestTimer: TimedObject {
-    /// The exchange, which cancels the timer when it ends.
+/// Enforces a route's `timeouts.request` or `timeouts.attempt`, regardless of the progress of the exchange.
+final class RequestTimer: TimerWheelEntry {
+    /// The exchange being timed.
+    ///
+    /// It cancels the timer when it ends, so the unowned reference stays valid.
     private unowned(unsafe) let exchange: Exchange
 
     private init(for exchange: Exchange) {
@@ -13,17 +15,29 @@ final class RequestTimer: TimedObject {
 
     /// Starts the timer; `timeout` is in nanoseconds from the arrival of the request head.
     static func start(for exchange: Exchange, timeout: UInt64) {
-        let timer = exchange.extras?.requestTimer ?? RequestTimer(for: exchange)
-        exchange.ensureExtras().requestTimer = timer
-        exchange.worker.timers.setDeadline(timer, now: exchange.record.startedAt, after: timeout)
+        let timer = exchange.rarelyUsedState?.requestTimer ?? RequestTimer(for: exchange)
+        exchange.ensureRarelyUsedState().requestTimer = timer
+        exchange.worker.timers.setDeadline(timer, now: exchange.timingsAndOutcome.startedAt, after: timeout)
+    }
+
+    /// Starts the timer for the attempt that is about to send the request; `timeout` is in nanoseconds.
+    static func startAttemptTimer(for exchange: Exchange, timeout: UInt64, now: UInt64) {
+        let timer = exchange.rarelyUsedState?.attemptTimer ?? RequestTimer(for: exchange)
+        exchange.ensureRarelyUsedState().attemptTimer = timer
+        exchange.worker.timers.setDeadline(timer, now: now, after: timeout)
     }
 
     override func deadlineReached(now: UInt64) {
         let (exchange, state) = (self.exchange, self.exchange.stateMachine)
         guard !state.isTunnel else { return }
-        // A slow upload or download is not the backend's failure.
+        if self === exchange.rarelyUsedState?.attemptTimer {
+            // Ignore the per-attempt timeout if no attempt is in flight. The next attempt restarts the timer.
+            guard case .attached = state.upstream else { return }
+        }
+        // Count the timeout against the backend only if it has the whole request and has not responded. Otherwise a
+        // slow client may be the cause.
         if state.request == .complete, state.response == .pending {
-            exchange.perform(Failover.backendFailed(exchange, .responseTimeout), now: now)
+            exchange.perform(BackendFailover.backendFailed(exchange, .responseTimeout), now: now)
         } else {
             exchange.fail(state.response == .pending ? .responseTimeout : .responseStalled, now: now)
         }

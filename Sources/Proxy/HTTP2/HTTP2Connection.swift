@@ -4,7 +4,7 @@ import NIOCore
 
 /// An HTTP/2 connection: joins an ``HTTP2Session`` to a socket, and sends its frames once in each iteration of the event loop.
 ///
-/// Base class of ``DownstreamHTTP2`` and ``UpstreamHTTP2``.
+/// Base class of ``DownstreamHTTP2Connection`` and ``UpstreamHTTP2Connection``.
 class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
     final let session: HTTP2Session
     /// The socket or TLS transport; nil before it starts and after it closes.
@@ -17,20 +17,20 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
     /// Whether ``sessionEnded()`` was called.
     private final var didReportSessionEnd = false
 
-    /// Creates a connection with a write size that suits its transport.
+    /// Creates an HTTP/2 connection and sets the maximum size of its writes.
     ///
-    /// A TLS write holds two records, since the TLS library retains a buffer as large as its largest flush. A cleartext
-    /// write holds a 64 KiB response with its frame headers.
+    /// With TLS, a write is limited to two records, since the TLS library keeps a buffer as large as its largest write.
+    /// Without TLS, a write fits a 64 KiB response and its frame headers.
     init(_ configuration: HTTP2Configuration, worker: Worker, isSecure: Bool) {
         self.session = HTTP2Session(configuration, isSecure: isSecure, bufferPool: worker.http2Buffers.headerBufferPool)
-        self.session.windowBudget = worker.http2Buffers.windowBudget
-        self.maxWriteSize = isSecure ? TLSWriteQueue.maxSize : 4 * (16_384 + 9) + 1_024
+        self.session.receiveWindowBudget = worker.http2Buffers.windowBudget
+        self.maxWriteSize = isSecure ? TLSWriteQueue.maxBytesPerFlush : 4 * (16_384 + 9) + 1_024
         super.init(worker: worker)
     }
 
-    final func use(_ bytes: Connection) {
-        self.transport = bytes
-        bytes.delegate = self
+    final func attachTransport(_ connection: Connection) {
+        self.transport = connection
+        connection.delegate = self
     }
 
     /// Detaches the transport so that another object can use it.
@@ -44,7 +44,7 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
     func sessionEnded() {}
 
     /// Processes bytes from the peer.
-    final func use(_ data: ByteBuffer) {
+    final func processInput(_ data: ByteBuffer) {
         let now = self.worker.now
         data.withUnsafeReadableBytes { self.session.receive($0, now: now) }
         self.framesArrived()
@@ -55,12 +55,12 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
     final override var hasOutput: Bool { self.session.hasOutput }
 
     final override func flushSession() {
-        // Frames written now are included in this flush.
+        // Set the flag so that frames written by `willFlush()` join this flush instead of scheduling another.
         self.isFlushScheduled = true
         self.willFlush()
         self.isFlushScheduled = false
         while self.canSendFrames, let bytes = self.transport, bytes.isWritable {
-            var buffer = self.worker.http2Buffers.takeBuffer(self.maxWriteSize)
+            var buffer = self.worker.http2Buffers.takeBuffer(minimumCapacity: self.maxWriteSize)
             buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: self.maxWriteSize) {
                 self.session.writeOutput(into: UnsafeMutableRawBufferPointer(rebasing: $0.prefix(self.maxWriteSize)))
             }
@@ -77,7 +77,7 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
     /// Called after frames arrive and before streams are notified, for connection-level handling.
     func framesArrived() {}
 
-    /// Called at the end of an event loop's iteration, before the session is asked for its output.
+    /// Called at the end of an event loop iteration, just before the pending HTTP/2 frames are written.
     func willFlush() {}
 
     final override var unsentBytes: Int {
@@ -87,16 +87,16 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
     // MARK: Events of the connection
 
     func connected() {}
-    func tlsEstablished(_ agreed: String?) {}
+    func tlsEstablished(_ negotiatedProtocol: String?) {}
     func userEventTriggered(_ event: Any) {}
-    func received(_ bytes: ByteBuffer) { self.use(bytes) }
+    func received(_ bytes: ByteBuffer) { self.processInput(bytes) }
     func inputEnded() {}
     func outputEnded() {}
 
     /// Always keeps reading, to receive WINDOW_UPDATE frames.
     ///
     /// Stream flow control provides the back-pressure.
-    final func readEnded() { self.transport?.read() }
+    final func readCompleted() { self.transport?.read() }
 
     func becameWritable() { self.scheduleFlush() }
 
@@ -109,18 +109,18 @@ class HTTP2Connection: MultiplexedConnection, ConnectionDelegate {
 
 /// Scratch memory shared by the HTTP/2 connections of one event loop.
 final class HTTP2SharedBuffers {
-    let headerBufferPool = HeaderBufferPool(randomWord: { .random(in: .min ... .max) })
-    /// The node's budget for HTTP/2 and HTTP/3 flow control windows.
+    let headerBufferPool = HeaderBufferPool(nextRandomUInt64: { .random(in: .min ... .max) })
+    /// The node-wide memory budget for HTTP/2 and HTTP/3 receive windows.
     var windowBudget: ReceiveWindowBudget?
     /// The reusable output buffer, or nil while a connection is using it.
-    private var buffer: ByteBuffer?
+    private var outputBuffer: ByteBuffer?
 
     /// Returns an empty buffer of at least `size` bytes, reusing the previous one if it was fully sent.
-    func takeBuffer(_ size: Int) -> ByteBuffer {
-        guard var buffer = self.buffer.take() else { return ByteBufferAllocator().buffer(capacity: size) }
+    func takeBuffer(minimumCapacity size: Int) -> ByteBuffer {
+        guard var buffer = self.outputBuffer.take() else { return ByteBufferAllocator().buffer(capacity: size) }
         buffer.clear(minimumCapacity: size)
         return buffer
     }
 
-    func recycle(_ buffer: consuming ByteBuffer) { self.buffer = buffer }
+    func recycle(_ buffer: consuming ByteBuffer) { self.outputBuffer = buffer }
 }

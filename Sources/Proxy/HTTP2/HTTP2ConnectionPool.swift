@@ -8,24 +8,26 @@ import TLS
 ///
 /// Confined to its event loop.
 final class HTTP2ConnectionPool {
-    private unowned(unsafe) let pool: LoopPool
+    private unowned(unsafe) let pool: PerLoopPoolState
 
-    init(pool: LoopPool) { self.pool = pool }
+    init(pool: PerLoopPoolState) { self.pool = pool }
 
     /// Opens a stream on the first connection with capacity, or on a new connection.
     ///
     /// - Returns: False if the backend's address is unknown.
-    func openStream(backend: LoopBackend, for owner: any UpstreamStreamRequester) -> Bool {
-        if let connection = backend.http2Connections.first(where: { $0.hasCapacity && $0.host == owner.host }) {
-            connection.openStream(for: owner)
+    func openStream(backend: PerLoopBackendState, for requester: any UpstreamStreamRequester) -> Bool {
+        if let connection = backend.http2Connections.first(where: {
+            $0.canOpenAnotherStream && $0.dedicatedSNIHost == requester.dedicatedSNIHost
+        }) {
+            connection.openStream(for: requester)
             return true
         }
-        let failover = AddressFailover(
+        let failover = BackendAddressFailover(
             backend.shared,
             timeout: self.pool.settings.connectTimeout,
             now: self.pool.worker.now
         )
-        guard let failover, self.connect(failover, backend: backend, for: [owner]) else { return false }
+        guard let failover, self.connect(failover, backend: backend, for: [requester]) else { return false }
         backend.counts.connects &+= 1
         return true
     }
@@ -33,41 +35,53 @@ final class HTTP2ConnectionPool {
     /// Connects to one backend address on behalf of the pending stream requests.
     ///
     /// Returns false if TLS setup fails.
-    func connect(_ failover: AddressFailover, backend: LoopBackend, for waiting: [any UpstreamStreamRequester]) -> Bool
+    func connect(
+        _ failover: BackendAddressFailover,
+        backend: PerLoopBackendState,
+        for requesters: [any UpstreamStreamRequester]
+    )
+        -> Bool
     {
         var tls: TLSConnectionState?
         if let secured = self.pool.shared.tls {
-            let (endpoint, host) = (backend.shared.endpoint, waiting.first?.host)
+            let (endpoint, host) = (backend.shared.endpoint, requesters.first?.dedicatedSNIHost)
             guard let handler = try? secured.makeTLSHandler(for: endpoint, host: host) else { return false }
             tls = TLSConnectionState(handler)
         }
-        self.add(backend: backend, tls: tls, for: waiting).connect(failover)
+        self.addConnection(backend: backend, tls: tls, for: requesters).connect(failover)
         return true
     }
 
-    /// Adopts a connection that negotiated HTTP/2, and opens a stream on it for its owner.
-    func adopt(_ bytes: Connection, backend: LoopBackend, for owner: any UpstreamStreamRequester) {
-        backend.usesHTTP1 = false
-        let connection = self.add(backend: backend, tls: nil, for: [owner])
-        connection.use(bytes)
+    /// Adopts a backend connection that negotiated HTTP/2, and opens a stream on it for the requester.
+    func adopt(_ transport: Connection, backend: PerLoopBackendState, for requester: any UpstreamStreamRequester) {
+        backend.negotiatedHTTP1 = false
+        let connection = self.addConnection(backend: backend, tls: nil, for: [requester])
+        connection.attachTransport(transport)
         connection.markEstablished()
-        bytes.read()
+        transport.read()
     }
 
-    private func add(
-        backend: LoopBackend,
+    private func addConnection(
+        backend: PerLoopBackendState,
         tls: TLSConnectionState?,
-        for waiting: [any UpstreamStreamRequester]
-    ) -> UpstreamHTTP2 {
-        let host = waiting.first?.host
-        let connection = UpstreamHTTP2(connectionPool: self, pool: self.pool, backend: backend, tls: tls, host: host)
+        for requesters: [any UpstreamStreamRequester]
+    ) -> UpstreamHTTP2Connection {
+        let host = requesters.first?.dedicatedSNIHost
+        let connection = UpstreamHTTP2Connection(
+            connectionPool: self,
+            pool: self.pool,
+            backend: backend,
+            tls: tls,
+            dedicatedHost: host
+        )
         backend.http2Connections.append(connection)
-        for owner in waiting { connection.openStream(for: owner) }
+        for requester in requesters { connection.openStream(for: requester) }
         return connection
     }
 
-    /// Marks a per-host connection idle, and closes the oldest idle one beyond the `keepalive` limit.
-    func becameIdle(_ connection: UpstreamHTTP2) {
+    /// Records that a connection dedicated to one host name is idle, and closes the oldest idle connection if the
+    /// `keepalive` limit is exceeded.
+    func connectionBecameIdle(_ connection: UpstreamHTTP2Connection) {
         let backend = connection.backend
         self.remove(connection)
         backend.http2Connections.append(connection)
@@ -76,12 +90,12 @@ final class HTTP2ConnectionPool {
     }
 
     /// Removes a connection that accepts no more streams.
-    func remove(_ connection: UpstreamHTTP2) {
+    func remove(_ connection: UpstreamHTTP2Connection) {
         connection.backend.http2Connections.removeAll { $0 === connection }
     }
 
     /// Closes a backend's connections once their current streams finish.
-    func drain(_ backend: LoopBackend) {
+    func drainConnections(_ backend: PerLoopBackendState) {
         let connections = backend.http2Connections
         backend.http2Connections = []
         for connection in connections { connection.drain() }

@@ -10,38 +10,38 @@ struct HTTP2PingMonitor {
         case markUnresponsive
     }
 
-    /// Nanoseconds between two checks.
+    /// The nanoseconds between two liveness checks of an HTTP/2 backend connection.
     static let checkInterval: UInt64 = 8_000_000_000
     private static let maxPingBurst = 2
     private static let minPingInterval: UInt64 = 330_000_000_000
 
     /// The number of liveness checks since data was last received from the backend.
-    private var checksSinceLastData = 0
+    private var livenessChecksSinceLastData = 0
     /// The PINGs sent since the backend last sent anything other than a PING ACK.
-    private var pingCount = 0
+    private var pingsSinceLastData = 0
     private var lastPingTime: UInt64 = 0
 
     mutating func dataReceived(isPingAck: Bool) {
-        self.checksSinceLastData = 0
-        if !isPingAck { self.pingCount = 0 }
+        self.livenessChecksSinceLastData = 0
+        if !isPingAck { self.pingsSinceLastData = 0 }
     }
 
-    /// Runs a periodic check.
+    /// Runs a periodic liveness check.
     ///
     /// `expectsData` is true if the backend has something to respond to.
-    mutating func check(expectsData: Bool, now: UInt64) -> Action {
+    mutating func checkLiveness(expectsData: Bool, now: UInt64) -> Action {
         guard expectsData else {
-            self.checksSinceLastData = 0
+            self.livenessChecksSinceLastData = 0
             return .none
         }
-        self.checksSinceLastData += 1
-        switch self.checksSinceLastData {
+        self.livenessChecksSinceLastData += 1
+        switch self.livenessChecksSinceLastData {
         case 2:
-            guard self.pingCount < Self.maxPingBurst || now &- self.lastPingTime >= Self.minPingInterval else {
-                self.checksSinceLastData = 1
+            guard self.pingsSinceLastData < Self.maxPingBurst || now &- self.lastPingTime >= Self.minPingInterval else {
+                self.livenessChecksSinceLastData = 1
                 return .none
             }
-            self.pingCount += 1
+            self.pingsSinceLastData += 1
             self.lastPingTime = now
             return .ping
         case 3: return .markUnresponsive

@@ -2,8 +2,8 @@ import EventLoops
 
 /// An object that requests a stream from an HTTP/2 connection pool.
 protocol UpstreamStreamRequester: AnyObject {
-    /// The host that the connection must be dedicated to, or nil if hosts share connections.
-    var host: String? { get }
+    /// The host name that the backend connection must be dedicated to, or nil if any host may share it.
+    var dedicatedSNIHost: String? { get }
 
     /// Called with the new stream, which has no delegate yet.
     ///

@@ -1,9 +1,9 @@
 import ApusConfiguration
 
-/// The age and use of an HTTP client connection, which determine when the node releases it.
+/// The age and request count of an HTTP client connection, which determine when the node closes it gracefully.
 ///
-/// A released connection closes gracefully, with `Connection: close` or GOAWAY. Its client then reconnects through the
-/// layer 4 load balancer, possibly to another host. All times are monotonic nanoseconds.
+/// The node sends `Connection: close` or GOAWAY. The client then reconnects through the layer 4 load balancer in front
+/// of Apus, possibly to another host. All times are monotonic nanoseconds.
 struct ConnectionLifetime {
     /// A listener's limits on each connection; `.max` means unlimited.
     struct Limits {
@@ -11,50 +11,54 @@ struct ConnectionLifetime {
         let requests: UInt32
 
         init(_ limits: Listener.Limits) {
-            self.age = limits.connectionAge?.nanoseconds ?? .max
+            self.age = limits.maxConnectionAge?.nanoseconds ?? .max
             self.requests = limits.requestsPerConnection.map { UInt32(clamping: $0) } ?? .max
         }
     }
 
-    /// The minimum age at which a drain releases a connection, so that clients do not reconnect in a tight loop.
-    private static let minAgeInDrain: UInt64 = 1_000_000_000
-    /// How long a connection counts as active after a request begins.
-    private static let activityWindow: UInt64 = 10_000_000_000
+    /// The minimum age in nanoseconds at which a drain closes a connection, so that clients do not reconnect in a tight
+    /// loop.
+    private static let minAgeToCloseDuringDrain: UInt64 = 1_000_000_000
+    /// The nanoseconds for which a client connection counts as active after a request begins.
+    private static let activePeriodAfterRequest: UInt64 = 10_000_000_000
 
     private let openedAt: UInt64
     private var lastRequestAt: UInt64 = 0
     private var requestCount: UInt32 = 0
-    /// A random fraction of 65,536 that spreads releases over time.
-    private let jitter: UInt16
-    var isReleased = false
+    /// A random fraction, in units of 1/65,536, that keeps connections from all closing at the same time.
+    private let closeTimeJitter: UInt16
+    var isMarkedForClose = false
 
     init(openedAt: UInt64 = 0, random: UInt64 = 0) {
         self.openedAt = openedAt
-        self.jitter = UInt16(truncatingIfNeeded: random)
+        self.closeTimeJitter = UInt16(truncatingIfNeeded: random)
     }
 
     var hasServedRequest: Bool { self.requestCount > 0 }
 
-    /// Counts a request, and marks the connection as released if it has reached a limit.
+    /// Counts a request, and marks the connection for graceful close if it has reached its age or request limit.
     mutating func requestBegan(limits: Limits, now: UInt64) {
         self.lastRequestAt = now
         if self.requestCount < .max - 1 { self.requestCount += 1 }
-        if self.requestCount >= limits.requests || self.isExpired(limits: limits, now: now) { self.isReleased = true }
+        if self.requestCount >= limits.requests || self.isExpired(limits: limits, now: now) {
+            self.isMarkedForClose = true
+        }
     }
 
     /// Whether the connection has reached the maximum age, which jitter shortens by up to a fifth.
     func isExpired(limits: Limits, now: UInt64) -> Bool {
-        limits.age != .max && now >= self.openedAt + limits.age - self.fraction(of: limits.age / 5)
+        limits.age != .max && now >= self.openedAt + limits.age - self.scaledByJitter(limits.age / 5)
     }
 
-    /// Whether a drain that spreads its releases over `window` has reached this connection.
-    func isDue(inDrainSince start: UInt64, window: UInt64, now: UInt64) -> Bool {
-        now >= max(start, self.openedAt) + self.fraction(of: window) && now >= self.openedAt + Self.minAgeInDrain
+    /// Whether this connection's randomly assigned close time within the drain `drainWindow` has passed.
+    func isDueToClose(drainStartedAt: UInt64, drainWindow: UInt64, now: UInt64) -> Bool {
+        now >= max(drainStartedAt, self.openedAt) + self.scaledByJitter(drainWindow)
+            && now >= self.openedAt + Self.minAgeToCloseDuringDrain
     }
 
     func hasRecentRequest(now: UInt64) -> Bool {
-        self.hasServedRequest && now < self.lastRequestAt + Self.activityWindow
+        self.hasServedRequest && now < self.lastRequestAt + Self.activePeriodAfterRequest
     }
 
-    private func fraction(of time: UInt64) -> UInt64 { (time >> 16) * UInt64(self.jitter) }
+    private func scaledByJitter(_ duration: UInt64) -> UInt64 { (duration >> 16) * UInt64(self.closeTimeJitter) }
 }

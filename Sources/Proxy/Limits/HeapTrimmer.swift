@@ -7,13 +7,13 @@ import Synchronization
 /// glibc automatically releases only the free space at the top of each heap. After thousands of TLS connections, small
 /// objects pin that space, so the free pages below must be released explicitly.
 package final class HeapTrimmer: Sendable {
-    /// The time between checks.
-    package static let interval = Duration.seconds(10)
+    /// The interval between checks for free heap memory that can be returned to the OS.
+    package static let checkInterval = Duration.seconds(10)
     /// The free bytes allowed at the top of each heap.
     ///
     /// Unless this is set, glibc raises it to as much as 64 MiB when a large block is freed.
     private static let trimThreshold: CInt = 4 << 20
-    /// Blocks of at least this size are returned to the OS as soon as they are freed.
+    /// The size in bytes at or above which allocations use `mmap`, and so return to the OS as soon as they are freed.
     private static let mmapThreshold: CInt = 1 << 20
 
     private let policy = Mutex(HeapTrimPolicy())
@@ -33,7 +33,7 @@ package final class HeapTrimmer: Sendable {
     package func trimIfNeeded() async {
         try? await NIOThreadPool.singleton.runIfActive {
             self.policy.withLock { policy in
-                guard policy.shouldTrim(idle: Self.freeResidentBytes) else { return }
+                guard policy.shouldTrim(freeBytes: Self.freeResidentBytes) else { return }
                 Self.trim()
                 policy.didTrim(leaving: Self.freeResidentBytes)
             }
@@ -43,11 +43,13 @@ package final class HeapTrimmer: Sendable {
     /// Returns all free pages to the OS.
     static func trim() { _ = clinux_trim_heap(0) }
 
-    /// An estimate of the free but resident bytes, which may include others such as thread stacks.
+    /// An estimate of the heap bytes that are free but still resident.
+    ///
+    /// It may include other memory, such as thread stacks.
     private static var freeResidentBytes: Int {
         let heap = clinux_measure_heap()
         let used = Int(clamping: heap.used) + Int(clamping: heap.mapped)
-        return max(0, min(Int(clamping: heap.free), (ProcessLimits.anonymousMemory ?? 0) - used))
+        return max(0, min(Int(clamping: heap.free), (ProcessLimits.anonymousMemoryBytes ?? 0) - used))
     }
 }
 
@@ -59,20 +61,20 @@ struct HeapTrimPolicy {
     static let minBytesToTrim = 8 << 20
 
     private var untrimmableBytes = 0
-    /// Whether the previous check found enough free memory.
-    private var wasAboveThreshold = false
+    /// Whether the previous check found enough free heap memory to justify a trim.
+    private var wasWorthTrimmingAtLastCheck = false
 
-    /// Returns true if two consecutive checks have found enough free memory.
-    mutating func shouldTrim(idle: Int) -> Bool {
-        self.untrimmableBytes = min(self.untrimmableBytes, idle)
-        let isEnough = idle - self.untrimmableBytes >= Self.minBytesToTrim
-        defer { self.wasAboveThreshold = isEnough }
-        return isEnough && self.wasAboveThreshold
+    /// Returns true if two consecutive checks have found enough free heap memory to justify returning it to the OS.
+    mutating func shouldTrim(freeBytes: Int) -> Bool {
+        self.untrimmableBytes = min(self.untrimmableBytes, freeBytes)
+        let isEnough = freeBytes - self.untrimmableBytes >= Self.minBytesToTrim
+        defer { self.wasWorthTrimmingAtLastCheck = isEnough }
+        return isEnough && self.wasWorthTrimmingAtLastCheck
     }
 
     /// Records how much free memory remained after trimming.
-    mutating func didTrim(leaving idle: Int) {
-        self.untrimmableBytes = idle
-        self.wasAboveThreshold = false
+    mutating func didTrim(leaving freeBytes: Int) {
+        self.untrimmableBytes = freeBytes
+        self.wasWorthTrimmingAtLastCheck = false
     }
 }

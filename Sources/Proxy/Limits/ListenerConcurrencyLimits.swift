@@ -3,17 +3,17 @@ import Backends
 
 /// A listener's limits on concurrent connections and requests, shared across event loops, sockets and reloads.
 final class ListenerConcurrencyLimits: Sendable {
-    let connections: ConnectionSlots
-    let requests: SlotCounter
+    let connectionLimiter: ListenerConnectionLimiter
+    let inFlightRequestSemaphore: NonBlockingSemaphore
 
     init(_ listener: Listener) {
-        self.connections = ConnectionSlots(limit: listener.maxConnections)
-        self.requests = SlotCounter(limit: listener.maxRequests)
+        self.connectionLimiter = ListenerConnectionLimiter(limit: listener.maxConnections)
+        self.inFlightRequestSemaphore = NonBlockingSemaphore(limit: listener.maxRequests)
     }
 
     /// Adopts the limits of a new configuration.
     func apply(_ listener: Listener) {
-        self.connections.setLimit(listener.maxConnections)
-        self.requests.setLimit(listener.maxRequests)
+        self.connectionLimiter.setLimit(listener.maxConnections)
+        self.inFlightRequestSemaphore.setLimit(listener.maxRequests)
     }
 }

@@ -7,22 +7,22 @@ import Routing
 /// Responds with 503 and closes the connection when the node is overloaded.
 ///
 /// It waits for the request first, since clients treat an unsolicited response as an error. Confined to its event loop.
-final class OverloadRejectionHandler: TimedObject, ChannelInboundHandler, @unchecked Sendable {
+final class OverloadRejectionHandler: TimerWheelEntry, ChannelInboundHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
     /// Empty SETTINGS, then GOAWAY with ENHANCE_YOUR_CALM (RFC 9113 sections 6.5 and 6.8).
     ///
     /// It tells an HTTP/2 client that no request was processed, so all may be retried elsewhere.
-    private static let goAway = ByteBuffer(bytes: [
+    private static let settingsAndGoAwayFrames = ByteBuffer(bytes: [
         0, 0, 0, 4, 0, 0, 0, 0, 0,
         0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 11,
     ])
-    /// The connection's maximum lifetime in nanoseconds.
-    private static let timeout: UInt64 = 5_000_000_000
+    /// The maximum nanoseconds that a connection stays open after it is rejected for overload.
+    private static let closeTimeout: UInt64 = 5_000_000_000
 
     private let worker: Worker
-    private let listener: LoopListener
+    private let listener: PerLoopListenerState
     /// Whether to send a 503.
     ///
     /// If false, the connection is closed immediately.
@@ -39,8 +39,8 @@ final class OverloadRejectionHandler: TimedObject, ChannelInboundHandler, @unche
     func handlerAdded(context: ChannelHandlerContext) {
         self.context = context
         self.worker.clients.capacity.rejectionsInProgress += 1
-        self.worker.countOverloadRejection(by: self.listener)
-        self.worker.timers.setDeadline(self, now: NIODeadline.now().uptimeNanoseconds, after: Self.timeout)
+        self.worker.countOverloadRejection(on: self.listener)
+        self.worker.timers.setDeadline(self, now: NIODeadline.now().uptimeNanoseconds, after: Self.closeTimeout)
     }
 
     func handlerRemoved(context: ChannelHandlerContext) {
@@ -59,19 +59,19 @@ final class OverloadRejectionHandler: TimedObject, ChannelInboundHandler, @unche
         self.hasResponded = true
         // No HTTP/1.1 request starts like the HTTP/2 preface.
         let isHTTP2 = self.unwrapInboundIn(data).readableBytesView.starts(with: "PRI ".utf8)
-        let response = isHTTP2 ? Self.goAway : self.overloadResponse
+        let response = isHTTP2 ? Self.settingsAndGoAwayFrames : self.overloadResponse
         let written = context.eventLoop.makePromise(of: Void.self)
         context.writeAndFlush(self.wrapOutboundOut(response), promise: written)
         written.futureResult.whenComplete { _ in self.context?.close(mode: .output, promise: nil) }
     }
 
     private var overloadResponse: ByteBuffer {
-        self.worker.errorResponses.response(
+        self.worker.errorResponseWriter.response(
             .overloaded,
             connection: .close,
             hasBody: true,
             date: self.worker.httpDate(),
-            retryAfter: LocalResponseReason.overloaded.retryAfter
+            retryAfterSeconds: LocalResponseReason.overloaded.retryAfterSeconds
         )
     }
 
@@ -93,25 +93,25 @@ final class OverloadRejectionHandler: TimedObject, ChannelInboundHandler, @unche
 }
 
 /// One event loop's view of the node's client connection limit.
-struct ClientCapacity {
+struct ClientConnectionCapacity {
     /// The limit on client connections, common to all event loops.
-    var connectionCounter = SlotCounter()
+    var connectionSemaphore = NonBlockingSemaphore()
     var rejectionsInProgress = 0
     var rejectedTotal: UInt64 = 0
 }
 
 extension Worker {
-    var canAcceptClient: Bool { self.clients.capacity.connectionCounter.hasFreeSlot }
+    var canAcceptClient: Bool { self.clients.capacity.connectionSemaphore.hasFreeSlot }
 
     /// Whether another rejected client can get a 503.
     ///
     /// Otherwise its connection is closed immediately.
     var canSendOverloadResponse: Bool {
         self.clients.capacity.rejectionsInProgress
-            < max(4, self.clients.capacity.connectionCounter.capacity / self.loopCount / 8)
+            < max(4, self.clients.capacity.connectionSemaphore.capacity / self.loopCount / 8)
     }
 
-    func countOverloadRejection(by listener: LoopListener) {
+    func countOverloadRejection(on listener: PerLoopListenerState) {
         self.clients.capacity.rejectedTotal &+= 1
         listener.metrics.acceptedConnections &+= 1
         listener.metrics.errorsByReason[Int(LocalResponseReason.overloaded.rawValue)] &+= 1

@@ -20,10 +20,10 @@ package enum ProcessLimits {
     }
 
     /// The resident set size in bytes.
-    static var residentMemory: Int? { self.memoryBytes?.resident }
+    static var residentMemoryBytes: Int? { self.memoryBytes?.resident }
 
     /// The resident bytes that are not file-backed.
-    static var anonymousMemory: Int? { self.memoryBytes.map { $0.resident - $0.shared } }
+    static var anonymousMemoryBytes: Int? { self.memoryBytes.map { $0.resident - $0.shared } }
 
     private static var memoryBytes: (resident: Int, shared: Int)? {
         // The total, resident and file-backed page counts; see proc_pid_statm(5).
@@ -36,17 +36,19 @@ package enum ProcessLimits {
 
     /// The available memory in bytes: the machine's, or a lower cgroup limit (cgroups(7)).
     ///
-    /// `isOwn` is true if the limit applies to this process alone.
-    static var memoryLimit: (bytes: Int, isOwn: Bool) {
+    /// `isExclusive` is true if the limit applies to this process alone.
+    static var memoryLimit: (bytes: Int, isExclusive: Bool) {
         let machine = max(1, sysconf(CInt(_SC_PHYS_PAGES))) * max(1, sysconf(CInt(_SC_PAGESIZE)))
-        guard let limit = ControlGroup(readLines: self.lines).memoryLimit, limit.bytes < machine else {
+        guard let limit = CgroupLimits(readLines: self.lines).memoryLimit, limit.bytes < machine else {
             return (machine, false)
         }
         return limit
     }
 
     /// The number of cores that the process can keep busy.
-    package static var coreCount: Int { min(System.coreCount, ControlGroup(readLines: self.lines).coreLimit ?? .max) }
+    package static var usableCoreCount: Int {
+        min(System.coreCount, CgroupLimits(readLines: self.lines).coreLimit ?? .max)
+    }
 
     private static func lines(of path: String) -> [String] {
         guard let file = fopen(path, "re") else { return [] }

@@ -6,60 +6,60 @@ import Routing
 ///
 /// They get no access log lines, since these limits exist to handle floods.
 struct RejectedClientLog: Sendable {
-    struct Limit: Hashable, Sendable {
+    struct LimitID: Hashable, Sendable {
         let listener: String
         let reason: LocalResponseReason
     }
 
-    /// The rejections by one limit.
+    /// The clients rejected by one rate or connection limit.
     struct Rejections: Sendable {
         /// The address of the first client that this limit rejected.
-        let client: String
+        let firstClientAddress: String
         /// The number of rejected connections or datagrams.
         var count = 1
     }
 
-    /// Seconds between two log lines about one limit.
-    private static let interval = Duration.seconds(60)
+    /// The minimum interval between log messages about clients rejected by the same limit.
+    private static let minLogInterval = Duration.seconds(60)
 
-    private var rejections: [Limit: Rejections] = [:]
-    private var lastLogged: [Limit: Duration] = [:]
+    private var rejectionsByLimit: [LimitID: Rejections] = [:]
+    private var lastLogTimeByLimit: [LimitID: Duration] = [:]
 
-    /// Records a rejection.
-    mutating func add(_ reason: LocalResponseReason, by client: IPAddress?, at listener: String) {
-        let limit = Limit(listener: listener, reason: reason)
-        guard self.rejections[limit] == nil else {
-            self.rejections[limit]?.count += 1
+    /// Records that a TCP or UDP listener's limit rejected a client.
+    mutating func addRejection(_ reason: LocalResponseReason, from client: IPAddress?, onListener listener: String) {
+        let limit = LimitID(listener: listener, reason: reason)
+        guard self.rejectionsByLimit[limit] == nil else {
+            self.rejectionsByLimit[limit]?.count += 1
             return
         }
-        self.rejections[limit] = Rejections(client: client?.text ?? "unknown")
+        self.rejectionsByLimit[limit] = Rejections(firstClientAddress: client?.text ?? "unknown")
     }
 
     /// Merges in another event loop's counts.
     mutating func merge(_ other: RejectedClientLog) {
-        for (limit, more) in other.rejections {
-            if self.rejections[limit] == nil {
-                self.rejections[limit] = more
+        for (limit, more) in other.rejectionsByLimit {
+            if self.rejectionsByLimit[limit] == nil {
+                self.rejectionsByLimit[limit] = more
             } else {
-                self.rejections[limit]?.count += more.count
+                self.rejectionsByLimit[limit]?.count += more.count
             }
         }
     }
 
     /// Removes and returns all entries.
-    mutating func take() -> RejectedClientLog {
-        guard !self.rejections.isEmpty else { return self }
+    mutating func takeAllEntries() -> RejectedClientLog {
+        guard !self.rejectionsByLimit.isEmpty else { return self }
         defer { self = RejectedClientLog() }
         return self
     }
 
     /// Removes and returns the entries due for logging: the first rejection immediately, then a total per minute.
-    mutating func takeEntriesDueForLogging(now: Duration) -> [(limit: Limit, refusals: Rejections)] {
-        self.lastLogged = self.lastLogged.filter { now - $0.value < Self.interval }
-        let due = self.rejections.filter { self.lastLogged[$0.key] == nil }
+    mutating func takeEntriesDueForLogging(now: Duration) -> [(limit: LimitID, rejections: Rejections)] {
+        self.lastLogTimeByLimit = self.lastLogTimeByLimit.filter { now - $0.value < Self.minLogInterval }
+        let due = self.rejectionsByLimit.filter { self.lastLogTimeByLimit[$0.key] == nil }
         for limit in due.keys {
-            self.lastLogged[limit] = now
-            self.rejections[limit] = nil
+            self.lastLogTimeByLimit[limit] = now
+            self.rejectionsByLimit[limit] = nil
         }
         return due.map { ($0.key, $0.value) }.sorted { $0.limit.listener < $1.limit.listener }
     }

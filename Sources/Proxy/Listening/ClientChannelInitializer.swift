@@ -5,21 +5,21 @@ import HTTPWire
 import NIOCore
 import NIOSSL
 
-/// Sets up the channel of a client's connection, whichever object accepted it.
+/// Sets up the channel pipeline of an accepted client connection.
 enum ClientChannelInitializer {
     /// Adds a client connection's handlers, on its event loop and before it becomes active.
     ///
-    /// The order is PROXY protocol, TLS, then HTTP. ``DownstreamHTTP2`` takes over later if ALPN or the cleartext
+    /// The order is PROXY protocol, TLS, then HTTP. ``DownstreamHTTP2Connection`` takes over later if ALPN or the cleartext
     /// preface selects HTTP/2.
     ///
     /// - Throws: A pipeline error if the channel is already closed.
     static func configure(_ channel: any Channel, dispatcher: ConnectionDispatcher) throws {
         let pipeline = channel.pipeline.syncOperations
         let listener = dispatcher.listener
-        let proxySources = listener.settings.peers.acceptProxy
+        let proxySources = listener.settings.peerPolicy.proxyProtocolPeers
         let expectsProxyHeader = !proxySources.isEmpty && proxySources.contains(IPAddress(channel.remoteAddress))
-        if expectsProxyHeader { try pipeline.addHandler(ProxyHeaderHandler(listener: listener)) }
-        if let router = listener.settings.streamRouter {
+        if expectsProxyHeader { try pipeline.addHandler(ProxyProtocolHeaderDecoder(listener: listener)) }
+        if let router = listener.settings.tcpRouter {
             guard dispatcher.worker.canAcceptClient, let tls = listener.settings.tls else {
                 // A TCP listener has no protocol-independent error response, so just close the connection.
                 try pipeline.addHandler(OverloadRejectionHandler(dispatcher, sendsResponse: false))
@@ -36,14 +36,14 @@ enum ClientChannelInitializer {
         }
         let plain = listener.settings.tls.map { _ in PlainHTTPRedirectHandler() }
         if let plain { try pipeline.addHandler(plain) }
-        let tls = try listener.settings.tls?.begin(in: pipeline)
+        let tls = try listener.settings.tls?.addTLSHandlers(in: pipeline)
         guard dispatcher.worker.canAcceptClient else {
             try pipeline.addHandler(
                 OverloadRejectionHandler(dispatcher, sendsResponse: dispatcher.worker.canSendOverloadResponse)
             )
             return
         }
-        let bytes = try Connection.attach(pipeline, tls: tls, on: dispatcher.worker.socketLoop)
+        let bytes = try Connection.attach(to: pipeline, tls: tls, on: dispatcher.worker.epollLoop)
         let client = ClientConnection(
             worker: dispatcher.worker,
             listener: listener,

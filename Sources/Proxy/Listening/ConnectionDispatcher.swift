@@ -6,7 +6,7 @@ import NIOCore
 /// Hands accepted connections to one listener on one event loop.
 struct ConnectionDispatcher: Sendable {
     let worker: Worker
-    let listener: LoopListener
+    let listener: PerLoopListenerState
 
     /// Takes ownership of a connection and serves it.
     ///
@@ -14,46 +14,48 @@ struct ConnectionDispatcher: Sendable {
     ///
     /// - Parameters:
     ///   - connection: The accepted socket.
-    ///   - whenArrived: Called when the connection reaches its event loop, even if it is closed by then.
-    ///   - whenClosed: Called when the connection closes.
+    ///   - onReachedEventLoop: Called when the connection reaches its event loop, even if it is closed by then.
+    ///   - onClose: Called when the connection closes.
     func dispatch(
         _ connection: AcceptedSocket,
-        whenArrived: (@Sendable () -> Void)? = nil,
-        whenClosed: (@Sendable () -> Void)?
+        onReachedEventLoop: (@Sendable () -> Void)? = nil,
+        onClose: (@Sendable () -> Void)?
     ) {
-        let loop = self.worker.socketLoop
+        let loop = self.worker.epollLoop
         guard !loop.inEventLoop else {
-            self.serve(connection, on: loop, whenArrived: whenArrived, whenClosed: whenClosed)
+            self.serve(connection, on: loop, onReachedEventLoop: onReachedEventLoop, onClose: onClose)
             return
         }
-        loop.execute { self.serve(connection, on: loop, whenArrived: whenArrived, whenClosed: whenClosed) }
+        loop.execute { self.serve(connection, on: loop, onReachedEventLoop: onReachedEventLoop, onClose: onClose) }
     }
 
     private func serve(
         _ connection: AcceptedSocket,
-        on loop: SocketLoop,
-        whenArrived: (@Sendable () -> Void)?,
-        whenClosed: (@Sendable () -> Void)?
+        on loop: EpollEventLoop,
+        onReachedEventLoop: (@Sendable () -> Void)?,
+        onClose: (@Sendable () -> Void)?
     ) {
-        whenArrived?()
+        onReachedEventLoop?()
         guard !self.worker.isStopped, !connection.wasReset,
-            !self.listener.rejectIfDeniedOrBanned(connection.client?.address)
+            !self.listener.rejectIfDeniedOrBanned(connection.clientAddress?.address)
         else {
             close(connection.socket)
-            whenClosed?()
+            onClose?()
             return
         }
-        let client = SocketConnection(connection.socket, of: connection.client, on: loop, whenClosed: whenClosed)
+        let client = SocketConnection(connection.socket, of: connection.clientAddress, on: loop, whenClosed: onClose)
         let listener = self.listener
+        self.worker.unloggedFailures.addIfAtConnectionLimit(listener)
         // The PROXY protocol, TLS and overload rejection need a channel pipeline.
         let isSecure = listener.settings.tls != nil
-        let isPlain = !isSecure && !listener.settings.peers.acceptProxy.contains(connection.client?.address)
-        guard isPlain || listener.settings.streamRouter != nil && !isSecure, self.worker.canAcceptClient else {
+        let isPlain =
+            !isSecure && !listener.settings.peerPolicy.proxyProtocolPeers.contains(connection.clientAddress?.address)
+        guard isPlain || listener.settings.tcpRouter != nil && !isSecure, self.worker.canAcceptClient else {
             client.serve { try ClientChannelInitializer.configure($0, dispatcher: self) }
             return
         }
-        // A reload may have changed the listener's protocol.
-        if let router = listener.settings.streamRouter {
+        // Check the protocol for each connection, since a reload may have switched the listener between HTTP and TCP.
+        if let router = listener.settings.tcpRouter {
             TCPProxyStream.begin(on: client, dispatcher: self, router: router)
         } else {
             ClientConnection(worker: self.worker, listener: listener).begin(on: client)

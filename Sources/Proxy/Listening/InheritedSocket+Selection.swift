@@ -2,15 +2,16 @@ package import ApusConfiguration
 import EventLoops
 package import Systemd
 
-/// Selects inherited sockets for listeners.
+/// Matches the sockets inherited from systemd to listeners.
 ///
-/// A selector is the value of a listener's `socket`. A file descriptor name selects all sockets of that name. The node
-/// assigns ``addressSelector`` to a listener that uses only the sockets at its address.
+/// A listener's `socket` setting is a systemd file descriptor name, and selects all sockets of that name. The node sets
+/// it to ``nameAndAddressSelector`` instead to select only those bound to the listener's address.
 extension InheritedSocket {
-    /// The selector for the sockets of this name that are bound to the listener's address.
+    /// The value of a listener's `socket` that selects only the sockets with this name that are bound to the listener's
+    /// address.
     ///
-    /// systemd allows no colon in a file descriptor name.
-    package var addressSelector: String { "\(self.name):address" }
+    /// It cannot clash with a file descriptor name, in which systemd allows no colon.
+    package var nameAndAddressSelector: String { "\(self.name):address" }
 
     package func isBound(to address: Endpoint?) -> Bool {
         guard let address else { return false }
@@ -18,13 +19,13 @@ extension InheritedSocket {
         return ListeningSocket.boundAddress(of: self.descriptor).map { Endpoint($0).isEquivalent(to: address) } ?? false
     }
 
-    package func isSelected(by selector: String?, address: Endpoint?) -> Bool {
-        selector == self.name || selector == self.addressSelector && self.isBound(to: address)
+    package func isSelected(bySocketSetting selector: String?, listenerAddress address: Endpoint?) -> Bool {
+        selector == self.name || selector == self.nameAndAddressSelector && self.isBound(to: address)
     }
 
     /// Whether a listener selects the socket, and has the same socket type.
     func matches(_ listener: Listener) -> Bool {
-        self.kind == (listener.sessions == nil ? .stream : .datagram)
-            && self.isSelected(by: listener.socket, address: listener.address)
+        self.kind == (listener.udpSessionLimits == nil ? .stream : .datagram)
+            && self.isSelected(bySocketSetting: listener.systemdSocketName, listenerAddress: listener.address)
     }
 }

@@ -13,36 +13,43 @@ struct ListenerOpener: Sendable {
     let inheritedSockets: [InheritedSocket]
     /// The inherited sockets that can serve HTTP/3, by name.
     private let inheritedQUICSockets: [String: [QUICSockets]]
-    private let resources: ListenerResources
-    private let quic: QUICSharedState
-    private let acceptState: SharedAcceptState
-    private let sharedSocketPolicy: SharedSocketPolicy
+    private let resources: NodeWideListenerResources
+    private let quicSharedState: QUICSharedState
+    private let acceptState: SharedSocketAcceptState
+    private let sharedSocketPolicy: SharedSocketAcceptPolicy
     private let workers: [Worker]
     private let logger: Logger
 
     init(
         inheritedSockets: [InheritedSocket],
-        resources: ListenerResources,
-        quic: QUICSharedState,
-        acceptState: SharedAcceptState,
-        sharedSocketPolicy: SharedSocketPolicy,
+        resources: NodeWideListenerResources,
+        quicSharedState: QUICSharedState,
+        acceptState: SharedSocketAcceptState,
+        sharedSocketPolicy: SharedSocketAcceptPolicy,
         workers: [Worker],
         logger: Logger
     ) {
-        (self.inheritedSockets, self.inheritedQUICSockets) = (inheritedSockets, QUICSockets.all(of: inheritedSockets))
+        (self.inheritedSockets, self.inheritedQUICSockets) = (
+            inheritedSockets, QUICSockets.groupsByName(of: inheritedSockets)
+        )
         (self.acceptState, self.sharedSocketPolicy) = (acceptState, sharedSocketPolicy)
-        (self.resources, self.quic, self.workers, self.logger) = (resources, quic, workers, logger)
+        (self.resources, self.quicSharedState, self.workers, self.logger) = (
+            resources, quicSharedState, workers, logger
+        )
     }
 
     /// Adopts the listener's sockets from systemd, or else binds its address.
     ///
-    /// `retiring` sockets may still hold the address. Throws ``ListeningSocket/Failure`` or a route error, leaving
-    /// nothing open.
-    func bind(_ listener: Listener, beside retiring: RetiringSockets = RetiringSockets()) throws -> [BoundListener] {
+    /// `closingSockets` holds the sockets that the reload is about to close, which may still be bound to the port. Throws
+    /// ``ListeningSocket/Failure`` or a route error, leaving nothing open.
+    func bind(_ listener: Listener, sharingPortWith closingSockets: SocketsClosingOnReload = SocketsClosingOnReload())
+        throws
+        -> [BoundListener]
+    {
         var bound: [BoundListener] = []
-        let tls = try listener.tls.map { try ListenerTLS($0, issued: self.resources.issuedCertificates) }
+        let tls = try listener.tls.map { try ListenerTLS($0, issuedCertificates: self.resources.issuedCertificates) }
         let concurrencyLimits = ListenerConcurrencyLimits(listener)
-        let isUDP = listener.sessions != nil
+        let isUDP = listener.udpSessionLimits != nil
         let kind: InheritedSocket.Kind = isUDP ? .datagram : .stream
         do {
             for inherited in self.inheritedSockets where inherited.matches(listener) {
@@ -58,23 +65,27 @@ struct ListenerOpener: Sendable {
             if bound.isEmpty {
                 guard let address = listener.address else {
                     throw ListeningSocket.Failure(
-                        address: "socket \(listener.socket ?? "")",
+                        address: "socket \(listener.systemdSocketName ?? "")",
                         systemCall: "systemd passed no such \(kind) socket, and the listener has no address",
                         errno: ENOENT
                     )
                 }
-                let (socket, quic) = try self.openSockets(of: listener, at: address, beside: retiring)
+                let (socket, quic) = try self.openSockets(of: listener, at: address, sharingPortWith: closingSockets)
                 bound.append(
                     try self.makeBoundListener(listener, tls: tls, concurrencyLimits: concurrencyLimits, on: socket)
                 )
-                bound[0].quic = quic
+                bound[0].quicSockets = quic
             } else {
-                bound[0].quic = try self.bindQUIC(for: listener, at: bound[0].socket.localAddress, isInherited: true)
+                bound[0].quicSockets = try self.bindQUIC(
+                    for: listener,
+                    at: bound[0].socket.localAddress,
+                    isInherited: true
+                )
             }
         } catch {
             for one in bound { one.socket.close() }
             guard var failure = error as? ListeningSocket.Failure else { throw error }
-            failure.listener = listener.name
+            failure.listenerName = listener.name
             throw failure
         }
         return bound
@@ -86,16 +97,23 @@ struct ListenerOpener: Sendable {
     private func openSockets(
         of listener: Listener,
         at address: Endpoint,
-        beside retiring: RetiringSockets,
+        sharingPortWith closingSockets: SocketsClosingOnReload,
         attempts: Int = 8
     ) throws -> (ListeningSocket, [QUICSockets]) {
-        let socket = listener.sessions != nil ? try DatagramSocket.reserve(address) : try retiring.open(address)
+        let socket =
+            listener.udpSessionLimits != nil
+            ? try DatagramSocket.reservePort(address) : try closingSockets.openSocketSharingPort(at: address)
         do {
             return (socket, try self.bindQUIC(for: listener, at: socket.localAddress, isInherited: false))
         } catch {
             socket.close()
             guard case .ip(_, port: 0) = address, attempts > 0 else { throw error }
-            return try self.openSockets(of: listener, at: address, beside: retiring, attempts: attempts - 1)
+            return try self.openSockets(
+                of: listener,
+                at: address,
+                sharingPortWith: closingSockets,
+                attempts: attempts - 1
+            )
         }
     }
 
@@ -123,28 +141,32 @@ struct ListenerOpener: Sendable {
 
     /// Starts accepting on a bound socket, and closes it on failure.
     ///
-    /// `position` is the number of listeners that are already open.
-    func open(_ bound: BoundListener, at position: Int) async throws -> OpenListener {
+    /// `listenerIndex` is the number of listeners that are already open.
+    func open(_ bound: BoundListener, at listenerIndex: Int) async throws -> OpenListener {
         let text = Endpoint(bound.socket.localAddress).text
         do {
             let dispatchers = try await self.makeDispatchers(of: bound)
-            let acceptor = try await self.startAcceptor(of: bound, at: position, dispatchers: dispatchers)
+            let acceptor = try await self.startAcceptor(of: bound, at: listenerIndex, dispatchers: dispatchers)
             let metadata: Logger.Metadata = ["listener": "\(bound.listener.name)", "address": "\(text)"]
             self.logger.notice("listening", metadata: metadata)
-            if bound.socket.isFreeBound {
+            if bound.socket.usesIPFreeBind {
                 self.logger.warning("listen address is not assigned to this host yet", metadata: metadata)
             }
             return OpenListener(
                 name: bound.listener.name,
                 configuration: bound.listener,
-                isInherited: bound.socket.isInherited,
+                isSocketInherited: bound.socket.isInheritedFromSystemd,
                 address: bound.socket.localAddress,
                 tls: bound.settings.tls,
                 routes: bound.settings.routes,
                 concurrencyLimits: bound.settings.concurrencyLimits,
                 acceptor: acceptor,
                 dispatchers: dispatchers,
-                quic: await self.startQUIC(bound.quic, of: bound.listener.name, dispatchers: dispatchers)
+                quicAcceptors: await self.startQUIC(
+                    on: bound.quicSockets,
+                    listenerName: bound.listener.name,
+                    dispatchers: dispatchers
+                )
             )
         } catch {
             bound.socket.close()
@@ -156,18 +178,18 @@ struct ListenerOpener: Sendable {
     private func makeDispatchers(of bound: BoundListener) async throws -> [ConnectionDispatcher] {
         var dispatchers: [ConnectionDispatcher] = []
         for worker in self.workers {
-            let dispatcher = ConnectionDispatcher(worker: worker, listener: LoopListener(bound.settings))
+            let dispatcher = ConnectionDispatcher(worker: worker, listener: PerLoopListenerState(bound.settings))
             dispatchers.append(dispatcher)
             try await worker.eventLoop.submit { worker.add(dispatcher.listener) }.get()
         }
         return dispatchers
     }
 
-    private func startAcceptor(of bound: BoundListener, at position: Int, dispatchers: [ConnectionDispatcher])
+    private func startAcceptor(of bound: BoundListener, at listenerIndex: Int, dispatchers: [ConnectionDispatcher])
         async throws
         -> any ConnectionAcceptor
     {
-        let errorLogger = AcceptErrorLogger(listener: bound.listener.name, logger: self.logger)
+        let errorLogger = AcceptErrorLogger(listenerName: bound.listener.name, logger: self.logger)
         if let sessions = bound.settings.udpSessionSettings {
             return try await DatagramAcceptor.start(
                 bound,
@@ -176,21 +198,21 @@ struct ListenerOpener: Sendable {
                 errorLogger: errorLogger
             )
         }
-        if bound.socket.isInherited {
-            return try InheritedAcceptor.start(
+        if bound.socket.isInheritedFromSystemd {
+            return try InheritedSocketAcceptor.start(
                 bound.socket,
                 dispatchers: dispatchers,
-                slots: bound.settings.concurrencyLimits.connections,
+                connectionLimiter: bound.settings.concurrencyLimits.connectionLimiter,
                 acceptState: self.acceptState,
                 policy: self.sharedSocketPolicy,
                 errorLogger: errorLogger
             )
         }
         // Spread the listeners' acceptors across the event loops.
-        let index = position % dispatchers.count
+        let index = listenerIndex % dispatchers.count
         return try await SocketAcceptor.start(
             bound.socket,
-            on: dispatchers[index],
+            onLoopOf: dispatchers[index],
             dispatchers: dispatchers,
             errorLogger: errorLogger
         )
@@ -202,43 +224,44 @@ struct ListenerOpener: Sendable {
     ///
     /// Throws ``ListeningSocket/Failure``.
     func bindQUIC(for listener: Listener, at address: SocketAddress, isInherited: Bool) throws -> [QUICSockets] {
-        guard listener.http3 else { return [] }
+        guard listener.isHTTP3Enabled else { return [] }
         do {
             guard isInherited else { return [try QUICSockets.open(address, count: self.workers.count)] }
             let selected = self.inheritedSockets.filter {
-                $0.isSelected(by: listener.socket, address: listener.address)
+                $0.isSelected(bySocketSetting: listener.systemdSocketName, listenerAddress: listener.address)
             }
             let ports = self.inheritedQUICSockets.values.joined().filter { port in
                 selected.contains { $0.descriptor == port.descriptors.first }
             }
             if !ports.isEmpty { return ports }
             throw ListeningSocket.Failure(
-                address: "socket \(listener.socket ?? "")",
+                address: "socket \(listener.systemdSocketName ?? "")",
                 systemCall:
                     "'http3' is set, but systemd passed no UDP socket for this listener; see apus-http3.socket",
                 errno: ENOENT
             )
         } catch var failure as ListeningSocket.Failure {
-            failure.listener = listener.name
+            failure.listenerName = listener.name
             throw failure
         }
     }
 
-    func startQUIC(_ ports: [QUICSockets], of name: String, dispatchers: [ConnectionDispatcher]) async -> [QUICAcceptor]
+    func startQUIC(on socketGroups: [QUICSockets], listenerName: String, dispatchers: [ConnectionDispatcher]) async
+        -> [QUICAcceptor]
     {
         var acceptors: [QUICAcceptor] = []
-        for sockets in ports {
+        for sockets in socketGroups {
             acceptors.append(
                 await QUICAcceptor.start(
                     sockets,
                     dispatchers: dispatchers,
-                    shared: self.quic,
+                    shared: self.quicSharedState,
                     acceptState: self.acceptState,
                     logger: self.logger
                 )
             )
             let address = Endpoint(sockets.address).text
-            self.logger.notice("serving HTTP/3", metadata: ["listener": "\(name)", "address": "\(address)"])
+            self.logger.notice("serving HTTP/3", metadata: ["listener": "\(listenerName)", "address": "\(address)"])
         }
         return acceptors
     }

@@ -8,12 +8,10 @@ import Systemd
 /// A running listener: its socket and acceptor.
 struct OpenListener: Sendable {
     var name: String
-    /// The listener's configuration.
-    ///
-    /// Use ``name`` for its name.
+    /// The listener's configuration, which a reload updates.
     var configuration: Listener
-    var isInherited: Bool
-    /// The address it is bound to, with the port that the kernel chose.
+    var isSocketInherited: Bool
+    /// The listening socket's bound address, with the port that the kernel chose.
     var address: SocketAddress
     /// The TLS settings, shared by all sockets of one listener.
     var tls: ListenerTLS?
@@ -22,19 +20,19 @@ struct OpenListener: Sendable {
     var concurrencyLimits: ListenerConcurrencyLimits
     /// The connection acceptor, or nil once the listener has been stopped.
     var acceptor: (any ConnectionAcceptor)?
-    /// One dispatcher per event loop.
+    /// The dispatchers that hand accepted connections to the event loops, one per loop.
     var dispatchers: [ConnectionDispatcher] = []
     /// The HTTP/3 acceptors.
     ///
     /// Only a listener's first socket has any.
-    var quic: [QUICAcceptor] = []
+    var quicAcceptors: [QUICAcceptor] = []
 
     /// Stops accepting connections.
     ///
-    /// `settle` waits for every event loop to run once.
-    func close(settle: () async -> Void) async {
-        for acceptor in self.quic { await acceptor.close() }
-        await self.acceptor?.close(settle: settle)
+    /// `waitForEventLoops` waits for every event loop to run once.
+    func close(waitForEventLoops: () async -> Void) async {
+        for acceptor in self.quicAcceptors { await acceptor.close() }
+        await self.acceptor?.close(waitForEventLoops: waitForEventLoops)
     }
 }
 
@@ -46,5 +44,5 @@ struct BoundListener: Sendable {
     /// The HTTP/3 sockets.
     ///
     /// Those opened by this node close when they are deallocated.
-    var quic: [QUICSockets] = []
+    var quicSockets: [QUICSockets] = []
 }

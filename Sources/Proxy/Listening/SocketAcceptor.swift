@@ -8,13 +8,13 @@ import Synchronization
 /// A single accepting loop avoids the thundering herd and the uneven load that it causes.
 ///
 /// Confined to that event loop, unless noted otherwise.
-final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendable {
-    /// The delay before retrying after resource exhaustion.
+final class SocketAcceptor: SocketEventSource, ConnectionAcceptor, @unchecked Sendable {
+    /// The delay before `accept` is retried after file descriptors or memory ran out.
     private static let retryDelay = TimeAmount.milliseconds(100)
 
     let socket: ListeningSocket
-    private let loop: SocketLoop
-    private let listener: LoopListener
+    private let loop: EpollEventLoop
+    private let listener: PerLoopListenerState
     private let dispatchers: [ConnectionDispatcher]
     private let errorLogger: AcceptErrorLogger
     private var nextDispatcherIndex = 0
@@ -25,8 +25,8 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
 
     private init(
         _ socket: ListeningSocket,
-        loop: SocketLoop,
-        listener: LoopListener,
+        loop: EpollEventLoop,
+        listener: PerLoopListenerState,
         dispatchers: [ConnectionDispatcher],
         errorLogger: AcceptErrorLogger
     ) {
@@ -37,20 +37,20 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
         self.errorLogger = errorLogger
     }
 
-    /// Starts accepting on the event loop of `first`, and takes ownership of the socket.
+    /// Starts accepting on the event loop of `acceptingDispatcher`, and takes ownership of the socket.
     ///
     /// Throws `IOError` if the socket cannot be registered, or the event loop's error if it has shut down.
     static func start(
         _ socket: ListeningSocket,
-        on first: ConnectionDispatcher,
+        onLoopOf acceptingDispatcher: ConnectionDispatcher,
         dispatchers: [ConnectionDispatcher],
         errorLogger: AcceptErrorLogger
     ) async throws -> SocketAcceptor {
-        let loop = first.worker.socketLoop
+        let loop = acceptingDispatcher.worker.epollLoop
         let acceptor = SocketAcceptor(
             socket,
             loop: loop,
-            listener: first.listener,
+            listener: acceptingDispatcher.listener,
             dispatchers: dispatchers,
             errorLogger: errorLogger
         )
@@ -58,7 +58,7 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
         let flags = fcntl(socket.descriptor, F_GETFL)
         _ = fcntl(socket.descriptor, F_SETFL, flags | O_NONBLOCK)
         try await loop.submit {
-            guard acceptor.watch() else { throw IOError(errnoCode: errno, reason: "epoll_ctl") }
+            guard acceptor.registerWithEpoll() else { throw IOError(errnoCode: errno, reason: "epoll_ctl") }
         }.get()
         return acceptor
     }
@@ -66,36 +66,42 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
     /// Whether the socket has failed permanently.
     ///
     /// Readable from any thread.
-    var isBroken: Bool { self.hasFailed.load(ordering: .relaxed) }
+    var hasSocketFailed: Bool { self.hasFailed.load(ordering: .relaxed) }
 
     // MARK: Accepting
 
     /// The limit on accepts per event loop iteration, so that established connections are not delayed.
     private static let maxAcceptsPerIteration = 32
-    /// If the backlog length is unknown, one connection is accepted per this many events in the iteration.
-    private static let eventsPerAccept = 8
+    /// The ratio of epoll events to accepted connections per event loop iteration, used if the backlog length is unknown.
+    ///
+    /// A busier loop thus accepts more connections at a time.
+    private static let epollEventsPerAccept = 8
 
     override func becameReady(_ events: SocketEvents, now: UInt64) {
         guard self.isRegisteredWithEpoll else { return }
-        // Querying the backlog is cheaper than a failed accept, which costs a tenth of a short request.
+        // Query the backlog length instead of calling `accept` until it fails. That last call would add about 10% to
+        // the cost of a short request.
         let waiting = StreamSocket.acceptQueueLength(in: self.socket.descriptor)
         self.accept(
-            atMost: min(max(1, waiting ?? self.loop.eventCount / Self.eventsPerAccept), Self.maxAcceptsPerIteration)
+            atMost: min(
+                max(1, waiting ?? self.loop.iterationEventCount / Self.epollEventsPerAccept),
+                Self.maxAcceptsPerIteration
+            )
         )
     }
 
     /// Accepts up to `count` connections, within the connection limit.
     private func accept(atMost count: Int) {
-        let slots = self.listener.settings.concurrencyLimits.connections
-        for _ in 0..<count where !self.isBroken {
-            guard slots.available > 0 else {
-                self.pauseUntilAvailable(in: slots)
+        let limiter = self.listener.settings.concurrencyLimits.connectionLimiter
+        for _ in 0..<count where !self.hasSocketFailed {
+            guard limiter.remainingConnections > 0 else {
+                self.pauseUntilSlotAvailable(in: limiter)
                 return
             }
             do throws(IOError) {
                 guard let connection = try StreamSocket.accept(from: self.socket.descriptor) else { return }
                 if self.isClosed { ListeningSocket.setMinimumTTL(0, on: connection.socket) }
-                self.dispatch(connection, of: slots)
+                self.dispatch(connection, countingAgainst: limiter)
             } catch {
                 self.handleAcceptError(error)
                 if !self.isRegisteredWithEpoll { return }
@@ -103,13 +109,13 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
         }
     }
 
-    private func dispatch(_ connection: AcceptedSocket, of slots: ConnectionSlots) {
+    private func dispatch(_ connection: AcceptedSocket, countingAgainst limiter: ListenerConnectionLimiter) {
         var whenClosed: (@Sendable () -> Void)?
-        if slots.isLimited {
-            slots.acquire()
-            whenClosed = { slots.release() }
+        if limiter.hasLimit {
+            limiter.acquire()
+            whenClosed = { limiter.release() }
         }
-        self.dispatchers[self.nextDispatcherIndex].dispatch(connection, whenClosed: whenClosed)
+        self.dispatchers[self.nextDispatcherIndex].dispatch(connection, onClose: whenClosed)
         self.nextDispatcherIndex = (self.nextDispatcherIndex + 1) % self.dispatchers.count
     }
 
@@ -117,12 +123,12 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
         self.listener.metrics.acceptFailures &+= 1
         switch failure.errnoCode {
         case EBADF, EINVAL, ENOTSOCK, EOPNOTSUPP:
-            self.unwatch()
+            self.unregisterFromEpoll()
             self.hasFailed.store(true, ordering: .relaxed)
             self.errorLogger.logSocketClosed()
         case let code where IOError.resourceExhaustionCodes.contains(code):
             self.errorLogger.logFailure(failure)
-            self.unwatch()
+            self.unregisterFromEpoll()
             self.loop.scheduleTask(in: Self.retryDelay) { self.resumeAccepting() }
         default:
             // A client that disconnects before it is accepted is not an error.
@@ -130,48 +136,48 @@ final class SocketAcceptor: SocketSource, ConnectionAcceptor, @unchecked Sendabl
         }
     }
 
-    /// Leaves new connections in the kernel's backlog until a slot is free.
-    private func pauseUntilAvailable(in slots: ConnectionSlots) {
-        self.unwatch()
-        slots.whenAvailable { self.loop.execute { self.resumeAccepting() } }
+    /// Leaves new connections in the kernel's backlog until the listener is below its connection limit.
+    private func pauseUntilSlotAvailable(in limiter: ListenerConnectionLimiter) {
+        self.unregisterFromEpoll()
+        limiter.whenAvailable { self.loop.execute { self.resumeAccepting() } }
     }
 
-    private func watch() -> Bool {
+    private func registerWithEpoll() -> Bool {
         guard !self.isRegisteredWithEpoll else { return true }
         self.isRegisteredWithEpoll = self.loop.watch(self.socket.descriptor, for: self)
         return self.isRegisteredWithEpoll
     }
 
-    private func unwatch() {
+    private func unregisterFromEpoll() {
         guard self.isRegisteredWithEpoll else { return }
         self.isRegisteredWithEpoll = false
         self.loop.unwatch(self.socket.descriptor)
     }
 
     private func resumeAccepting() {
-        guard !self.isClosed, !self.isBroken else { return }
+        guard !self.isClosed, !self.hasSocketFailed else { return }
         // Registration can fail for lack of memory, so retry later.
-        if !self.watch() { self.loop.scheduleTask(in: Self.retryDelay) { self.resumeAccepting() } }
+        if !self.registerWithEpoll() { self.loop.scheduleTask(in: Self.retryDelay) { self.resumeAccepting() } }
     }
 
     // MARK: Shutdown (any thread)
 
     /// Accepts the backlog, which would otherwise be reset, then closes the socket and removes a Unix socket's file.
-    func close(settle: () async -> Void) async {
+    func close(waitForEventLoops: () async -> Void) async {
         try? await self.loop.submit { self.closeSocket() }.get()
-        // Accepted connections may not have reached their event loops yet.
-        await settle()
+        // Wait until the connections already accepted have reached their event loops.
+        await waitForEventLoops()
     }
 
     private func closeSocket() {
         guard !self.isClosed else { return }
         self.isClosed = true
-        if !self.isBroken {
+        if !self.hasSocketFailed {
             // Block new connections first, or a steady stream of clients would keep the backlog from emptying.
             self.socket.blockNewConnections()
             self.accept(atMost: 2 * Int(ListeningSocket.backlog))
         }
-        self.unwatch()
+        self.unregisterFromEpoll()
         Glibc.close(self.socket.descriptor)
         // Keep the acceptor alive, because this event loop iteration may still have events for it.
         self.loop.retainUntilIterationEnds(self)

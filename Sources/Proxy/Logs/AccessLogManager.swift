@@ -4,25 +4,25 @@ import Logs
 import NIOConcurrencyHelpers
 import NIOCore
 
-private struct AccessLogs {
-    /// The log of the current configuration, if any.
+private struct OpenAccessLogs {
+    /// The access log of the current configuration, if any.
     var current: AccessLog?
-    /// Replaced logs that earlier exchanges may still write to.
-    var previous: [AccessLog] = []
+    /// The access logs that a reload has replaced, to which requests still in flight may write.
+    var replacedLogs: [AccessLog] = []
     var lastReportedError: String?
-    /// The dropped byte count at the last warning, and its time.
-    var lastReportedLoss: (bytes: UInt64, time: ContinuousClock.Instant)?
+    /// The number of dropped access log bytes at the last warning, and the time of that warning.
+    var lastDroppedBytesWarning: (bytes: UInt64, time: ContinuousClock.Instant)?
 
     /// Releases the replaced logs that are no longer in use, which closes them.
     mutating func closeUnusedLogs() {
-        for index in self.previous.indices.reversed() where isKnownUniquelyReferenced(&self.previous[index]) {
-            self.previous.remove(at: index)
+        for index in self.replacedLogs.indices.reversed() where isKnownUniquelyReferenced(&self.replacedLogs[index]) {
+            self.replacedLogs.remove(at: index)
         }
     }
 }
 
 /// A new configuration's access log cannot be opened.
-struct AccessLogFailure: Error, CustomStringConvertible {
+struct AccessLogOpenError: Error, CustomStringConvertible {
     let reason: String
 
     var description: String { "log.access: \(reason)" }
@@ -32,15 +32,15 @@ struct AccessLogFailure: Error, CustomStringConvertible {
 package final class AccessLogManager: Sendable {
     private static let dropWarningInterval = Duration.seconds(10)
 
-    /// The loss counters, accumulated across reloads.
-    let losses: LogLossCounters
-    private let logs: NIOLockedValueBox<AccessLogs>
+    /// The counters of dropped access log output, accumulated across reloads.
+    let lossCounters: LogLossCounters
+    private let logs: NIOLockedValueBox<OpenAccessLogs>
     private let workers: [Worker]
     private let logger: Logger
 
-    init(_ log: AccessLog?, losses: LogLossCounters, workers: [Worker], logger: Logger) {
-        (self.losses, self.workers, self.logger) = (losses, workers, logger)
-        self.logs = NIOLockedValueBox(AccessLogs(current: log))
+    init(_ log: AccessLog?, lossCounters: LogLossCounters, workers: [Worker], logger: Logger) {
+        (self.lossCounters, self.workers, self.logger) = (lossCounters, workers, logger)
+        self.logs = NIOLockedValueBox(OpenAccessLogs(current: log))
     }
 
     /// Opens a new configuration's access log.
@@ -48,19 +48,19 @@ package final class AccessLogManager: Sendable {
     /// - Parameter configuration: The new configuration.
     /// - Returns: A closure that switches to the log.
     /// - Throws: An error if the log cannot be opened, in which case the current one stays in use.
-    package func open(for configuration: Configuration) async throws -> @Sendable () async -> Void {
+    package func prepareLogSwitch(for configuration: Configuration) async throws -> @Sendable () async -> Void {
         let current = self.logs.withLockedValue { $0.current }
-        if let current, current.matches(configuration.log) { return {} }
-        let log = AccessLog(configuration.log, previous: current, counts: self.losses)
-        if let log, log.output !== current?.output, let problem = await log.output.waitUntilOpen() {
-            throw AccessLogFailure(reason: problem)
+        if let current, current.hasSameSettings(as: configuration.log) { return {} }
+        let log = AccessLog(configuration.log, previous: current, counts: self.lossCounters)
+        if let log, log.output !== current?.output, let problem = await log.output.waitForOpenReturningError() {
+            throw AccessLogOpenError(reason: problem)
         }
         return { await self.switchAccessLog(log) }
     }
 
     private func switchAccessLog(_ log: AccessLog?) async {
         self.logs.withLockedValue { logs in
-            if let current = logs.current { logs.previous.append(current) }
+            if let current = logs.current { logs.replacedLogs.append(current) }
             logs.current = log
         }
         for worker in self.workers { try? await worker.eventLoop.submit { worker.setAccessLog(log) }.get() }
@@ -84,24 +84,24 @@ package final class AccessLogManager: Sendable {
     /// Logs access log write errors and dropped lines.
     ///
     /// Call it periodically.
-    package func reportProblems() { self.reportProblems(isEnd: false) }
+    package func logWriteProblems() { self.logWriteProblems(isShuttingDown: false) }
 
-    private func reportProblems(isEnd: Bool) {
-        let losses = self.losses.current
+    private func logWriteProblems(isShuttingDown: Bool) {
+        let losses = self.lossCounters.totals
         let (problem, hasChanged, lost) = self.logs.withLockedValue { logs -> (String?, Bool, UInt64) in
             logs.closeUnusedLogs()
             let problem = logs.current?.output.errorMessage
             defer { logs.lastReportedError = problem }
-            let reported = logs.lastReportedLoss
-            let isDue = isEnd || reported.map { .now - $0.time >= Self.dropWarningInterval } ?? true
-            let lost = isDue ? losses.bytes - (reported?.bytes ?? 0) : 0
-            if lost > 0 { logs.lastReportedLoss = (losses.bytes, .now) }
+            let reported = logs.lastDroppedBytesWarning
+            let isDue = isShuttingDown || reported.map { .now - $0.time >= Self.dropWarningInterval } ?? true
+            let lost = isDue ? losses.droppedBytes - (reported?.bytes ?? 0) : 0
+            if lost > 0 { logs.lastDroppedBytesWarning = (losses.droppedBytes, .now) }
             return (problem, problem != logs.lastReportedError, lost)
         }
         if hasChanged, let problem {
             self.logger.error("cannot write access log", metadata: ["reason": "\(problem)"])
         } else if hasChanged {
-            self.logger.notice("access log recovered")
+            self.logger.notice("access log is writable again")
         }
         if lost > 0 {
             self.logger.warning(
@@ -113,8 +113,8 @@ package final class AccessLogManager: Sendable {
 
     /// Flushes and closes all access logs.
     func close() async {
-        let logs = self.logs.withLockedValue { $0.previous + [$0.current].compactMap(\.self) }
+        let logs = self.logs.withLockedValue { $0.replacedLogs + [$0.current].compactMap(\.self) }
         for log in logs { await log.output.close() }
-        self.reportProblems(isEnd: true)
+        self.logWriteProblems(isShuttingDown: true)
     }
 }

@@ -6,29 +6,34 @@ import NIOConcurrencyHelpers
 import NIOCore
 import Routing
 
-/// Writes the event loops' failures to the node's log: the first of a kind at once, then a total per minute.
+/// Logs the event loops' failures: the first of each kind immediately, then one total per minute.
 package final class FailureLogger: Sendable {
     /// Decides when counted failures are logged.
     struct Throttle {
-        private static let interval = Duration.seconds(60)
+        private static let minLogInterval = Duration.seconds(60)
 
-        private var pending = FailureCounts()
-        private var lastLoggedAt: [FailureCounts.Kind: Duration] = [:]
-        /// Limits the number of lines when many backends fail together.
-        private var lines = EventRateLimiter(burst: 20, perSecond: 0.5)
+        private var unloggedFailures = ProxyFailureCountsByCause()
+        private var lastLoggedAt: [ProxyFailureCountsByCause.Kind: Duration] = [:]
+        /// Rate-limits log lines, for when many backends fail at once.
+        private var lineRateLimiter = EventRateLimiter(burst: 20, perSecond: 0.5)
 
         /// Adds new counts, then removes and returns those that are due for logging.
-        mutating func takeDue(adding new: [FailureCounts], now: Duration) -> [FailureCounts.Kind: FailureCounts.Entry] {
+        mutating func takeFailuresDueForLogging(adding new: [ProxyFailureCountsByCause], now: Duration)
+            -> [ProxyFailureCountsByCause.Kind:
+            ProxyFailureCountsByCause.Entry]
+        {
             for counts in new {
-                for (kind, entry) in counts.entries { self.pending.add(kind, count: entry.count, cause: entry.cause) }
+                for (kind, entry) in counts.entries {
+                    self.unloggedFailures.add(kind, count: entry.count, violatedRule: entry.violatedRule)
+                }
             }
-            self.lastLoggedAt = self.lastLoggedAt.filter { now - $0.value < Self.interval }
-            var due: [FailureCounts.Kind: FailureCounts.Entry] = [:]
-            for (kind, entry) in self.pending.entries where self.lastLoggedAt[kind] == nil {
-                guard self.lines.allow(at: now) else { break }
+            self.lastLoggedAt = self.lastLoggedAt.filter { now - $0.value < Self.minLogInterval }
+            var due: [ProxyFailureCountsByCause.Kind: ProxyFailureCountsByCause.Entry] = [:]
+            for (kind, entry) in self.unloggedFailures.entries where self.lastLoggedAt[kind] == nil {
+                guard self.lineRateLimiter.tryAcquire(at: now) else { break }
                 due[kind] = entry
                 self.lastLoggedAt[kind] = now
-                self.pending.remove(kind)
+                self.unloggedFailures.remove(kind)
             }
             return due
         }
@@ -42,22 +47,22 @@ package final class FailureLogger: Sendable {
 
     /// Collects the failures of all event loops and logs those that are due.
     package func flush() async {
-        var new: [FailureCounts] = []
+        var new: [ProxyFailureCountsByCause] = []
         for worker in self.workers {
-            let counts = try? await worker.eventLoop.submit { worker.failures.take() }.get()
+            let counts = try? await worker.eventLoop.submit { worker.unloggedFailures.takeAllCounts() }.get()
             if let counts { new.append(counts) }
         }
-        let due = self.throttle.withLockedValue { $0.takeDue(adding: new, now: PoolSupervisor.now) }
+        let due = self.throttle.withLockedValue { $0.takeFailuresDueForLogging(adding: new, now: PoolSupervisor.now) }
         for (kind, entry) in due { self.log(kind, entry) }
     }
 
-    private func log(_ kind: FailureCounts.Kind, _ entry: FailureCounts.Entry) {
+    private func log(_ kind: ProxyFailureCountsByCause.Kind, _ entry: ProxyFailureCountsByCause.Entry) {
         let message: Logger.Message
         var fields: [String: String?]
         switch kind {
         case .backend(let pool, let name, let address, let failure):
             message = "backend failed"
-            fields = ["pool": pool, "backend": name, "reason": failure.message, "cause": entry.cause]
+            fields = ["pool": pool, "backend": name, "reason": failure.message, "cause": entry.violatedRule]
             if address.text != name { fields["address"] = address.text }
         case .unserved(let listener, let pool, let reason):
             message = "cannot serve clients"
@@ -65,9 +70,21 @@ package final class FailureLogger: Sendable {
         case .sessionLimit(let listener):
             message = "UDP session limit reached; dropping datagrams of new clients"
             fields = ["listener": listener, "remedy": "raise the listener's sessions.limit"]
+        case .sessionEvicted(let listener):
+            message = "UDP session limit reached; evicting sessions that are not established"
+            fields = ["listener": listener, "remedy": "raise the listener's sessions.limit, or lower timeouts.idle"]
+        case .backendsFull(let listener, let pool):
+            message = "all backends are full; dropping datagrams of new clients"
+            fields = ["listener": listener, "pool": pool, "remedy": "add backends, or raise max_connections"]
+        case .connectionLimit(let listener):
+            message = "listener connection limit reached; not accepting more connections"
+            fields = ["listener": listener, "remedy": "add nodes, or raise the listener's max_connections"]
+        case .staticFile(let directory, let cause):
+            message = "cannot serve a static file"
+            fields = ["directory": directory, "cause": cause, "remedy": "run apus check as the node's user"]
         case .other:
-            message = "too many different failures to log each"
-            fields = ["remedy": "see apus pools and the access log"]
+            message = "too many distinct request failures to log individually; logging only their total"
+            fields = ["remedy": "run 'apus pools' or check the access log for details"]
         }
         fields["count"] = "\(entry.count)"
         self.logger.warning(message, metadata: fields.compactMapValues { $0.map(Logger.MetadataValue.string) })

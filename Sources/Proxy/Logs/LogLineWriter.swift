@@ -2,19 +2,19 @@ import NIOCore
 
 /// Appends short strings and numbers to preallocated memory, so that capacity is checked only once.
 struct LogLineWriter {
-    private let start: UnsafeMutableRawPointer
-    private var end: UnsafeMutableRawPointer
+    private let bufferStart: UnsafeMutableRawPointer
+    private var writeCursor: UnsafeMutableRawPointer
 
     init(_ start: UnsafeMutableRawPointer) {
-        self.start = start
-        self.end = start
+        self.bufferStart = start
+        self.writeCursor = start
     }
 
-    var count: Int { self.end - self.start }
+    var writtenByteCount: Int { self.writeCursor - self.bufferStart }
 
     mutating func write(_ text: StaticString) {
-        self.end.copyMemory(from: text.utf8Start, byteCount: text.utf8CodeUnitCount)
-        self.end += text.utf8CodeUnitCount
+        self.writeCursor.copyMemory(from: text.utf8Start, byteCount: text.utf8CodeUnitCount)
+        self.writeCursor += text.utf8CodeUnitCount
     }
 
     /// Writes a number in at most 20 digits.
@@ -29,14 +29,14 @@ struct LogLineWriter {
         for offset in stride(from: length - 1, through: 0, by: -1) {
             let (quotient, digit) = rest.quotientAndRemainder(dividingBy: 10)
             let character = UInt8(ascii: "0") + UInt8(truncatingIfNeeded: digit)
-            self.end.storeBytes(of: character, toByteOffset: offset, as: UInt8.self)
+            self.writeCursor.storeBytes(of: character, toByteOffset: offset, as: UInt8.self)
             rest = quotient
         }
-        self.end += length
+        self.writeCursor += length
     }
 
     /// Writes nanoseconds as milliseconds with three decimals, in at most 18 bytes.
-    mutating func write(milliseconds nanoseconds: UInt64) {
+    mutating func writeAsMilliseconds(nanoseconds: UInt64) {
         let microseconds = nanoseconds / 1_000
         self.write(microseconds / 1_000)
         let fraction = microseconds % 1_000
@@ -53,41 +53,41 @@ extension ByteBuffer {
             guard let start = memory.baseAddress else { return 0 }
             var writer = LogLineWriter(start)
             body(&writer)
-            assert(writer.count <= maxLength)
-            return writer.count
+            assert(writer.writtenByteCount <= maxLength)
+            return writer.writtenByteCount
         }
     }
 
     /// Appends bytes escaped for a JSON string.
     ///
     /// Control characters and non-ASCII bytes, which may be invalid UTF-8, are written as U+00xx.
-    mutating func writeEscaped(_ text: UnsafeRawBufferPointer) {
+    mutating func writeJSONEscaped(_ text: UnsafeRawBufferPointer) {
         var rest = text
         while true {
             let plain = rest.unescapedPrefixLength
             self.writeBytes(UnsafeRawBufferPointer(rebasing: rest[..<plain]))
             guard plain < rest.count else { return }
-            self.writeBytes(LogEscaping.json(rest[plain]))
+            self.writeBytes(LogEscaping.jsonEscapeSequence(for: rest[plain]))
             rest = UnsafeRawBufferPointer(rebasing: rest[(plain + 1)...])
         }
     }
 
-    mutating func writeEscaped(_ text: String) {
+    mutating func writeJSONEscaped(_ text: String) {
         var text = text
-        text.withUTF8 { self.writeEscaped(UnsafeRawBufferPointer($0)) }
+        text.withUTF8 { self.writeJSONEscaped(UnsafeRawBufferPointer($0)) }
     }
 }
 
 /// Escape sequences for log output.
 enum LogEscaping {
-    /// Returns the JSON escape.
-    static func json(_ byte: UInt8) -> [UInt8] {
+    /// Returns the escape sequence for a byte in a JSON string.
+    static func jsonEscapeSequence(for byte: UInt8) -> [UInt8] {
         if byte == UInt8(ascii: "\"") || byte == UInt8(ascii: "\\") { return [UInt8(ascii: "\\"), byte] }
         return Array("\\u00".utf8) + self.hexDigits(byte)
     }
 
     /// Returns the hex escape used in Apache and nginx logs.
-    static func hex(_ byte: UInt8) -> [UInt8] { Array("\\x".utf8) + self.hexDigits(byte) }
+    static func hexEscapeSequence(for byte: UInt8) -> [UInt8] { Array("\\x".utf8) + self.hexDigits(byte) }
 
     private static func hexDigits(_ byte: UInt8) -> [UInt8] {
         [byte >> 4, byte & 0xF].map { $0 < 10 ? UInt8(ascii: "0") + $0 : UInt8(ascii: "a") + $0 - 10 }
@@ -101,7 +101,7 @@ extension UnsafeRawBufferPointer {
         // Check eight bytes at a time. False positives only fall back to the byte loop; there are no false negatives.
         while offset + 8 <= self.count {
             let word = self.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
-            guard !Self.mayNeedEscaping(word) else { break }
+            guard !Self.mayNeedJSONEscaping(word) else { break }
             offset += 8
         }
         while offset < self.count, Self.needsNoJSONEscaping(self[offset]) { offset += 1 }
@@ -113,13 +113,13 @@ extension UnsafeRawBufferPointer {
     }
 
     @inline(__always)
-    private static func mayNeedEscaping(_ word: UInt64) -> Bool {
+    private static func mayNeedJSONEscaping(_ eightBytes: UInt64) -> Bool {
         let ones: UInt64 = 0x0101_0101_0101_0101
-        let quote = word ^ (ones &* UInt64(UInt8(ascii: "\"")))
-        let backslash = word ^ (ones &* UInt64(UInt8(ascii: "\\")))
-        let delete = word ^ (ones &* 0x7F)
+        let quote = eightBytes ^ (ones &* UInt64(UInt8(ascii: "\"")))
+        let backslash = eightBytes ^ (ones &* UInt64(UInt8(ascii: "\\")))
+        let delete = eightBytes ^ (ones &* 0x7F)
         let found =
-            word | ((word &- ones &* 0x20) & ~word) | ((quote &- ones) & ~quote)
+            eightBytes | ((eightBytes &- ones &* 0x20) & ~eightBytes) | ((quote &- ones) & ~quote)
             | ((backslash &- ones) & ~backslash) | ((delete &- ones) & ~delete)
         return found & (ones &* 0x80) != 0
     }

@@ -16,87 +16,88 @@ final class Worker: @unchecked Sendable {
     let eventLoop: any EventLoop
     private let monotonicClock: LoopClock
     let timers: TimerWheel
-    let connector: Connector
+    let connector: BackendConnector
     let parser = HeadParser()
     /// Memory that HTTP/2 connections share.
     let http2Buffers = HTTP2SharedBuffers()
     /// Limits the cost of route matching for one request.
     ///
     /// It is reset and reused for each request.
-    let matchBudget = MatchBudget()
-    var random: FastGenerator
+    let routeMatchBudget = RuleMatchingCPUBudget()
+    var random: FastRandomGenerator
     var buffers = BufferPool()
     /// Buffers for response heads and small bodies.
     var responseBuffers = BufferRing()
-    private(set) var pools: [LoopPool] = []
-    private var loopPoolsBySharedPool: [ObjectIdentifier: LoopPool] = [:]
-    private(set) var listeners: [LoopListener] = []
+    private(set) var pools: [PerLoopPoolState] = []
+    private var loopPoolsBySharedPool: [ObjectIdentifier: PerLoopPoolState] = [:]
+    private(set) var listeners: [PerLoopListenerState] = []
     /// The access log for new exchanges, if any.
-    private(set) var accessLog: LoopAccessLog?
-    let errorResponses: ErrorResponseWriter
-    let filterResources: LoopFilterResources
-    let requestRecorder = RequestRecorder()
-    var spans = LoopSpanBuffer()
+    private(set) var accessLog: PerLoopAccessLogBuffer?
+    let errorResponseWriter: ErrorResponseWriter
+    let filterResources: PerLoopFilterResources
+    let requestRecorder = FinishedRequestRecorder()
+    var spanBuffer = PerLoopSpanBuffer()
     /// The loop's UDP state; nil in tests without real sockets.
-    let datagrams: LoopDatagrams?
-    var socketLoop: SocketLoop { self.requiredDatagrams.loop }
-    var packetSender: PacketSender { self.requiredDatagrams.packetSender }
-    private var requiredDatagrams: LoopDatagrams {
-        guard let datagrams = self.datagrams else { preconditionFailure("this worker has no sockets") }
+    let udpListeners: PerLoopUDPListeners?
+    var epollLoop: EpollEventLoop { self.unwrappedUDPListeners.loop }
+    var packetSender: QUICPacketSender { self.unwrappedUDPListeners.packetSender }
+    private var unwrappedUDPListeners: PerLoopUDPListeners {
+        guard let datagrams = self.udpListeners else { preconditionFailure("this worker has no sockets") }
         return datagrams
     }
-    /// Set when the node stops accepting, so that connections close.
+    /// Whether the node has stopped accepting connections and is closing the existing ones gracefully.
     private(set) var isDraining = false
     /// Whether shutdown has closed all connections.
     private(set) var isStopped = false
-    let clients = ClientRegistry()
-    /// HTTP/2 and HTTP/3 abuse that has not been logged yet.
-    var abuseLog = AbuseLogBuffer()
-    /// TCP and UDP limit rejections that have not been logged yet.
+    let clients = ClientConnectionRegistry()
+    /// The HTTP/2 and HTTP/3 clients that were disconnected for protocol abuse and have not been logged yet.
+    var abuseLog = ProtocolAbuseLogBuffer()
+    /// The clients rejected by the limits of TCP and UDP listeners that have not been logged yet.
     var rejectedClients = RejectedClientLog()
-    /// Failures that have not been logged yet.
-    var failures = FailureCounts()
-    /// The streams of tcp listeners.
+    /// The counts of failed requests, TCP connections and UDP sessions that have not been logged yet.
+    var unloggedFailures = ProxyFailureCountsByCause()
+    /// The proxied connections of this event loop's TCP listeners.
     let tcpStreams = TCPStreamList()
-    /// The number of exchanges and streams in progress.
-    var exchangeCount = 0
+    /// The number of HTTP exchanges and TCP streams in progress on this event loop.
+    var inFlightCount = 0
     /// The number of idle backend connections kept briefly beyond their pools' `keepalive` limits.
-    var surplusIdleConnectionCount = 0
+    var idleConnectionsOverKeepAliveLimit = 0
     /// Whether keeping another idle backend connection beyond `keepalive` would leave enough file descriptors for
     /// clients.
-    var canKeepSurplusConnection: Bool {
-        self.surplusIdleConnectionCount < self.clients.capacity.connectionCounter.available / self.loopCount
+    var canExceedKeepAliveLimit: Bool {
+        self.idleConnectionsOverKeepAliveLimit < self.clients.capacity.connectionSemaphore.freeSlotCount
+            / self.loopCount
     }
-    var requestMemory = LoopRequestMemory()
+    var requestBufferUsage = PerLoopRequestBufferUsage()
     private var allWorkers: [Worker] = []
-    private var clock = WallClock()
+    private var wallClock = WallClock()
 
     init(
         index: Int,
         eventLoop: any EventLoop,
         seed: UInt64,
-        accessLog: LoopAccessLog?,
-        errorResponses: ErrorResponseWriter,
-        datagrams: LoopDatagrams? = nil,
-        clock: LoopClock = LoopClock(),
-        connector: Connector = Connector()
+        accessLog: PerLoopAccessLogBuffer?,
+        errorResponseWriter: ErrorResponseWriter,
+        udpListeners: PerLoopUDPListeners? = nil,
+        wallClock: LoopClock = LoopClock(),
+        connector: BackendConnector = BackendConnector()
     ) {
         self.index = index
         self.eventLoop = eventLoop
-        self.monotonicClock = clock
+        self.monotonicClock = wallClock
         self.connector = connector
-        self.filterResources = LoopFilterResources(eventLoop: eventLoop)
-        self.timers = TimerWheel(eventLoop: eventLoop, clock: clock)
-        self.random = FastGenerator(seed: seed)
+        self.filterResources = PerLoopFilterResources(eventLoop: eventLoop)
+        self.timers = TimerWheel(eventLoop: eventLoop, clock: wallClock)
+        self.random = FastRandomGenerator(seed: seed)
         self.accessLog = accessLog
-        self.errorResponses = errorResponses
-        self.datagrams = datagrams
+        self.errorResponseWriter = errorResponseWriter
+        self.udpListeners = udpListeners
     }
 
     /// Sets the list of all workers, by index, so that this one can wake requests queued on the others.
     func setPeerWorkers(_ allWorkers: [Worker]) {
         self.allWorkers = allWorkers
-        if let first = allWorkers.first { self.requestMemory.nodeBudget = first.requestMemory.nodeBudget }
+        if let first = allWorkers.first { self.requestBufferUsage.nodeBudget = first.requestBufferUsage.nodeBudget }
     }
 
     /// The monotonic time in nanoseconds.
@@ -106,69 +107,73 @@ final class Worker: @unchecked Sendable {
     var loopCount: Int { max(1, self.allWorkers.count) }
 
     /// The number of open client connections and UDP sessions.
-    var clientCount: Int { self.clients.connectionCount + self.tcpStreams.count + (self.datagrams?.sessionCount ?? 0) }
+    var clientCount: Int {
+        self.clients.connectionCount + self.tcpStreams.count + (self.udpListeners?.sessionCount ?? 0)
+    }
 
     /// Replaces the pools together with the listener settings, whose routes refer to pools by index.
     ///
     /// An unchanged pool is kept. A replacement with the same name inherits the metrics and queued requests, while
     /// active exchanges finish on the old pool. `snapshots` covers the new pools. `settings` is keyed by each
     /// listener's old name.
-    func apply(
-        _ pools: ListPatch<SharedPool>,
+    func applyPoolChanges(
+        _ pools: ListPatch<SharedPoolState>,
         snapshots: [ObjectIdentifier: PoolSnapshot],
-        settings: [String: ListenerSettings] = [:]
+        listenerSettings settings: [String: ListenerSettings] = [:]
     ) {
         let staying = Set(pools.changes.map { ObjectIdentifier($0.element) })
-        var (old, new) = ([String: LoopPool](), [String: LoopPool]())
+        var (old, new) = ([String: PerLoopPoolState](), [String: PerLoopPoolState]())
         for pool in pools.replacedElements(in: self.pools) where !staying.contains(ObjectIdentifier(pool.shared)) {
             old[pool.settings.name] = self.loopPoolsBySharedPool.removeValue(forKey: ObjectIdentifier(pool.shared))
         }
         let patch = pools.map { shared in
-            if let known = self.pool(of: shared) { return known }
+            if let known = self.perLoopState(of: shared) { return known }
             let (key, name) = (ObjectIdentifier(shared), shared.settings.name)
             guard let snapshot = snapshots[key] else { preconditionFailure("a new pool has no snapshot") }
-            let pool = LoopPool(worker: self, shared: shared, snapshot: snapshot, previous: old[name])
+            let pool = PerLoopPoolState(worker: self, shared: shared, snapshot: snapshot, previous: old[name])
             (self.loopPoolsBySharedPool[key], new[name]) = (pool, pool)
             return pool
         }
-        if !patch.changes.isEmpty || patch.count != self.pools.count { patch.apply(to: &self.pools) }
-        self.apply(settings)
-        // Removed listeners keep the pool order that their routes were compiled for.
+        if !patch.changes.isEmpty || patch.newCount != self.pools.count { patch.apply(to: &self.pools) }
+        self.applyListenerSettings(settings)
+        // Replace a removed listener's pools in place, since its routes still refer to them by their old indices.
         for listener in self.listeners where listener.isRemoved && !new.isEmpty {
             listener.pools = listener.pools.map { new[$0.settings.name] ?? $0 }
         }
         for (name, pool) in old { pool.retire(successor: new[name]) }
         for pool in new.values { pool.failOverFromDownBackends() }
-        if !old.isEmpty { self.tcpStreams.apply(new) }
-        let filePools = Array(self.pools.prefix { $0.shared.pool.origin == nil })
-        for listener in self.listeners { listener.streamCounters.prune(filePools) }
+        if !old.isEmpty { self.tcpStreams.moveToReloadedPools(new) }
+        let filePools = Array(self.pools.prefix { $0.shared.configuration.origin == nil })
+        for listener in self.listeners { listener.tcpCounters.retireRemovedBackends(filePools) }
     }
 
     /// Returns this event loop's state for a pool, or nil if a reload has replaced the pool.
-    private func pool(of shared: SharedPool) -> LoopPool? { self.loopPoolsBySharedPool[ObjectIdentifier(shared)] }
+    private func perLoopState(of sharedPool: SharedPoolState) -> PerLoopPoolState? {
+        self.loopPoolsBySharedPool[ObjectIdentifier(sharedPool)]
+    }
 
-    func add(_ listener: LoopListener) {
+    func add(_ listener: PerLoopListenerState) {
         listener.pools = self.pools
-        listener.loadMaps(budget: self.matchBudget)
+        listener.makeMapEvaluator(budget: self.routeMatchBudget)
         self.listeners.append(listener)
     }
 
     /// Updates listener settings.
     ///
     /// A listener with no entry keeps its routes and pools until its last connection closes.
-    private func apply(_ settings: [String: ListenerSettings]) {
+    private func applyListenerSettings(_ settingsByName: [String: ListenerSettings]) {
         for listener in self.listeners {
-            guard !listener.isRemoved, let new = settings[listener.name] else {
+            guard !listener.isRemoved, let new = settingsByName[listener.name] else {
                 listener.isRemoved = true
                 continue
             }
             // If the protocol changed between HTTP and TCP, close HTTP connections after their next response.
-            if (listener.settings.streamRouter == nil) != (new.streamRouter == nil) {
+            if (listener.settings.tcpRouter == nil) != (new.tcpRouter == nil) {
                 listener.clientCAGeneration &+= 1
             }
             listener.settings = new
-            listener.loadMaps(budget: self.matchBudget)
-            listener.updateClientTrust()
+            listener.makeMapEvaluator(budget: self.routeMatchBudget)
+            listener.updateTrustedClientCAs()
             listener.pools = self.pools
         }
         self.listeners.removeAll { $0.isRemoved && $0.metrics.openConnections == 0 }
@@ -180,31 +185,33 @@ final class Worker: @unchecked Sendable {
     func setAccessLog(_ log: AccessLog?) {
         let previous = self.accessLog
         guard previous?.log !== log else { return }
-        self.accessLog = log.map { LoopAccessLog($0) }
+        self.accessLog = log.map { PerLoopAccessLogBuffer($0) }
         guard let previous else { return }
-        previous.retire()
-        self.clients.keepAccessLog(previous)
+        previous.flushAndStopBuffering()
+        self.clients.keepLoggingActiveExchanges(to: previous)
     }
 
     /// Updates client CA trust and retires the given pools' connections after certificate files change.
-    func certificatesChanged(of pools: [BackendTLS]) {
-        for listener in self.listeners { listener.updateClientTrust() }
-        guard !pools.isEmpty else { return }
-        for pool in self.pools where pools.contains(where: { $0 === pool.shared.tls }) { pool.invalidateConnections() }
+    func certificatesChanged(of backendTLSContexts: [BackendTLS]) {
+        for listener in self.listeners { listener.updateTrustedClientCAs() }
+        guard !backendTLSContexts.isEmpty else { return }
+        for pool in self.pools where backendTLSContexts.contains(where: { $0 === pool.shared.tls }) {
+            pool.invalidateConnections()
+        }
     }
 
     /// Retires connections to a backend's old address after it changes.
-    func backendAddressesChanged(_ backend: SharedBackend, of shared: SharedPool) {
-        self.datagrams?.backendAddressesChanged(backend, now: self.now)
-        guard let pool = self.pool(of: shared) else { return }
-        for loopBackend in pool.instantiatedBackends where loopBackend.shared === backend {
+    func backendAddressesChanged(_ backend: SharedBackendState, of sharedPool: SharedPoolState) {
+        self.udpListeners?.backendAddressesChanged(backend, now: self.now)
+        guard let pool = self.perLoopState(of: sharedPool) else { return }
+        for loopBackend in pool.backendsIfCreated where loopBackend.shared === backend {
             pool.invalidateConnections(to: loopBackend)
         }
     }
 
     /// Closes a backend's idle connections and returns their number.
-    func closeIdleConnections(to backend: SharedBackend, of shared: SharedPool) -> Int {
-        guard let pool = self.pool(of: shared), !pool.settings.isHTTP2,
+    func closeIdleConnections(to backend: SharedBackendState, of sharedPool: SharedPoolState) -> Int {
+        guard let pool = self.perLoopState(of: sharedPool), !pool.settings.isHTTP2,
             let loopBackend = pool.backends.first(where: { $0.shared === backend })
         else { return 0 }
         let count = loopBackend.idleConnections.count + loopBackend.idleMirrorConnections.count
@@ -212,48 +219,48 @@ final class Worker: @unchecked Sendable {
         return count
     }
 
-    /// Publishes a pool's new snapshot on this loop; a pool that a reload has replaced gets none.
-    func publish(_ snapshot: PoolSnapshot, for shared: SharedPool) {
-        self.pool(of: shared)?.publish(snapshot)
+    /// Updates this event loop's view of a pool's backends, unless a reload has replaced the pool.
+    func publish(_ snapshot: PoolSnapshot, for sharedPool: SharedPoolState) {
+        self.perLoopState(of: sharedPool)?.applySnapshot(snapshot)
     }
 
-    /// Dispatches a pool's queued requests if it has capacity.
-    func dispatchQueuedRequests(in shared: SharedPool) {
-        self.pool(of: shared)?.dispatchQueuedRequests()
+    /// Dispatches the requests in a pool's wait queue if its backends have capacity.
+    func dispatchQueuedRequests(in sharedPool: SharedPoolState) {
+        self.perLoopState(of: sharedPool)?.dispatchQueuedRequests()
     }
 
     /// Wakes another event loop to dispatch its queued requests for a pool.
-    func wakeQueuedRequests(_ shared: SharedPool, loop: Int) {
-        let other = self.allWorkers[loop]
-        other.eventLoop.execute { other.pool(of: shared)?.dispatchQueueOrWakeOtherLoop() }
+    func wakeQueuedRequests(in sharedPool: SharedPoolState, onLoop loopIndex: Int) {
+        let other = self.allWorkers[loopIndex]
+        other.eventLoop.execute { other.perLoopState(of: sharedPool)?.dispatchQueueOrWakeOtherLoop() }
     }
 
     /// Calls the event source's `iterationEnded()` at the end of the current event loop iteration.
-    func notifyAtIterationEnd(_ source: SocketSource) {
-        guard let loop = self.datagrams?.loop else {
+    func notifyAtIterationEnd(_ source: SocketEventSource) {
+        guard let loop = self.udpListeners?.loop else {
             return self.eventLoop.assumeIsolated().execute { source.iterationEnded() }
         }
         loop.retainUntilIterationEnds(source)
     }
 
     /// Schedules an event source to resume once the current call stack has unwound.
-    func scheduleResume(_ source: SocketSource) {
-        guard let loop = self.datagrams?.loop else {
+    func scheduleResume(_ source: SocketEventSource) {
+        guard let loop = self.udpListeners?.loop else {
             return self.eventLoop.assumeIsolated().execute { source.becameReady([], now: self.now) }
         }
-        loop.resumeSoon(source)
+        loop.resumeAfterCurrentEvents(source)
     }
 
     /// Returns the `Date` value for a local response.
     func httpDate() -> String {
-        _ = self.clock.update()
-        return self.clock.httpDate
+        _ = self.wallClock.refreshReturningMilliseconds()
+        return self.wallClock.httpDate
     }
 
     /// Returns the current time in RFC 3339 format, to the second.
-    func timestamp() -> String {
-        _ = self.clock.update()
-        return self.clock.timestamp + "Z"
+    func rfc3339Timestamp() -> String {
+        _ = self.wallClock.refreshReturningMilliseconds()
+        return self.wallClock.rfc3339Timestamp + "Z"
     }
 
     // MARK: Shutdown
@@ -270,12 +277,12 @@ final class Worker: @unchecked Sendable {
         self.isStopped = true
         self.clients.closeAll()
         self.tcpStreams.endAll()
-        self.datagrams?.stop(now: self.now)
-        // Log the sessions that were just ended.
-        self.datagrams?.loop.endIteration()
+        self.udpListeners?.stop(now: self.now)
+        // End the event loop iteration now, so that the UDP sessions that were just closed are logged.
+        self.udpListeners?.loop.endIteration()
         for pool in self.pools { pool.closeAllIdleConnections() }
         self.accessLog?.flush()
-        self.spans.flush()
+        self.spanBuffer.flush()
         self.timers.stop()
     }
 }

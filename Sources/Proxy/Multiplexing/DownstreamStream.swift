@@ -11,22 +11,22 @@ final class DownstreamStream: StreamConnectionAdapter {
     /// The event that tells the ``ClientConnection`` that the stream's request is invalid.
     struct MalformedRequest { let reason: LocalResponseReason }
 
-    /// How long an HTTP/2 request such as a GET waits for its END_STREAM.
-    private static let endOfRequestTimeout: TimeAmount = .seconds(1)
+    /// How long to wait for END_STREAM on an HTTP/2 request that normally has no body, such as a GET.
+    private static let endStreamTimeout: TimeAmount = .seconds(1)
 
     let connection: any MultiplexedClientConnection
-    let peer: MultiplexedClientInfo
-    private var hasStarted = false
+    let clientInfo: MultiplexedClientInfo
+    private var hasBegunServingRequest = false
     /// Whether the connection counts this stream as a request in flight, and therefore stays open for it.
-    private var isCounted = false
-    private var endOfRequestTimer: Scheduled<Void>?
+    private var isCountedAsInFlight = false
+    private var endStreamTimer: Scheduled<Void>?
     /// Whether the client has half-closed the whole connection, and so sends no more window updates.
     private(set) var isConnectionHalfClosed = false
-    private var isTunnelBroken = false
+    private var hasTunnelBackendFailed = false
 
-    init(_ stream: MessageStream, connection: any MultiplexedClientConnection) {
+    init(_ stream: MultiplexedHTTPStream, connection: any MultiplexedClientConnection) {
         self.connection = connection
-        self.peer = connection.peer
+        self.clientInfo = connection.clientInfo
         super.init(stream, of: connection)
     }
 
@@ -36,55 +36,58 @@ final class DownstreamStream: StreamConnectionAdapter {
     /// The gRPC status, or nil until it is known.
     var grpcStatus: Int? { self.stream.grpcStatus }
 
-    /// Whether the backend's just-parsed response correctly accepts the WebSocket key, if there is one.
+    /// Whether the backend's `Sec-WebSocket-Accept` matches this stream's `Sec-WebSocket-Key`, or true if there is no key.
     func isUpgradeAccepted(by parser: HeadParser, in bytes: UnsafeRawBufferPointer) -> Bool {
-        self.stream.webSocketKey?.isAccepted(by: parser, in: bytes) ?? true
+        self.stream.webSocketKey?.matchesAcceptHeader(parsedBy: parser, in: bytes) ?? true
     }
 
     override func streamChanged(_ events: StreamEvents) {
-        if !self.hasStarted {
-            guard events != .headPending else { return self.awaitHead() }
-            self.endOfRequestTimer.take()?.cancel()
+        if !self.hasBegunServingRequest {
+            guard events != .requestHeadBuffered else { return self.awaitHead() }
+            self.endStreamTimer.take()?.cancel()
             // A stream that is reset before its request starts needs no response.
             guard !events.contains(.closed) else {
-                if self.isCounted { self.connection.streamEnded(self) }
+                if self.isCountedAsInFlight { self.connection.streamEnded(self) }
                 return
             }
-            self.begin()
+            self.beginServingRequest()
         }
         if events.contains(.malformed), let failure = self.stream.violation {
             self.discardInput()
-            self.notifyDelegate { $0.userEventTriggered(MalformedRequest(reason: failure.rule.reason)) }
+            self.notifyDelegate { $0.userEventTriggered(MalformedRequest(reason: failure.rule.localResponseReason)) }
         }
         super.streamChanged(events)
     }
 
-    /// Keeps the connection open while the session buffers the request head.
+    /// Waits briefly for the end of a request that normally has no body, such as a GET, before its head is delivered.
+    ///
+    /// The stream counts as in flight meanwhile, so that the connection stays open.
     private func awaitHead() {
-        self.countRequest()
-        // An HTTP/3 session has its own timer, which allows for retransmissions.
+        self.countAsInFlight()
+        // Only HTTP/2 needs a timer for the end of the request here. An HTTP/3 session has its own, which allows time
+        // for packet retransmissions.
         guard let stream = self.stream as? HTTP2Stream else { return }
         let worker = self.connection.worker
-        self.endOfRequestTimer = worker.eventLoop.assumeIsolated().scheduleTask(in: Self.endOfRequestTimeout) {
-            self.endOfRequestTimer = nil
+        self.endStreamTimer = worker.eventLoop.assumeIsolated().scheduleTask(in: Self.endStreamTimeout) {
+            self.endStreamTimer = nil
             stream.stopWaitingForEndOfRequest()
         }
     }
 
-    private func countRequest() {
-        self.isCounted = true
-        let peer = self.peer
+    private func countAsInFlight() {
+        self.isCountedAsInFlight = true
+        let peer = self.clientInfo
         peer.lifetime.requestBegan(
-            limits: peer.listener.settings.bounds.lifetimeLimits,
+            limits: peer.listener.settings.limitsAndTimeouts.connectionLifetimeLimits,
             now: self.connection.worker.now
         )
         self.connection.streamBegan(self)
     }
 
-    private func begin() {
-        self.hasStarted = true
-        if !self.isCounted { self.countRequest() }
-        ClientConnection(worker: self.connection.worker, listener: self.peer.listener, stream: self)
+    private func beginServingRequest() {
+        self.hasBegunServingRequest = true
+        if !self.isCountedAsInFlight { self.countAsInFlight() }
+        ClientConnection(worker: self.connection.worker, listener: self.clientInfo.listener, stream: self)
             .begin(on: self)
         self.notifyDelegate { $0.connected() }
     }
@@ -109,19 +112,21 @@ final class DownstreamStream: StreamConnectionAdapter {
         self.deliverInput()
     }
 
-    /// End of input is reported only for tunnels, after all their data.
+    /// Whether the client has finished sending and all its data was delivered.
+    ///
+    /// Always false unless the stream is a tunnel.
     override var hasInputEnded: Bool {
         self.requestsUpgrade && (self.stream.isInboundMessageComplete || self.isConnectionHalfClosed)
     }
 
     /// Records that the backend connection failed, so that the stream is reset (RFC 8441 section 5).
-    func markTunnelBroken() { self.isTunnelBroken = true }
+    func markTunnelBackendFailed() { self.hasTunnelBackendFailed = true }
 
     /// Ends a tunnel once all its data is sent, even if the client has not finished.
     override func closeWhenSent() {
         self.flush()
         guard self.stream.isTunnel else { return }
-        self.stream.endTunnel(isBroken: self.isTunnelBroken)
+        self.stream.endTunnel(backendAborted: self.hasTunnelBackendFailed)
         self.connection.scheduleFlush()
     }
 
@@ -132,9 +137,9 @@ final class DownstreamStream: StreamConnectionAdapter {
         self.connection.streamWasReset()
     }
 
-    override func willEnd() { self.connection.streamEnded(self) }
+    override func willNotifyDelegateOfClose() { self.connection.streamEnded(self) }
 }
 
 extension HeaderSectionError {
-    var reason: LocalResponseReason { self == .connectUnsupported ? .notImplemented : .malformedRequest }
+    var localResponseReason: LocalResponseReason { self == .connectUnsupported ? .notImplemented : .malformedRequest }
 }

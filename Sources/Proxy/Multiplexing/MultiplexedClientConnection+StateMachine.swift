@@ -84,7 +84,7 @@ struct GoAwayStateMachine {
     }
 
     /// Ends the connection after a fatal error, regardless of open streams.
-    mutating func failed() -> Action {
+    mutating func connectionFailed() -> Action {
         guard self.state != .ending else { return .none }
         self.state = .ending
         return .end

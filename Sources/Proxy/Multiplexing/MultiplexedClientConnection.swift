@@ -1,8 +1,8 @@
 import HTTPWire
 
 /// An HTTP/2 or HTTP/3 client connection.
-protocol MultiplexedClientConnection: MultiplexedConnection, ReleasableConnection {
-    var peer: MultiplexedClientInfo { get }
+protocol MultiplexedClientConnection: MultiplexedConnection, GracefullyClosableConnection {
+    var clientInfo: MultiplexedClientInfo { get }
     /// The address that the client connected to; nil for a Unix socket.
     var localEndpoint: ProxyProtocolHeader.AddressAndPort? { get }
 
@@ -20,39 +20,40 @@ protocol MultiplexedClientConnection: MultiplexedConnection, ReleasableConnectio
 /// The client details shared by all streams of a connection.
 final class MultiplexedClientInfo {
     let version: HTTPVersion
-    let listener: LoopListener
+    let listener: PerLoopListenerState
     /// The client's TLS details, or nil for cleartext connections.
     let tls: (any ClientTLSInfo)?
-    /// The listener's client CA generation when the connection was accepted.
+    /// The version of the listener's trusted client CAs when the connection was accepted, used to detect that they
+    /// changed.
     let clientCAGeneration: UInt32
-    let client: RequestClient
+    let effectiveClient: EffectiveClientInfo
     let clientAddress: String
-    /// Set if the connection has a PROXY header or comes from a trusted proxy.
-    let origin: ClientOrigin?
+    /// The original client, if the connection has a PROXY header or comes from a trusted proxy; otherwise nil.
+    let proxiedClient: ProxiedClientInfo?
     /// The backend connections dedicated to this connection's clients.
-    var perClientUpstreams = PerClientUpstreams()
+    var dedicatedUpstreams = DedicatedBackendConnectionTracker()
     var lifetime = ConnectionLifetime()
 
     init(
         _ version: HTTPVersion,
-        listener: LoopListener,
+        listener: PerLoopListenerState,
         tls: (any ClientTLSInfo)?,
         clientCAGeneration: UInt32,
-        client: RequestClient,
-        origin: ClientOrigin?
+        client: EffectiveClientInfo,
+        proxiedClient: ProxiedClientInfo?
     ) {
         self.version = version
         self.listener = listener
         self.tls = tls
         self.clientCAGeneration = clientCAGeneration
-        self.client = client
+        self.effectiveClient = client
         self.clientAddress = client.addressString
-        self.origin = origin
+        self.proxiedClient = proxiedClient
     }
 
-    /// Whether the connection is released, the listener was removed or its trusted client CAs have changed.
+    /// Whether the connection is marked for graceful close, or its listener was removed or changed its client CAs.
     var shouldDrain: Bool {
-        self.lifetime.isReleased || self.listener.isRemoved
+        self.lifetime.isMarkedForClose || self.listener.isRemoved
             || self.clientCAGeneration != self.listener.clientCAGeneration
     }
 }

@@ -1,7 +1,7 @@
 import EventLoops
 
 /// The abstract base class of connections that carry many streams and flush once per event loop iteration.
-class MultiplexedConnection: SocketSource {
+class MultiplexedConnection: SocketEventSource {
     final let worker: Worker
     /// Whether ``flushSession()`` is called at the end of this iteration.
     final var isFlushScheduled = false
@@ -27,8 +27,8 @@ class MultiplexedConnection: SocketSource {
     /// Sends as much pending output as the peer accepts.
     func flushSession() { preconditionFailure("must be overridden by a subclass") }
 
-    /// The bytes waiting for the peer to read.
+    /// The number of output bytes that are backed up because the peer is not reading.
     ///
-    /// It is 0 while writable, since streams then wait only on flow control.
+    /// It is reported as 0 while the connection is writable, since its queued bytes then hold up no stream.
     var unsentBytes: Int { 0 }
 }

@@ -5,10 +5,10 @@ import NIOCore
 
 /// Presents an HTTP/2 or HTTP/3 stream as a connection that carries one HTTP/1.1 message each way.
 ///
-/// It is the base class of ``DownstreamStream`` and ``UpstreamStream``. Received bytes are buffered until they are
+/// It is the base class of ``DownstreamStream`` and ``UpstreamHTTP2Stream``. Received bytes are buffered until they are
 /// read, which opens the flow control window; written bytes wait for the peer's window. Confined to its event loop.
-class StreamConnectionAdapter: Connection, MessageStreamDelegate {
-    final let stream: MessageStream
+class StreamConnectionAdapter: Connection, MultiplexedHTTPStreamDelegate {
+    final let stream: MultiplexedHTTPStream
     /// The connection that carries this stream.
     ///
     /// The subclass holds the strong reference.
@@ -30,7 +30,7 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
     final private(set) var isOpen = true
     final var failure: (any Error)?
 
-    init(_ stream: MessageStream, of parent: MultiplexedConnection) {
+    init(_ stream: MultiplexedHTTPStream, of parent: MultiplexedConnection) {
         self.stream = stream
         self.parent = parent
         super.init()
@@ -38,9 +38,9 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
 
     // MARK: Input
 
-    final func bufferInbound(_ text: UnsafeRawBufferPointer) {
+    final func bufferInbound(_ bytes: UnsafeRawBufferPointer) {
         if self.pendingInput == nil { self.pendingInput = self.parent.worker.buffers.take() }
-        self.pendingInput?.writeBytes(text)
+        self.pendingInput?.writeBytes(bytes)
     }
 
     final func discardInput() { self.pendingInput = nil }
@@ -48,7 +48,7 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
     func streamChanged(_ events: StreamEvents) {
         if events.contains(.writable) { self.outputDrained() }
         self.deliverInput()
-        if events.contains(.closed) { self.end() }
+        if events.contains(.closed) { self.closeAndNotifyDelegate() }
     }
 
     /// Calls the delegate, deferring any read that it requests to the next delivery.
@@ -80,7 +80,7 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
             delegate.inputEnded()
         }
         guard didDeliver else { return }
-        delegate.readEnded()
+        delegate.readCompleted()
         self.stream.inboundBytesConsumed()
         self.parent.scheduleFlushIfNeeded()
     }
@@ -97,7 +97,7 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
     // MARK: Output
 
     /// Called when the written bytes are not a valid HTTP/1.1 message.
-    func handleInvalidOutput() { self.cancel() }
+    func handleMalformedOutboundMessage() { self.cancel() }
 
     override final func enqueue(_ bytes: ByteBuffer) {
         self.hasUnflushedOutput = true
@@ -112,7 +112,7 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
                 if self.outboundBody.byteCount > Int(self.highWatermark) { self.isWritable = false }
             case .nothing: return
             case .malformed:
-                self.handleInvalidOutput()
+                self.handleMalformedOutboundMessage()
                 return
             }
         }
@@ -129,7 +129,9 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
 
     final var pendingOutboundBytes: Int { self.outboundBody.byteCount }
 
-    final func drainOutbound(into target: UnsafeMutableRawBufferPointer) { self.outboundBody.take(into: target) }
+    final func drainOutbound(into target: UnsafeMutableRawBufferPointer) {
+        self.outboundBody.dequeueBytes(into: target)
+    }
 
     private final func outputDrained() {
         if !self.isWritable, self.outboundBody.byteCount <= Int(self.highWatermark / 2) {
@@ -141,16 +143,16 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
         self.notifyDelegate { $0.outputEnded() }
     }
 
-    override final var queuedBytes: Int { self.stream.isFinished ? 0 : self.outboundBody.byteCount }
+    override final var queuedBytes: Int { self.stream.isClosedOrReset ? 0 : self.outboundBody.byteCount }
 
-    /// Includes the data queued in the parent connection's socket for all streams.
+    /// The bytes that the peer has yet to receive: this stream's queue, plus the parent connection's for all streams.
     override final var unacknowledgedBytes: Int { self.queuedBytes + self.parent.unsentBytes }
 
     // MARK: Closing
 
     /// Resets the stream unless it has already finished.
     func cancel() {
-        self.stream.abandon()
+        self.stream.resetIfStillOpen()
         self.parent.scheduleFlush()
     }
 
@@ -174,16 +176,16 @@ class StreamConnectionAdapter: Connection, MessageStreamDelegate {
     }
 
     /// Called just before the delegate is notified of the close.
-    func willEnd() {}
+    func willNotifyDelegateOfClose() {}
 
-    private final func end() {
+    private final func closeAndNotifyDelegate() {
         guard self.isOpen else { return }
-        // The request and response may both complete before the delegate has read all buffered input.
+        // Deliver any buffered input before closing, since the stream can complete before the delegate has read it all.
         if self.stream.isInboundMessageComplete, self.pendingInput != nil {
             self.isReadRequested = true
             self.deliverInput()
         }
-        self.willEnd()
+        self.willNotifyDelegateOfClose()
         self.isOpen = false
         let delegate = self.delegate
         self.delegate = nil

@@ -5,52 +5,52 @@ import Logging
 import NIOCore
 import TLS
 
-/// Creates pool supervisors and connects them to the event loops.
+/// Creates the supervisors that track each pool's backends and their health and publish that state to the event loops.
 struct PoolSupervisorFactory: Sendable {
     let workers: [Worker]
-    let publisher: SnapshotPublisher
+    let publisher: PoolSnapshotPublisher
     let controlLoop: any EventLoop
-    let environment: PoolEnvironment
+    let dependencies: PoolSupervisorDependencies
     let logger: Logger
 
-    /// Creates a supervisor without starting it.
+    /// Creates the supervisor that tracks a pool's backends and their health, without starting it.
     ///
     /// It inherits the state of unchanged backends from `previous`, in which case this must be called on the control
     /// loop.
-    func make(
-        _ pool: Pool,
+    func makeSupervisor(
+        for pool: Pool,
         tls: BackendTLS?,
         seed: UInt64,
         stickyKeys: KeyRing?,
         previous: PoolSupervisor?
     ) -> PoolSupervisor {
-        let shared = SharedPool(
-            pool: pool,
+        let shared = SharedPoolState(
+            configuration: pool,
             loops: self.workers.count,
-            isClustered: self.environment.isClustered,
-            stickyKeys: stickyKeys,
+            isClustered: self.dependencies.isClustered,
+            stickyCookieKeys: stickyKeys,
             tls: tls,
-            previous: previous?.shared,
-            connectFailures: self.environment.onConnectFailure
+            previous: previous?.sharedPool,
+            onConnectFailure: self.dependencies.onConnectFailure
         )
         let (workers, publisher) = (self.workers, self.publisher)
         let supervisor = PoolSupervisor(
-            shared: shared,
-            environment: self.environment,
+            sharedPool: shared,
+            dependencies: self.dependencies,
             eventLoop: self.controlLoop,
             logger: self.logger,
             seed: seed,
             previous: previous,
             loopCallbacks: PoolSupervisor.EventLoopCallbacks(
-                publish: { publisher.publish($0, for: shared) },
+                publishSnapshot: { publisher.publish($0, for: shared) },
                 wakeQueuedRequests: {
                     guard shared.queuedRequestCount > 0, let worker = workers.first else { return }
                     worker.eventLoop.execute { worker.dispatchQueuedRequests(in: shared) }
                 },
-                endStreams: { backend in
-                    for worker in workers { worker.eventLoop.execute { worker.tcpStreams.end(at: backend) } }
+                closeTCPStreams: { backend in
+                    for worker in workers { worker.eventLoop.execute { worker.tcpStreams.endStreams(to: backend) } }
                 },
-                addressesChanged: { backend in
+                onAddressesChanged: { backend in
                     for worker in workers {
                         worker.eventLoop.execute { worker.backendAddressesChanged(backend, of: shared) }
                     }
@@ -66,27 +66,29 @@ struct PoolSupervisorFactory: Sendable {
             )
         )
         shared.setFailureThresholdHandler { [weak supervisor, controlLoop] backend, last in
-            controlLoop.execute { [weak supervisor] in supervisor?.failureThresholdReached(backend: backend, last) }
+            controlLoop.execute { [weak supervisor] in
+                supervisor?.failureThresholdReached(backend: backend, lastFailure: last)
+            }
         }
         return supervisor
     }
 }
 
 extension PoolSupervisorFactory {
-    /// Creates a factory whose supervisors publish their snapshots to the workers.
-    init(_ workers: [Worker], _ environment: PoolEnvironment, controlLoop: any EventLoop, logger: Logger) {
+    /// Creates a factory for pool supervisors that publish backend state to `workers`.
+    init(_ workers: [Worker], _ environment: PoolSupervisorDependencies, controlLoop: any EventLoop, logger: Logger) {
         self.init(
             workers: workers,
-            publisher: SnapshotPublisher(to: workers),
+            publisher: PoolSnapshotPublisher(to: workers),
             controlLoop: controlLoop,
-            environment: environment,
+            dependencies: environment,
             logger: logger
         )
     }
 }
 
-extension PoolEnvironment {
-    /// Describes the configured node to its pools.
+extension PoolSupervisorDependencies {
+    /// Creates the node-level settings that pools depend on from the configuration.
     init(
         _ configuration: Configuration,
         nodeName: String,

@@ -12,27 +12,27 @@ final class PoolWaitQueue {
     var oldestArrivalTime: UInt64 { self.first?.arrivalTime ?? .max }
 
     /// Inserts a waiter, which must not be queued yet, in arrival order.
-    func insert(_ client: any PoolWaiter) {
-        client.isWaiting = true
+    func insert(_ waiter: any PoolWaiter) {
+        waiter.isQueued = true
         var before = self.last
-        while let last = before, last.arrivalTime > client.arrivalTime { before = last.previousWaiter }
+        while let last = before, last.arrivalTime > waiter.arrivalTime { before = last.previousWaiter }
         let after = before.map(\.nextWaiter) ?? self.first
-        client.previousWaiter = before
-        client.nextWaiter = after
-        if let before { before.nextWaiter = client } else { self.first = client }
-        if let after { after.previousWaiter = client } else { self.last = client }
+        waiter.previousWaiter = before
+        waiter.nextWaiter = after
+        if let before { before.nextWaiter = waiter } else { self.first = waiter }
+        if let after { after.previousWaiter = waiter } else { self.last = waiter }
     }
 
     /// Removes a waiter from the queue.
     ///
     /// Returns false if it was not queued.
-    func remove(_ client: any PoolWaiter) -> Bool {
-        guard client.isWaiting else { return false }
-        client.isWaiting = false
-        let before = client.previousWaiter
-        let after = client.nextWaiter
-        client.previousWaiter = nil
-        client.nextWaiter = nil
+    func remove(_ waiter: any PoolWaiter) -> Bool {
+        guard waiter.isQueued else { return false }
+        waiter.isQueued = false
+        let before = waiter.previousWaiter
+        let after = waiter.nextWaiter
+        waiter.previousWaiter = nil
+        waiter.nextWaiter = nil
         if let before { before.nextWaiter = after } else { self.first = after }
         if let after { after.previousWaiter = before } else { self.last = before }
         return true

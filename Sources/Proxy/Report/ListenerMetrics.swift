@@ -8,36 +8,38 @@ struct ListenerMetrics: Sendable {
     var openConnections: Int = 0
     /// Open upgraded connections, such as WebSockets.
     var openTunnels: Int = 0
-    /// Client connections accepted, or sessions begun.
+    /// The total number of client connections accepted or UDP sessions started.
     var acceptedConnections: UInt64 = 0
-    /// Failures to accept, such as too many open files.
+    /// The number of failed `accept` calls, for example because of too many open files.
     var acceptFailures: UInt64 = 0
-    /// Local errors and aborts before a pool was chosen, indexed by ``LocalResponseReason``.
+    /// The number of requests that Apus rejected or aborted before choosing a pool, indexed by ``LocalResponseReason``.
     var errorsByReason: [UInt64] = Array(repeating: 0, count: LocalResponseReason.allCases.count)
     /// TLS handshakes that were completed.
-    var completedHandshakes: UInt64 = 0
-    /// TLS handshakes that failed, by ``HandshakeFailure``.
-    var handshakeFailures: [UInt64] = Array(repeating: 0, count: HandshakeFailure.allCases.count)
+    var completedTLSHandshakes: UInt64 = 0
+    /// The number of failed TLS handshakes, indexed by ``TLSHandshakeFailure``.
+    var handshakeFailuresByReason: [UInt64] = Array(repeating: 0, count: TLSHandshakeFailure.allCases.count)
 
-    /// Requests by ``HTTPVersion``.
+    /// The number of requests, indexed by ``HTTPVersion``.
     var requestsByVersion = SIMD4<UInt64>()
     /// QUIC packets, indexed by ``QUICPacketOutcome``.
-    private(set) var packetsByOutcome: [UInt64] = Array(repeating: 0, count: QUICPacketOutcome.allCases.count)
+    private(set) var quicPacketsByOutcome: [UInt64] = Array(repeating: 0, count: QUICPacketOutcome.allCases.count)
 
     /// The counters of a UDP listener.
-    var datagrams = DatagramMetrics()
+    var udpMetrics = DatagramMetrics()
 
-    /// Redirects and fixed responses, by status.
-    private(set) var directResponses: [Int: UInt64] = [:]
+    /// The number of redirects and fixed responses with each status code.
+    private(set) var directResponsesByStatus: [Int: UInt64] = [:]
 
-    /// Requests by the index of the route that they matched; taken from ``RouteCounts`` for a report.
+    /// The number of requests that matched each route, by route index.
+    ///
+    /// Filled in from ``RouteRequestCounts`` when metrics are collected.
     var requestsByRoute: [UInt64] = []
 
-    mutating func countPackets(_ count: Int, _ outcome: QUICPacketOutcome) {
-        self.packetsByOutcome[outcome.rawValue] &+= UInt64(count)
+    mutating func countQUICPackets(_ count: Int, _ outcome: QUICPacketOutcome) {
+        self.quicPacketsByOutcome[outcome.rawValue] &+= UInt64(count)
     }
 
-    mutating func countDirectResponse(status: Int) { self.directResponses[status, default: 0] &+= 1 }
+    mutating func countDirectResponse(status: Int) { self.directResponsesByStatus[status, default: 0] &+= 1 }
 
     mutating func merge(_ other: ListenerMetrics) {
         self.openConnections += other.openConnections
@@ -45,41 +47,47 @@ struct ListenerMetrics: Sendable {
         self.acceptedConnections &+= other.acceptedConnections
         self.acceptFailures &+= other.acceptFailures
         for (index, count) in other.errorsByReason.enumerated() { self.errorsByReason[index] &+= count }
-        self.directResponses.merge(other.directResponses) { $0 &+ $1 }
+        self.directResponsesByStatus.merge(other.directResponsesByStatus) { $0 &+ $1 }
         while self.requestsByRoute.count < other.requestsByRoute.count { self.requestsByRoute.append(0) }
         for (index, count) in other.requestsByRoute.enumerated() { self.requestsByRoute[index] &+= count }
-        self.datagrams.merge(other.datagrams)
+        self.udpMetrics.merge(other.udpMetrics)
         self.requestsByVersion &+= other.requestsByVersion
-        for (index, count) in other.packetsByOutcome.enumerated() { self.packetsByOutcome[index] &+= count }
-        self.completedHandshakes &+= other.completedHandshakes
-        for (index, count) in other.handshakeFailures.enumerated() { self.handshakeFailures[index] &+= count }
+        for (index, count) in other.quicPacketsByOutcome.enumerated() { self.quicPacketsByOutcome[index] &+= count }
+        self.completedTLSHandshakes &+= other.completedTLSHandshakes
+        for (index, count) in other.handshakeFailuresByReason.enumerated() {
+            self.handshakeFailuresByReason[index] &+= count
+        }
     }
 }
 
 extension ListenerReport {
-    /// Fills in the merged event loop counters.
+    /// Fills in this listener report from counters merged across all event loops.
     mutating func add(_ metrics: ListenerMetrics) {
-        self.connections = metrics.openConnections
+        self.openConnections = metrics.openConnections
         self.openTunnels = metrics.openTunnels
         self.acceptedConnections = Int(clamping: metrics.acceptedConnections)
         self.acceptFailures = Int(clamping: metrics.acceptFailures)
         self.errorsByReason = metrics.errorsByReason.keyedByName(LocalResponseReason.names)
-        for (status, count) in metrics.directResponses { self.localResponses["\(status)"] = Int(clamping: count) }
-        self.handshakeFailures = metrics.handshakeFailures.keyedByName(HandshakeFailure.allCases.map(\.name))
-        let versions = HTTPVersion.allCases.filter { metrics.requestsByVersion[$0.rawValue] > 0 }.map {
-            VersionCount("\($0.number)", requests: Int(clamping: metrics.requestsByVersion[$0.rawValue]))
+        for (status, count) in metrics.directResponsesByStatus {
+            self.localResponsesByStatus["\(status)"] = Int(clamping: count)
         }
-        self.versions = versions.isEmpty ? nil : versions
-        self.http3PacketsByOutcome = metrics.packetsByOutcome.keyedByName(QUICPacketOutcome.allCases.map(\.name))
+        self.handshakeFailuresByReason = metrics.handshakeFailuresByReason.keyedByName(
+            TLSHandshakeFailure.allCases.map(\.name)
+        )
+        let versions = HTTPVersion.allCases.filter { metrics.requestsByVersion[$0.rawValue] > 0 }.map {
+            HTTPVersionCount("\($0.number)", requests: Int(clamping: metrics.requestsByVersion[$0.rawValue]))
+        }
+        self.requestsByHTTPVersion = versions.isEmpty ? nil : versions
+        self.http3PacketsByOutcome = metrics.quicPacketsByOutcome.keyedByName(QUICPacketOutcome.allCases.map(\.name))
         let failures = self.acceptFailures + self.errorsByReason.values.reduce(0, +)
         self.traffic = TrafficStats(
             requests: metrics.acceptedConnections,
             failures: UInt64(failures),
-            inFlight: self.connections
+            inFlight: self.openConnections
         )
-        self.datagrams = self.kind == "udp" ? metrics.datagrams.report : nil
+        self.udpStats = self.protocolName == "udp" ? metrics.udpMetrics.report : nil
         for (index, count) in metrics.requestsByRoute.enumerated() where self.routes.indices.contains(index) {
-            self.routes[index].requests = Int(clamping: count)
+            self.routes[index].matchedRequestCount = Int(clamping: count)
             self.routes[index].traffic = TrafficStats(requests: count, failures: 0, inFlight: 0)
         }
     }

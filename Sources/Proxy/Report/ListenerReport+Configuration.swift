@@ -3,29 +3,28 @@ import Statistics
 
 extension ListenerReport {
     /// Describes a listener's configuration for operators.
-    init(_ listener: Listener, pools: [String]) {
+    init(_ listener: Listener, poolNames: [String]) {
         self.init()
         self.name = listener.name
-        self.kind = listener.sessions != nil ? "udp" : listener.streams != nil ? "tcp" : "http"
-        self.isSecure = listener.tls != nil
-        self.limit = Self.limitSummary(listener.rateLimit, listener.clientLimit)
+        self.protocolName = listener.udpSessionLimits != nil ? "udp" : listener.tcpRoutes != nil ? "tcp" : "http"
+        self.usesTLS = listener.tls != nil
+        self.clientLimitDescription = Self.limitSummary(listener.rateLimit, listener.clientLimit)
         self.routes =
-            listener.streams.map { routes in
+            listener.tcpRoutes.map { routes in
                 routes.map { route in
-                    let target: Route.Target = route.shares.map { .split($0, key: nil) } ?? .pool(route.pool)
-                    return RouteReport(match: route.summary, target: target.summary(pools: pools), limit: nil)
+                    RouteReport(match: route.summary, target: route.targetSummary(poolNames: poolNames), limit: nil)
                 }
             }
             ?? listener.routeGroups.joined().map { route in
-                let target = route.targetSummary(pools: pools)
+                let target = route.targetSummary(poolNames: poolNames)
                 let limit = Self.limitSummary(route.rateLimit, route.clientLimit)
                 return RouteReport(match: route.match.summary, target: target, limit: limit)
             }
     }
 
     /// Summarizes the limits, such as `100 per 1s by client_ip, 20 at a time by client_ip`; nil if there are none.
-    private static func limitSummary(_ rate: RateLimit?, _ clients: ClientLimit?) -> String? {
-        let texts = [rate?.summary, clients.map { "\($0.connections) at a time by \($0.key.summary)" }]
+    private static func limitSummary(_ rate: RateLimit?, _ clientLimit: ClientConcurrencyLimit?) -> String? {
+        let texts = [rate?.summary, clientLimit.map { "\($0.maxConnections) at a time by \($0.clientKey.summary)" }]
         return texts.contains { $0 != nil } ? texts.compactMap(\.self).joined(separator: ", ") : nil
     }
 }
@@ -33,14 +32,15 @@ extension ListenerReport {
 extension RouteReport {
     fileprivate init(match: String, target: String, limit: String?) {
         self.init()
-        (self.match, self.target, self.limit) = (match, target, limit)
+        (self.matchDescription, self.targetDescription, self.rateLimitDescription) = (match, target, limit)
     }
 }
 
 extension RateLimit {
     /// A summary of the rate limit, such as `100 per 1s by client_ip`.
     fileprivate var summary: String {
-        "\(self.requests) per \(self.period.text)" + (self.key.map { " by \($0.summary)" } ?? "")
+        "\(self.requestsPerPeriod) per \(self.period.configurationText)"
+            + (self.bucketKey.map { " by \($0.summary)" } ?? "")
     }
 }
 
@@ -60,7 +60,7 @@ extension Pool.HashKey {
 extension Route.Match {
     /// A summary of the match conditions, such as `GET *.example.com/api/ with header x-beta`, or `all` if there are
     /// none.
-    fileprivate var summary: String {
+    var summary: String {
         let path: String =
             switch self.path {
             case nil: ""
@@ -71,9 +71,9 @@ extension Route.Match {
         let location = self.hosts.map(\.summary).joined(separator: ", ") + path
         var others = self.headers.map { "header \($0.name)" } + self.cookies.map { "cookie \($0.name)" }
         others += self.query.map { "query \($0.name)" }
-        others += self.maps.map { "map \($0.name)" }
+        others += self.mapConditions.map { "map \($0.name)" }
         if self.body != nil { others.append("body") }
-        if self.client != nil { others.append("client") }
+        if self.clientAddress != nil { others.append("client") }
         let conditions = others.isEmpty ? "" : "by " + others.joined(separator: ", ")
         let text = [self.methods.joined(separator: ", "), location, conditions].filter { !$0.isEmpty }.joined(
             separator: " "
@@ -92,18 +92,21 @@ extension Route.Host {
 }
 
 extension Route {
-    fileprivate func targetSummary(pools: [String]) -> String {
-        guard self.files != nil else { return self.target.summary(pools: pools) }
-        return self.target == .respond(Self.notFoundResponse) ? "files" : "files, \(self.target.summary(pools: pools))"
+    func targetSummary(poolNames: [String]) -> String {
+        guard self.staticFiles != nil else { return self.target.summary(poolNames: poolNames) }
+        return self.target == .respond(Self.notFoundResponse)
+            ? "files" : "files, \(self.target.summary(poolNames: poolNames))"
     }
 }
 
 extension Route.Target {
-    fileprivate func summary(pools: [String]) -> String {
+    fileprivate func summary(poolNames: [String]) -> String {
         switch self {
-        case .pool(let pool): pools[pool]
+        case .pool(let pool): poolNames[pool]
         case .split(let shares, _):
-            shares.map { "\($0.pool.map { pools[$0] } ?? "fixed response") (\($0.weight))" }.joined(separator: ", ")
+            shares.map { "\($0.poolIndex.map { poolNames[$0] } ?? "fixed response") (\($0.weight))" }.joined(
+                separator: ", "
+            )
         case .named(let text, _): text
         case .redirect: "redirect"
         case .respond: "fixed response"
@@ -111,10 +114,15 @@ extension Route.Target {
     }
 }
 
-extension StreamRoute {
-    fileprivate var summary: String {
-        var words = self.names.map(\.summary) + self.protocols
-        if self.client != nil { words.append("by client") }
+extension TCPListenerRoute {
+    func targetSummary(poolNames: [String]) -> String {
+        let target: Route.Target = self.weightedTargets.map { .split($0, key: nil) } ?? .pool(self.poolIndex)
+        return target.summary(poolNames: poolNames)
+    }
+
+    var summary: String {
+        var words = self.sniPatterns.map(\.summary) + self.alpnProtocols
+        if self.clientAddress != nil { words.append("by client") }
         return words.isEmpty ? "all" : words.joined(separator: ", ")
     }
 }

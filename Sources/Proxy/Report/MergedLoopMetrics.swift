@@ -8,68 +8,71 @@ import Statistics
 ///
 /// They are keyed by name rather than index, since the loops' pool lists differ during a reload.
 struct MergedLoopMetrics: Sendable {
-    var pools: [String: PoolMetrics] = [:]
-    /// Keyed by backend identity.
+    var metricsByPoolName: [String: PoolMetrics] = [:]
+    /// The counters of each backend, keyed by object identity.
     ///
     /// Each entry retains its backend so that the identifier cannot be reused.
-    var backends: [ObjectIdentifier: LoopBackendCounts] = [:]
+    var countsByBackendID: [ObjectIdentifier: PerLoopBackendMetrics] = [:]
     /// The counters of removed backends, by pool.
-    var removedBackendCounts: [String: BackendCounts] = [:]
-    var listeners: [String: ListenerMetrics] = [:]
-    var streams: [String: TCPStreamTotals] = [:]
-    var exchangeCount = 0
+    var removedBackendCountsByPool: [String: BackendTrafficCounts] = [:]
+    var metricsByListenerName: [String: ListenerMetrics] = [:]
+    var tcpTotalsByListenerName: [String: TCPStreamTotals] = [:]
+    var inFlightCount = 0
 
     /// Collects the counters from all event loops concurrently.
     init(of workers: [Worker], only selection: MetricsSelection) async {
-        let parts = workers.map { worker in worker.eventLoop.submit { LoopMetricsSnapshot(worker, only: selection) } }
-        for part in parts {
-            if let part = try? await part.get() { self.add(part) }
+        let parts = workers.map { worker in worker.eventLoop.submit { PerLoopMetricsSnapshot(worker, only: selection) }
+        }
+        for snapshot in parts {
+            if let snapshot = try? await snapshot.get() { self.add(snapshot) }
         }
     }
 
-    private mutating func add(_ part: LoopMetricsSnapshot) {
-        self.pools.reserveCapacity(part.pools.count)
-        for pool in part.pools {
-            self.pools[pool.name, default: PoolMetrics()].merge(pool.metrics)
-            if pool.removedBackendCounts != BackendCounts() {
-                self.removedBackendCounts[pool.name, default: BackendCounts()].add(pool.removedBackendCounts)
+    private mutating func add(_ snapshot: PerLoopMetricsSnapshot) {
+        self.metricsByPoolName.reserveCapacity(snapshot.pools.count)
+        for pool in snapshot.pools {
+            self.metricsByPoolName[pool.name, default: PoolMetrics()].merge(pool.metrics)
+            if pool.removedBackendCounts != BackendTrafficCounts() {
+                self.removedBackendCountsByPool[pool.name, default: BackendTrafficCounts()].add(
+                    pool.removedBackendCounts
+                )
             }
             for backend in pool.backends {
                 let key = ObjectIdentifier(backend.backend)
-                if self.backends[key]?.add(backend) == nil { self.backends[key] = backend }
+                if self.countsByBackendID[key]?.add(backend) == nil { self.countsByBackendID[key] = backend }
             }
         }
-        for (name, metrics, streams) in part.listeners {
-            self.listeners[name, default: ListenerMetrics()].merge(metrics)
-            self.streams[name, default: TCPStreamTotals()].merge(streams)
+        for (name, metrics, streams) in snapshot.listeners {
+            self.metricsByListenerName[name, default: ListenerMetrics()].merge(metrics)
+            self.tcpTotalsByListenerName[name, default: TCPStreamTotals()].merge(streams)
         }
-        self.exchangeCount += part.exchangeCount
+        self.inFlightCount += snapshot.inFlightCount
     }
 
-    /// Counts backends as removed if they are in none of these lists, even if an event loop still has them.
-    mutating func foldRemovedBackends(except backendLists: [PoolBackendList]) {
-        guard !self.backends.isEmpty else { return }
+    /// Adds the counters of backends that are no longer in `backendLists` to each pool's total for removed backends.
+    mutating func mergeRemovedBackendCounts(currentBackends backendLists: [PoolBackendList]) {
+        guard !self.countsByBackendID.isEmpty else { return }
         let current = Set(backendLists.flatMap { $0.backends.map { ObjectIdentifier($0) } })
-        for (key, sum) in self.backends where !current.contains(key) {
-            self.removedBackendCounts[sum.pool, default: BackendCounts()].add(sum.counts)
+        for (key, sum) in self.countsByBackendID where !current.contains(key) {
+            self.removedBackendCountsByPool[sum.poolName, default: BackendTrafficCounts()].add(sum.counts)
         }
     }
 }
 
 /// The counters to collect from the event loops.
 struct MetricsSelection: Sendable {
-    /// The names of consecutive pools, beginning at `startIndex`.
-    var pools: [String] = []
-    var startIndex = 0
+    /// The names of the pools to collect counters for, which are consecutive starting at `firstPoolIndex`.
+    var poolNames: [String] = []
+    var firstPoolIndex = 0
     /// The backends to collect counters for, or nil for all backends of the selected pools.
-    var backends: Set<ObjectIdentifier>?
+    var backendIDs: Set<ObjectIdentifier>?
     var includesListeners = false
 
-    fileprivate func pools(of worker: Worker) -> [LoopPool] {
-        let expected = worker.pools.dropFirst(self.startIndex).prefix(self.pools.count)
-        guard !expected.elementsEqual(self.pools, by: { $0.settings.name == $1 }) else { return Array(expected) }
+    fileprivate func selectedPools(of worker: Worker) -> [PerLoopPoolState] {
+        let expected = worker.pools.dropFirst(self.firstPoolIndex).prefix(self.poolNames.count)
+        guard !expected.elementsEqual(self.poolNames, by: { $0.settings.name == $1 }) else { return Array(expected) }
         // A reload has changed the pool list, so look the pools up by name.
-        let names = Set(self.pools)
+        let names = Set(self.poolNames)
         return worker.pools.filter { names.contains($0.settings.name) }
     }
 }
@@ -77,38 +80,39 @@ struct MetricsSelection: Sendable {
 /// A copy of one event loop's counters.
 ///
 /// The loop only copies them, since summing thousands of backends there would delay requests.
-private struct LoopMetricsSnapshot: Sendable {
+private struct PerLoopMetricsSnapshot: Sendable {
     struct Pool: Sendable {
         let name: String
         let metrics: PoolMetrics
-        let removedBackendCounts: BackendCounts
-        let backends: [LoopBackendCounts]
+        let removedBackendCounts: BackendTrafficCounts
+        let backends: [PerLoopBackendMetrics]
     }
 
     let pools: [Pool]
     let listeners: [(name: String, metrics: ListenerMetrics, streams: TCPStreamTotals)]
-    let exchangeCount: Int
+    let inFlightCount: Int
 
     init(_ worker: Worker, only selection: MetricsSelection) {
-        let now = WallClock.seconds
-        self.pools = selection.pools(of: worker).map { pool in
-            let backends = pool.instantiatedBackends.compactMap { backend -> LoopBackendCounts? in
-                guard selection.backends?.contains(ObjectIdentifier(backend.shared)) ?? true else { return nil }
+        let now = WallClock.unixSeconds
+        self.pools = selection.selectedPools(of: worker).map { pool in
+            let backends = pool.backendsIfCreated.compactMap { backend -> PerLoopBackendMetrics? in
+                guard selection.backendIDs?.contains(ObjectIdentifier(backend.shared)) ?? true else { return nil }
                 let (idleConnectionCount, sessions) = (
-                    pool.idleCount(of: backend), backend.recentStickySessions?.count(now: now)
+                    pool.idleConnectionCount(of: backend), backend.recentStickySessions?.combinedEstimator(now: now)
                 )
                 // Skip unused backends, which are the majority in a large pool.
                 guard
-                    backend.counts != BackendCounts() || backend.durationHistogram != nil || idleConnectionCount > 0
+                    backend.counts != BackendTrafficCounts() || backend.durationHistogram != nil
+                        || idleConnectionCount > 0
                         || sessions != nil
                 else { return nil }
-                return LoopBackendCounts(
+                return PerLoopBackendMetrics(
                     backend: backend.shared,
-                    pool: pool.settings.name,
+                    poolName: pool.settings.name,
                     counts: backend.counts,
                     idleConnectionCount: idleConnectionCount,
-                    duration: backend.durationHistogram,
-                    sessions: sessions
+                    durationHistogram: backend.durationHistogram,
+                    stickySessionCount: sessions
                 )
             }
             let (metrics, removedBackendCounts) = (pool.metrics, pool.removedBackendCounts)
@@ -120,24 +124,26 @@ private struct LoopMetricsSnapshot: Sendable {
             )
         }
         let listeners = selection.includesListeners ? worker.listeners : []
-        self.listeners = listeners.map { ($0.name, $0.reportedMetrics, $0.streamCounters.totals) }
-        self.exchangeCount = worker.exchangeCount
+        self.listeners = listeners.map { ($0.name, $0.metricsWithRouteCounts, $0.tcpCounters.totals) }
+        self.inFlightCount = worker.inFlightCount
     }
 }
 
-struct LoopBackendCounts: Sendable {
-    let backend: SharedBackend
-    let pool: String
-    var counts: BackendCounts
+struct PerLoopBackendMetrics: Sendable {
+    let backend: SharedBackendState
+    let poolName: String
+    var counts: BackendTrafficCounts
     var idleConnectionCount: Int
-    var duration: DurationHistogram?
-    var sessions: SessionCount?
+    var durationHistogram: DurationHistogram?
+    var stickySessionCount: StickySessionCountEstimator?
 
-    mutating func add(_ other: LoopBackendCounts) {
+    mutating func add(_ other: PerLoopBackendMetrics) {
         self.counts.add(other.counts)
         self.idleConnectionCount += other.idleConnectionCount
-        if let sessions = other.sessions { self.sessions = self.sessions?.merged(with: sessions) ?? sessions }
-        guard let duration = other.duration else { return }
-        if self.duration?.merge(duration) == nil { self.duration = duration }
+        if let sessions = other.stickySessionCount {
+            self.stickySessionCount = self.stickySessionCount?.merged(with: sessions) ?? sessions
+        }
+        guard let duration = other.durationHistogram else { return }
+        if self.durationHistogram?.merge(duration) == nil { self.durationHistogram = duration }
     }
 }

@@ -4,31 +4,33 @@ import Statistics
 
 /// One pool's counters on one event loop, merged across loops for reports.
 struct PoolMetrics: Sendable {
-    /// Responses by their status codes.
+    /// The number of responses with each status code.
     private(set) var responsesByStatus = SparseCounts()
-    /// Local errors and aborts, by ``LocalResponseReason``.
+    /// The number of locally generated errors and aborted requests for each ``LocalResponseReason``.
     var errorsByReason = SparseCounts()
     /// Rejected backend responses, by the rule they violated.
-    var invalidResponses: [String: UInt64] = [:]
+    var invalidResponsesByViolation: [String: UInt64] = [:]
     /// Request durations, measured from the end of the request head to the end of the response.
-    var duration = DurationHistogram()
+    var requestDurations = DurationHistogram()
     var requestBytes: UInt64 = 0
     var responseBytes: UInt64 = 0
-    /// Sticky session outcomes, by ``StickySession/Result``; empty in pools without sticky cookies.
+    /// The number of requests with each ``StickySession/Result``.
+    ///
+    /// Empty in pools without sticky cookies.
     private(set) var stickySessionOutcomes: [UInt64] = []
     /// Requests mirrored to this pool.
     var mirroredRequests: UInt64 = 0
     /// Mirrored requests dropped for body size, the concurrency limit or lack of a backend.
-    var mirrorsDropped: UInt64 = 0
-    /// Retries denied by the pool's budget or limit.
+    var droppedMirrorRequests: UInt64 = 0
+    /// The number of retries denied by the pool's retry budget or its limit on concurrent retries.
     var retriesRefused: UInt64 = 0
 
     /// Counts a response; codes outside 100 to 999 do not occur.
     mutating func countResponse(status: Int) {
-        if (100...999).contains(status) { self.responsesByStatus.add(status) }
+        if (100...999).contains(status) { self.responsesByStatus.increment(status) }
     }
 
-    mutating func countSession(_ result: StickySession.Result) {
+    mutating func countStickySessionResult(_ result: StickySession.Result) {
         if self.stickySessionOutcomes.isEmpty {
             self.stickySessionOutcomes = StickySession.Result.allCases.map { _ in 0 }
         }
@@ -38,7 +40,7 @@ struct PoolMetrics: Sendable {
     mutating func merge(_ other: PoolMetrics) {
         self.responsesByStatus.merge(other.responsesByStatus)
         self.errorsByReason.merge(other.errorsByReason)
-        self.invalidResponses.merge(other.invalidResponses, uniquingKeysWith: &+)
+        self.invalidResponsesByViolation.merge(other.invalidResponsesByViolation, uniquingKeysWith: &+)
         if self.stickySessionOutcomes.isEmpty {
             self.stickySessionOutcomes = other.stickySessionOutcomes
         } else {
@@ -46,63 +48,65 @@ struct PoolMetrics: Sendable {
                 self.stickySessionOutcomes[index] &+= count
             }
         }
-        self.duration.merge(other.duration)
+        self.requestDurations.merge(other.requestDurations)
         self.requestBytes &+= other.requestBytes
         self.responseBytes &+= other.responseBytes
         self.mirroredRequests &+= other.mirroredRequests
-        self.mirrorsDropped &+= other.mirrorsDropped
+        self.droppedMirrorRequests &+= other.droppedMirrorRequests
         self.retriesRefused &+= other.retriesRefused
     }
 }
 
 /// Counters for a sparse set of integers, such as status codes.
 struct SparseCounts: Sendable {
-    /// Sorted in ascending order, so status 200 is nearly always found first.
+    /// The counted integers and their counts, in ascending order, so that status 200 is nearly always found first.
     private(set) var entries: [(number: Int, count: UInt64)] = []
 
-    mutating func add(_ number: Int, times: UInt64 = 1) {
+    mutating func increment(_ key: Int, by amount: UInt64 = 1) {
         var index = 0
-        while index < self.entries.count, self.entries[index].number < number { index += 1 }
-        if index < self.entries.count, self.entries[index].number == number {
-            self.entries[index].count &+= times
+        while index < self.entries.count, self.entries[index].number < key { index += 1 }
+        if index < self.entries.count, self.entries[index].number == key {
+            self.entries[index].count &+= amount
         } else {
-            self.entries.insert((number, times), at: index)
+            self.entries.insert((key, amount), at: index)
         }
     }
 
     mutating func merge(_ other: Self) {
-        for (number, count) in other.entries { self.add(number, times: count) }
+        for (number, count) in other.entries { self.increment(number, by: count) }
     }
 }
 
 extension PoolReport {
-    /// Fills in the pool-wide counters.
+    /// Fills in this pool report from the pool-wide counters.
     ///
-    /// The backends must already be set.
+    /// Its backend reports must already be set.
     mutating func add(_ metrics: PoolMetrics) {
-        for (status, count) in metrics.responsesByStatus.entries { self.responses["\(status)"] = Int(clamping: count) }
+        for (status, count) in metrics.responsesByStatus.entries {
+            self.responsesByStatus["\(status)"] = Int(clamping: count)
+        }
         for (reason, count) in metrics.errorsByReason.entries {
             self.errorsByReason["\(LocalResponseReason.names[reason])"] = Int(clamping: count)
         }
-        self.invalidResponses = metrics.invalidResponses.mapValues { Int(clamping: $0) }
-        self.duration = metrics.duration.report
+        self.invalidResponsesByRule = metrics.invalidResponsesByViolation.mapValues { Int(clamping: $0) }
+        self.requestDurations = metrics.requestDurations.report
         self.requestBytes = Int(clamping: metrics.requestBytes)
         self.responseBytes = Int(clamping: metrics.responseBytes)
-        // Include zero counts too.
+        // Report every sticky session outcome, including those with a count of zero.
         let sessions = zip(StickySession.Result.allCases, metrics.stickySessionOutcomes).map {
             ("\($0.name)", Int(clamping: $1))
         }
-        self.stickyOutcomes = Dictionary(uniqueKeysWithValues: sessions)
+        self.requestsByStickyOutcome = Dictionary(uniqueKeysWithValues: sessions)
         self.mirroredRequests = Int(clamping: metrics.mirroredRequests)
-        self.droppedMirrorRequests = Int(clamping: metrics.mirrorsDropped)
+        self.droppedMirrorRequests = Int(clamping: metrics.droppedMirrorRequests)
         self.retriesRejected = Int(clamping: metrics.retriesRefused)
-        self.traffic = self.traffic(durations: metrics.duration.counts)
+        self.traffic = self.trafficStats(durationBucketCounts: metrics.requestDurations.bucketCounts)
     }
 
-    /// Summarizes traffic as clients see it.
+    /// Summarizes the pool's traffic as clients see it.
     ///
-    /// Without request durations, connections count as requests.
-    private func traffic(durations: [UInt64]) -> TrafficStats {
+    /// If no request durations were recorded, as in a TCP pool, each connection counts as a request.
+    private func trafficStats(durationBucketCounts durations: [UInt64]) -> TrafficStats {
         let inFlight = self.backends.reduce(0) { $0 + $1.inFlight.local }
         let completed = durations.reduce(0, &+)
         guard completed > 0 else {
@@ -110,13 +114,18 @@ extension PoolReport {
             let (requests, failures) = all.reduce((0, 0)) { ($0.0 + $1.requests, $0.1 + $1.failures) }
             return TrafficStats(requests: UInt64(requests), failures: UInt64(failures), inFlight: inFlight)
         }
-        let errors = self.responses.reduce(0) { $1.key >= "500" ? $0 + $1.value : $0 }
-        return TrafficStats(requests: completed, failures: UInt64(errors), inFlight: inFlight, durations: durations)
+        let errors = self.responsesByStatus.reduce(0) { $1.key >= "500" ? $0 + $1.value : $0 }
+        return TrafficStats(
+            requests: completed,
+            failures: UInt64(errors),
+            inFlight: inFlight,
+            durationBucketCounts: durations
+        )
     }
 }
 
 extension LocalResponseReason {
-    /// The names, indexed by raw value.
+    /// The names of all local response reasons, indexed by raw value.
     static let names = Self.allCases.map(\.name)
 }
 
@@ -132,38 +141,40 @@ extension [UInt64] {
 /// A histogram of durations with fixed buckets.
 struct DurationHistogram: Sendable {
     /// The bucket bounds in microseconds: 0.5 ms to 60 s, about three per decade.
-    static let bounds: [UInt32] = TrafficStats.durationBucketBounds
-    /// Storage shared by all histograms until their first write.
-    private static let zeroCounts = [UInt64](repeating: 0, count: Self.bounds.count + 1)
+    static let bucketBoundsMicroseconds: [UInt32] = TrafficStats.durationBucketBounds
+    /// An all-zero array that histograms share until their first write, to save allocations.
+    private static let zeroCounts = [UInt64](repeating: 0, count: Self.bucketBoundsMicroseconds.count + 1)
     private static let emptyReport = Histogram(
-        bounds: Self.bounds.map { Double($0) / 1_000_000 },
+        bounds: Self.bucketBoundsMicroseconds.map { Double($0) / 1_000_000 },
         counts: Self.zeroCounts.map { Int($0) },
         sum: 0
     )
 
     /// The count per bucket, with an overflow bucket last.
-    private(set) var counts = Self.zeroCounts
+    private(set) var bucketCounts = Self.zeroCounts
     private(set) var sumMicroseconds: UInt64 = 0
 
     /// Counts one duration in nanoseconds.
     mutating func record(nanoseconds: UInt64) {
         let microseconds = nanoseconds / 1_000
-        let bounds = Self.bounds
+        let bounds = Self.bucketBoundsMicroseconds
         var bucket = 0
         while bucket < bounds.count, microseconds > bounds[bucket] { bucket += 1 }
-        self.counts[bucket] &+= 1
+        self.bucketCounts[bucket] &+= 1
         self.sumMicroseconds &+= microseconds
     }
 
     mutating func merge(_ other: DurationHistogram) {
-        for (index, count) in other.counts.enumerated() where count > 0 { self.counts[index] &+= count }
+        for (index, count) in other.bucketCounts.enumerated() where count > 0 { self.bucketCounts[index] &+= count }
         self.sumMicroseconds &+= other.sumMicroseconds
     }
 
     /// The histogram with values in seconds.
     var report: Histogram {
         var report = Self.emptyReport
-        for (index, count) in self.counts.enumerated() where count > 0 { report.counts[index] = Int(clamping: count) }
+        for (index, count) in self.bucketCounts.enumerated() where count > 0 {
+            report.counts[index] = Int(clamping: count)
+        }
         report.sum = Double(self.sumMicroseconds) / 1_000_000
         return report
     }

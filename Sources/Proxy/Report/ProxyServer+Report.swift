@@ -16,16 +16,16 @@ import Tracing
 
 extension ProxyServer {
     /// The number of pools per report batch, which bounds memory use and the work per event loop iteration.
-    static let reportBatchSize = 128
+    static let poolsPerReportBatch = 128
 
-    /// A copy of one pool supervisor's state.
+    /// A copy of the backend state that a ``PoolSupervisor`` tracks, taken for a status report.
     private struct SupervisorState: Sendable {
         let backendList: PoolBackendList
         /// The state of each backend, or empty if the report omits backends.
         let backends: [SupervisedBackend]
-        let removedCheckCounts: HealthCheckCounters
-        /// Each backend's in-flight requests from other members.
-        let remoteInFlight: [Int]
+        let removedBackendHealthCheckCounts: HealthCheckCounters
+        /// The number of requests that other cluster members have in flight at each backend.
+        let remoteInFlightByBackend: [Int]
         /// The fraction of its weight that each backend gets during slow start.
         let slowStartFactors: [Double]
         let removedBackends: [RemovedBackend]
@@ -34,11 +34,11 @@ extension ProxyServer {
         init(_ supervisor: PoolSupervisor, withBackends: Bool = true) {
             self.backendList = supervisor.backendList
             self.backends = withBackends ? supervisor.backends : []
-            self.removedCheckCounts = supervisor.removedBackendCheckCounts
-            self.remoteInFlight = self.backends.indices.map(supervisor.remoteInFlightCount)
+            self.removedBackendHealthCheckCounts = supervisor.removedBackendCheckCounts
+            self.remoteInFlightByBackend = self.backends.indices.map(supervisor.remoteInFlightCount)
             let now = supervisor.now()
-            self.slowStartFactors = self.backends.indices.map { supervisor.slowStartFactor($0, now: now) }
-            self.removedBackends = supervisor.removedBackends.filter { $0.shared.load.inFlight > 0 }
+            self.slowStartFactors = self.backends.indices.map { supervisor.slowStartFactor(ofBackend: $0, now: now) }
+            self.removedBackends = supervisor.removedBackends.filter { $0.sharedState.load.inFlight > 0 }
         }
     }
 
@@ -52,92 +52,101 @@ extension ProxyServer {
         return report
     }
 
-    /// Returns the report without its pools, which are first passed to `take` in ordered batches.
+    /// Returns the report without its pools, which are first passed to `onPoolBatch` in ordered batches.
     ///
     /// Unless `includesAllBackends` is set, Ingress and container pools without health checks omit their backends
     /// until their first request, since there may be tens of thousands.
-    package func report(includesAllBackends: Bool, take: ([PoolReport]) -> Void) async -> NodeReport {
+    package func report(includesAllBackends: Bool, onPoolBatch: ([PoolReport]) -> Void) async -> NodeReport {
         let (supervisors, listeners, secured) = self.state.withLockedValue { state in
             (state.supervisors, state.describeListeners(), state.listeners)
         }
         var report = NodeReport()
-        for start in stride(from: 0, to: supervisors.count, by: Self.reportBatchSize) {
-            let some = Array(supervisors.dropFirst(start).prefix(Self.reportBatchSize))
-            let pools = await self.reports(of: some, from: start, includesAllBackends: includesAllBackends)
+        for start in stride(from: 0, to: supervisors.count, by: Self.poolsPerReportBatch) {
+            let some = Array(supervisors.dropFirst(start).prefix(Self.poolsPerReportBatch))
+            let pools = await self.poolReports(
+                of: some,
+                firstPoolIndex: start,
+                includesAllBackends: includesAllBackends
+            )
             for pool in pools { report.traffic += pool.traffic }
-            take(pools)
+            onPoolBatch(pools)
         }
         let counts = await MergedLoopMetrics(of: self.workers, only: MetricsSelection(includesListeners: true))
-        let addresses = self.listeners
+        let addresses = self.listenerAddresses
         report.listeners = listeners.map { listener in
             var listener = listener
             listener.address = addresses.first { $0.name == listener.name }?.address.text ?? ""
-            listener.add(counts.listeners[listener.name] ?? ListenerMetrics())
-            listener.streams = counts.streams[listener.name]?.report ?? []
+            listener.add(counts.metricsByListenerName[listener.name] ?? ListenerMetrics())
+            listener.tcpStatsByBackend = counts.tcpTotalsByListenerName[listener.name]?.report ?? []
             guard let tls = secured.first(where: { $0.name == listener.name })?.tls else { return listener }
             report.certificates += tls.identities.map { CertificateInUse($0, of: "listener \(listener.name)") }
             if !tls.identities.isEmpty {
                 listener.completedTLSHandshakes = Int(
-                    clamping: counts.listeners[listener.name]?.completedHandshakes ?? 0
+                    clamping: counts.metricsByListenerName[listener.name]?.completedTLSHandshakes ?? 0
                 )
             }
-            listener.crlExpiries = tls.crlExpiries
+            listener.crlExpiriesByCA = tls.crlExpiryByCAName
             return listener
         }
         report.certificates += supervisors.compactMap { supervisor in
-            let pool = supervisor.shared
+            let pool = supervisor.sharedPool
             return pool.tls?.identity.map { CertificateInUse($0, of: "pool \(pool.settings.name)") }
         }
-        report.inFlight = counts.exchangeCount
+        report.inFlight = counts.inFlightCount
         report.addLocalResponsesToTraffic()
-        let (losses, spans) = (self.accessLogs.losses.current, self.spanExporter.counts)
-        report.accessLogDroppedBytes = Int(clamping: losses.bytes)
-        report.accessLogFailures = Int(clamping: losses.failures)
+        let (losses, spans) = (self.accessLogs.lossCounters.totals, self.spanExporter.counts)
+        report.accessLogDroppedBytes = Int(clamping: losses.droppedBytes)
+        report.accessLogWriteFailures = Int(clamping: losses.writeFailures)
         report.regexesOverBudget = RegularExpression.abortedMatchCount
         report.exportedSpans = Int(clamping: spans.exported)
-        report.lostSpans = ["refused": Int(clamping: spans.rejected), "queue_full": Int(clamping: spans.dropped)]
+        report.droppedSpansByReason = [
+            "refused": Int(clamping: spans.rejected), "queue_full": Int(clamping: spans.dropped),
+        ]
         return report
     }
 
-    /// Reports one batch of pools, the first of which has index `start`.
-    private func reports(of supervisors: [PoolSupervisor], from start: Int, includesAllBackends: Bool) async
+    /// Reports one batch of pools, the first of which has index `firstPoolIndex`.
+    private func poolReports(of supervisors: [PoolSupervisor], firstPoolIndex: Int, includesAllBackends: Bool) async
         -> [PoolReport]
     {
-        let selection = MetricsSelection(pools: supervisors.map(\.shared.settings.name), startIndex: start)
+        let selection = MetricsSelection(
+            poolNames: supervisors.map(\.sharedPool.settings.name),
+            firstPoolIndex: firstPoolIndex
+        )
         var counts = await MergedLoopMetrics(of: self.workers, only: selection)
-        let used = Set(counts.backends.values.map(\.pool))
+        let used = Set(counts.countsByBackendID.values.map(\.poolName))
         let gathered = self.controlLoop.submit {
             supervisors.map { supervisor in
-                let pool = supervisor.shared.pool
+                let pool = supervisor.sharedPool.configuration
                 let isWanted =
                     includesAllBackends || pool.origin == nil || pool.healthCheck != nil || used.contains(pool.name)
                 var state = SupervisorState(supervisor, withBackends: isWanted)
-                state.limitFallbackReason = self.cluster.limitFallbackReason(ofPool: pool.name)
+                state.limitFallbackReason = self.clusterBridge.approximateLimitReason(ofPool: pool.name)
                 return state
             }
         }
         // This cannot fail, because the control loop runs until the node exits.
         let supervisions = (try? await gathered.get()) ?? []
-        counts.foldRemovedBackends(except: supervisions.map(\.backendList))
-        return zip(supervisors, supervisions).map { Self.poolReport($0.shared, counts, $1) }
+        counts.mergeRemovedBackendCounts(currentBackends: supervisions.map(\.backendList))
+        return zip(supervisors, supervisions).map { Self.poolReport($0.sharedPool, counts, $1) }
     }
 
-    /// Reports the backends with this name or configuration entry, or returns nil if the pool does not exist.
+    /// Reports the backends that have this name or were discovered from it, or returns nil if the pool does not exist.
     ///
     /// Other backends are skipped, so it is fast even for a large pool.
-    package func report(ofBackend name: String, in pool: String) async -> [BackendReport]? {
+    package func report(ofBackend name: String, inPool poolName: String) async -> [BackendReport]? {
         let supervisors = self.state.withLockedValue { $0.supervisors }
-        guard let supervisor = supervisors.first(where: { $0.shared.settings.name == pool }),
+        guard let supervisor = supervisors.first(where: { $0.sharedPool.settings.name == poolName }),
             let supervision = try? await self.controlLoop.submit({ SupervisorState(supervisor) }).get()
         else { return nil }
-        func matches(_ backend: Pool.Backend) -> Bool { backend.name == name || backend.entry == name }
+        func matches(_ backend: Pool.Backend) -> Bool { backend.name == name || backend.parentEntryName == name }
         let backendList = supervision.backendList
-        let matching = zip(backendList.configured, backendList.backends).filter { matches($0.0) }.map {
+        let matching = zip(backendList.configuredBackends, backendList.backends).filter { matches($0.0) }.map {
             ObjectIdentifier($0.1)
         }
         let counts = await MergedLoopMetrics(
             of: self.workers,
-            only: MetricsSelection(pools: [pool], backends: Set(matching))
+            only: MetricsSelection(poolNames: [poolName], backendIDs: Set(matching))
         )
         return Self.backendReports(counts, supervision, where: matches)
     }
@@ -145,102 +154,109 @@ extension ProxyServer {
     /// Returns the number of exchanges in flight, without building a full report.
     package func inFlightCount() async -> Int {
         var sum = 0
-        for worker in self.workers { sum += (try? await worker.eventLoop.submit { worker.exchangeCount }.get()) ?? 0 }
+        for worker in self.workers { sum += (try? await worker.eventLoop.submit { worker.inFlightCount }.get()) ?? 0 }
         return sum
     }
 
     /// For each pool, whether any backend is up.
-    package var arePoolsUp: [Bool] {
+    package var hasUpBackendByPool: [Bool] {
         self.state.withLockedValue { $0.pools }.map { $0.backendStates.withLockedValue { $0.contains(.up) } }
     }
 
-    /// The number of health-checked backends with no local result yet, regardless of other members' reports.
-    package var uncheckedBackendCount: Int {
+    /// The number of backends whose first health check on this node is pending, regardless of results from other nodes.
+    package var pendingFirstHealthCheckCount: Int {
         self.state.withLockedValue { $0.poolsAffectingReadiness() }.reduce(0) {
             $0 + $1.uncheckedBackendCount.withLockedValue { $0 }
         }
     }
 
     /// Whether every pool has a usable backend or has finished its first health checks.
-    package var canServe: Bool {
-        self.state.withLockedValue { $0.pools }.allSatisfy(\.canServe)
+    package var areAllPoolsReady: Bool {
+        self.state.withLockedValue { $0.pools }.allSatisfy(\.isAnyBackendUpOrAllChecked)
     }
 
     /// Names of pools marked `critical` that have no usable backend.
     package var criticalPoolsDown: [String] {
         self.state.withLockedValue { $0.poolsAffectingReadiness() }
-            .filter { $0.settings.isCritical && !$0.isServing.withLockedValue { $0 } }
+            .filter { $0.settings.isRequiredForReadiness && !$0.hasReachedUsableBackend.withLockedValue { $0 } }
             .map(\.settings.name)
     }
 
-    private static func poolReport(_ shared: SharedPool, _ counts: MergedLoopMetrics, _ supervision: SupervisorState)
+    private static func poolReport(
+        _ sharedPool: SharedPoolState,
+        _ loopMetrics: MergedLoopMetrics,
+        _ supervisorState: SupervisorState
+    )
         -> PoolReport
     {
         var pool = PoolReport()
-        pool.name = shared.settings.name
-        pool.algorithm = shared.settings.algorithm.rawValue
-        pool.hashOverflows = shared.hashLoadBound?.overflowCount
-        pool.origin = shared.pool.origin
-        pool.tlsVerification = shared.tls.map { $0.configured.verifies ? "verified" : "unverified" }
-        pool.backends = Self.backendReports(counts, supervision) { _ in true }
+        pool.name = sharedPool.settings.name
+        pool.algorithm = sharedPool.settings.algorithm.rawValue
+        pool.hashOverflows = sharedPool.hashLoadBound?.divertedRequestCount
+        pool.configurationSource = sharedPool.configuration.origin
+        pool.tlsVerification = sharedPool.tls.map { $0.tlsSettings.verifiesCertificate ? "verified" : "unverified" }
+        pool.backends = Self.backendReports(loopMetrics, supervisorState) { _ in true }
         pool.removedBackendCounts = .init(
-            counts.removedBackendCounts[pool.name] ?? BackendCounts(),
-            supervision.removedCheckCounts
+            loopMetrics.removedBackendCountsByPool[pool.name] ?? BackendTrafficCounts(),
+            supervisorState.removedBackendHealthCheckCounts
         )
-        if supervision.backendList.hasConnectionLimits {
-            pool.limitMode = supervision.limitFallbackReason == nil ? "exact" : "approximate"
-            pool.limitModeReason = supervision.limitFallbackReason
+        if supervisorState.backendList.hasConnectionLimits {
+            pool.connectionLimitMode = supervisorState.limitFallbackReason == nil ? "exact" : "approximate"
+            pool.approximateLimitReason = supervisorState.limitFallbackReason
         }
-        pool.waiting = shared.queuedRequestCount + shared.outage.waitingRequestCount
-        pool.add(counts.pools[pool.name] ?? PoolMetrics())
+        pool.queuedRequestCount = sharedPool.queuedRequestCount + sharedPool.outageTracker.waitingRequestCount
+        pool.add(loopMetrics.metricsByPoolName[pool.name] ?? PoolMetrics())
         return pool
     }
 
     /// Reports the current backends, followed by removed ones that still have requests in flight.
     private static func backendReports(
-        _ counts: MergedLoopMetrics,
-        _ supervision: SupervisorState,
-        where isWanted: (Pool.Backend) -> Bool
+        _ loopMetrics: MergedLoopMetrics,
+        _ supervisorState: SupervisorState,
+        where isIncluded: (Pool.Backend) -> Bool
     ) -> [BackendReport] {
-        let (backendList, now) = (supervision.backendList, WallClock.milliseconds)
+        let (backendList, now) = (supervisorState.backendList, WallClock.unixMilliseconds)
         // The wall-clock time at which the monotonic clock was 0.
-        let origin = WallClock.nanoseconds &- NIODeadline.now().uptimeNanoseconds
-        let current = supervision.backends.indices.filter { isWanted(backendList.configured[$0]) }.map { index in
-            var backend = BackendReport(backendList.configured[index], backendList.backends[index])
-            let sum = counts.backends[ObjectIdentifier(backendList.backends[index])]
-            let known = supervision.backends[index]
-            backend.counts = .init(sum?.counts ?? BackendCounts(), known.checkCounts)
+        let origin = WallClock.unixNanoseconds &- NIODeadline.now().uptimeNanoseconds
+        let current = supervisorState.backends.indices.filter { isIncluded(backendList.configuredBackends[$0]) }.map {
+            index in
+            var backend = BackendReport(backendList.configuredBackends[index], backendList.backends[index])
+            let sum = loopMetrics.countsByBackendID[ObjectIdentifier(backendList.backends[index])]
+            let known = supervisorState.backends[index]
+            backend.counts = .init(sum?.counts ?? BackendTrafficCounts(), known.checkCounts)
             backend.idleConnections = sum?.idleConnectionCount ?? 0
             let checkedAt = UInt64(clamping: known.lastPassedCheckAt?.nanoseconds ?? 0)
-            let last = max(sum?.counts.lastSuccess ?? 0, checkedAt)
-            if last > 0 { backend.lastSuccess = Int((origin &+ last) / 1_000_000_000) }
+            let last = max(sum?.counts.lastSuccessTime ?? 0, checkedAt)
+            if last > 0 { backend.lastSuccessUnixSeconds = Int((origin &+ last) / 1_000_000_000) }
             backend.traffic = TrafficStats(
                 requests: sum?.counts.requests ?? 0,
                 failures: sum?.counts.failures ?? 0,
                 inFlight: backend.inFlight.local,
-                durations: sum?.duration?.counts ?? []
+                durationBucketCounts: sum?.durationHistogram?.bucketCounts ?? []
             )
             let overrides = known.overrides
-            backend.weight = overrides.weight(configured: backend.configuredWeight)
+            backend.weight = overrides.effectiveWeight(configuredWeight: backend.configuredWeight)
             backend.weightOverride = overrides.weight.flatMap { .init($0, now: now) { Int($0) } }
             backend.drainOverride = overrides.drain.flatMap { .init($0, now: now) { $0 > 0 } }
             backend.state = BackendReport.State(rawValue: known.state.reportedName) ?? .down
-            backend.inFlight.cluster += supervision.remoteInFlight[index]
-            backend.slowStartPercent = Int(supervision.slowStartFactors[index] * 100)
-            backend.keepsSessions = known.keepsStickySessions
-            if known.keepsStickySessions { backend.sessions = sum?.sessions }
-            backend.sessionsClosedAt = known.sessionsClosedAt.map { Int(clamping: $0 / 1_000) }
-            backend.down = known.downCauses.primaryCause.map { cause in
-                .init(reason: cause.message, seconds: max(.zero, PoolSupervisor.now - cause.since) / .seconds(1))
+            backend.inFlight.cluster += supervisorState.remoteInFlightByBackend[index]
+            backend.slowStartPercent = Int(supervisorState.slowStartFactors[index] * 100)
+            backend.servesStickySessions = known.keepsStickySessions
+            if known.keepsStickySessions { backend.recentStickySessions = sum?.stickySessionCount }
+            backend.drainDeadlineUnixSeconds = known.drainDeadlineMilliseconds.map { Int(clamping: $0 / 1_000) }
+            backend.downStatus = known.downCauses.primaryCause.map { cause in
+                .init(reason: cause.message, elapsedSeconds: max(.zero, PoolSupervisor.now - cause.since) / .seconds(1))
             }
             return backend
         }
-        guard !supervision.removedBackends.isEmpty else { return current }
+        guard !supervisorState.removedBackends.isEmpty else { return current }
         let names = Set(current.map(\.name))
         return current
-            + supervision.removedBackends.filter { isWanted($0.configured) && !names.contains($0.shared.name) }.map {
+            + supervisorState.removedBackends.filter {
+                isIncluded($0.configuration) && !names.contains($0.sharedState.name)
+            }.map {
                 leaving in
-                var backend = BackendReport(leaving.configured, leaving.shared)
+                var backend = BackendReport(leaving.configuration, leaving.sharedState)
                 backend.traffic.inFlight = UInt32(clamping: backend.inFlight.local)
                 return backend
             }
@@ -251,7 +267,7 @@ extension NodeReport {
     /// Adds locally generated responses to the total traffic.
     fileprivate mutating func addLocalResponsesToTraffic() {
         let own = self.listeners.reduce(0) { sum, listener in
-            sum + listener.localResponses.values.reduce(0, +) + listener.errorsByReason.values.reduce(0, +)
+            sum + listener.localResponsesByStatus.values.reduce(0, +) + listener.errorsByReason.values.reduce(0, +)
         }
         self.traffic += TrafficStats(requests: UInt64(own), failures: 0, inFlight: 0)
         self.traffic.inFlight = UInt32(clamping: self.inFlight)
@@ -259,22 +275,22 @@ extension NodeReport {
 }
 
 extension BackendReport {
-    /// Creates a report with only the configuration and the in-flight count.
-    fileprivate init(_ configured: Pool.Backend, _ shared: SharedBackend) {
+    /// Creates a backend's status report with only its configuration and its number of in-flight requests.
+    fileprivate init(_ configured: Pool.Backend, _ shared: SharedBackendState) {
         self.init()
         self.name = configured.name
-        self.entry = configured.entry
-        let own = configured.entry == nil ? nil : configured.resolved.first
+        self.configuredEntryName = configured.parentEntryName
+        let own = configured.parentEntryName == nil ? nil : configured.resolvedAddresses.first
         self.address = (own ?? configured.address).text
         self.zone = configured.zone
         self.configuredWeight = configured.weight
         let inFlight = shared.load.inFlight
-        self.inFlight = InFlight(local: inFlight, cluster: inFlight)
+        self.inFlight = InFlightCounts(local: inFlight, cluster: inFlight)
     }
 }
 
-extension BackendReport.Counts {
-    fileprivate init(_ counts: BackendCounts, _ checks: HealthCheckCounters) {
+extension BackendReport.CumulativeCounters {
+    fileprivate init(_ counts: BackendTrafficCounts, _ checks: HealthCheckCounters) {
         self.init()
         self.requests = Int(clamping: counts.requests)
         self.failures = Int(clamping: counts.failures)
@@ -282,22 +298,22 @@ extension BackendReport.Counts {
         self.connectFailures = Int(clamping: counts.connectFailures)
         self.retries = Int(clamping: counts.retries)
         self.ejections = Int(clamping: checks.ejections)
-        self.checkSuccesses = Int(clamping: checks.successes)
-        self.checkFailures = Int(clamping: checks.failures)
+        self.healthCheckSuccesses = Int(clamping: checks.successes)
+        self.healthCheckFailures = Int(clamping: checks.failures)
     }
 }
 
 extension BackendReport.ActiveOverride {
-    /// Returns nil if the override was cleared.
-    fileprivate init?(_ decision: Gossip.BackendOverride, now: UInt64, value: (UInt32) -> Value) {
-        guard let number = decision.value else { return nil }
-        let seconds = decision.remainingMilliseconds(wall: now).map { Double($0) / 1_000 }
-        self.init(value: value(number), origin: decision.origin, expiresSeconds: seconds)
+    /// Describes a backend override for a status report, or returns nil if the override was cleared.
+    fileprivate init?(_ backendOverride: Gossip.BackendOverride, now: UInt64, value: (UInt32) -> Value) {
+        guard let number = backendOverride.value else { return nil }
+        let seconds = backendOverride.remainingMilliseconds(at: now).map { Double($0) / 1_000 }
+        self.init(value: value(number), originNode: backendOverride.originNodeName, secondsUntilExpiry: seconds)
     }
 }
 
 extension CertificateInUse {
     fileprivate init(_ identity: TLSIdentity, of user: String) {
-        self.init(user: user, file: identity.files.certificate, expiry: identity.notAfter)
+        self.init(presentedBy: user, file: identity.files.certificatePath, expiryUnixSeconds: identity.notAfter)
     }
 }

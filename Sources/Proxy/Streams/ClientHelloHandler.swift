@@ -9,12 +9,13 @@ final class ClientHelloHandler: ChannelInboundHandler, RemovableChannelHandler, 
     typealias InboundOut = ByteBuffer
 
     private var reader = ClientHelloReader()
-    private var bytes = ByteBuffer()
+    private var receivedBytes = ByteBuffer()
     private var isDone = false
     private var context: ChannelHandlerContext?
     private let onResult: (ClientHelloReader.Outcome, ChannelHandlerContext) -> Bool
 
-    /// Creates a handler whose callback gets the result and returns false to discard the bytes.
+    /// Creates a handler that passes the ClientHello parse result to a callback, which returns false to discard the
+    /// bytes read.
     ///
     /// By default the result is fired as a user event.
     init(
@@ -40,9 +41,9 @@ final class ClientHelloHandler: ChannelInboundHandler, RemovableChannelHandler, 
             return
         }
         var arrived = self.unwrapInboundIn(data)
-        self.bytes.writeBuffer(&arrived)
-        let outcome = self.bytes.withUnsafeReadableBytes { self.reader.read($0) }
-        if outcome != .incomplete { self.end(outcome) }
+        self.receivedBytes.writeBuffer(&arrived)
+        let outcome = self.receivedBytes.withUnsafeReadableBytes { self.reader.read($0) }
+        if outcome != .incomplete { self.reportOutcome(outcome) }
     }
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
@@ -50,21 +51,21 @@ final class ClientHelloHandler: ChannelInboundHandler, RemovableChannelHandler, 
             context.fireUserInboundEventTriggered(event)
             return
         }
-        // The ClientHello can no longer be completed.
-        self.end(.absent, before: event)
+        // The client half-closed before sending a complete ClientHello.
+        self.reportOutcome(.absent, thenForward: event)
     }
 
     /// Reports that the client sent no ClientHello.
     func stopWaiting() {
-        self.end(.absent)
+        self.reportOutcome(.absent)
     }
 
-    /// Reports the outcome, then forwards the bytes and `event`, which would be lost once the handler is removed.
-    private func end(_ outcome: ClientHelloReader.Outcome, before event: Any? = nil) {
+    /// Reports the ClientHello parse result, forwards the buffered bytes and `event`, and then removes this handler.
+    private func reportOutcome(_ outcome: ClientHelloReader.Outcome, thenForward event: Any? = nil) {
         guard !self.isDone, let context = self.context else { return }
         self.isDone = true
-        let bytes = self.bytes
-        self.bytes = ByteBuffer()
+        let bytes = self.receivedBytes
+        self.receivedBytes = ByteBuffer()
         if self.onResult(outcome, context), bytes.readableBytes > 0 {
             context.fireChannelRead(self.wrapInboundOut(bytes))
         }

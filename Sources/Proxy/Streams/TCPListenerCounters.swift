@@ -2,72 +2,79 @@ import Backends
 import Statistics
 
 /// One event loop's connection and byte counts for one TCP listener and backend.
-final class TCPBackendCounter {
-    let pool: String
+final class TCPBackendTrafficCounters {
+    let poolName: String
     /// The counted backend, or nil if this counter totals all removed backends.
-    let backend: SharedBackend?
+    let backend: SharedBackendState?
     /// The number of open connections.
     var openConnections = 0
     /// The total number of connections.
     var totalConnections: UInt64 = 0
     /// Bytes received from clients.
-    var bytesReceived: UInt64 = 0
+    var bytesFromClients: UInt64 = 0
     /// Bytes sent to clients.
-    var bytesSent: UInt64 = 0
+    var bytesToClients: UInt64 = 0
 
-    init(pool: String, backend: SharedBackend?) {
-        self.pool = pool
+    init(poolName: String, backend: SharedBackendState?) {
+        self.poolName = poolName
         self.backend = backend
     }
 }
 
 /// The counters of one tcp listener on one event loop.
 struct TCPListenerCounters {
-    private var counters: [ObjectIdentifier: TCPBackendCounter] = [:]
+    private var countersByBackendID: [ObjectIdentifier: TCPBackendTrafficCounters] = [:]
     /// The counters of removed backends that still had connections at the last check.
-    private var drainingCounters: [TCPBackendCounter] = []
+    private var drainingBackendCounters: [TCPBackendTrafficCounters] = []
     /// The accumulated counts of removed backends, by pool, so that totals never decrease.
-    private var removedTotalsByPool: [String: TCPBackendCounter] = [:]
+    private var removedBackendTotalsByPool: [String: TCPBackendTrafficCounters] = [:]
 
     /// Counts a new connection to a backend, and returns the counter for its bytes and its close.
-    mutating func countConnection(at backend: SharedBackend, of pool: LoopPool) -> TCPBackendCounter {
+    mutating func countConnection(at backend: SharedBackendState, of pool: PerLoopPoolState)
+        -> TCPBackendTrafficCounters
+    {
         let key = ObjectIdentifier(backend)
-        let counter = self.counters[key] ?? TCPBackendCounter(pool: pool.settings.name, backend: backend)
-        self.counters[key] = counter
+        let counter =
+            self.countersByBackendID[key] ?? TCPBackendTrafficCounters(poolName: pool.settings.name, backend: backend)
+        self.countersByBackendID[key] = counter
         counter.openConnections += 1
         counter.totalConnections &+= 1
         return counter
     }
 
-    /// Retires the counter of a removed backend.
-    mutating func finish(with backend: SharedBackend) {
-        if let counter = self.counters.removeValue(forKey: ObjectIdentifier(backend)) {
-            self.drainingCounters.append(counter)
+    /// Retires a removed backend's counter, which is merged into its pool's totals once it has no open connections.
+    mutating func retireCounter(ofRemovedBackend backend: SharedBackendState) {
+        if let counter = self.countersByBackendID.removeValue(forKey: ObjectIdentifier(backend)) {
+            self.drainingBackendCounters.append(counter)
         }
-        for counter in self.drainingCounters where counter.openConnections == 0 {
-            let removed = self.removedTotalsByPool[counter.pool] ?? TCPBackendCounter(pool: counter.pool, backend: nil)
-            self.removedTotalsByPool[counter.pool] = removed
+        for counter in self.drainingBackendCounters where counter.openConnections == 0 {
+            let removed =
+                self.removedBackendTotalsByPool[counter.poolName]
+                ?? TCPBackendTrafficCounters(poolName: counter.poolName, backend: nil)
+            self.removedBackendTotalsByPool[counter.poolName] = removed
             removed.totalConnections &+= counter.totalConnections
-            removed.bytesReceived &+= counter.bytesReceived
-            removed.bytesSent &+= counter.bytesSent
+            removed.bytesFromClients &+= counter.bytesFromClients
+            removed.bytesToClients &+= counter.bytesToClients
         }
-        self.drainingCounters.removeAll { $0.openConnections == 0 }
+        self.drainingBackendCounters.removeAll { $0.openConnections == 0 }
     }
 
-    /// Retires the counters of backends that are in none of these pools.
-    mutating func prune(_ pools: [LoopPool]) {
-        guard !self.counters.isEmpty || !self.removedTotalsByPool.isEmpty else { return }
+    /// Merges the counters of backends that are in none of these pools into the totals for removed backends.
+    mutating func retireRemovedBackends(_ pools: [PerLoopPoolState]) {
+        guard !self.countersByBackendID.isEmpty || !self.removedBackendTotalsByPool.isEmpty else { return }
         let known = Set(pools.flatMap { $0.backendList.backends.map { ObjectIdentifier($0) } })
-        for (key, counter) in self.counters where !known.contains(key) {
-            if let backend = counter.backend { self.finish(with: backend) }
+        for (key, counter) in self.countersByBackendID where !known.contains(key) {
+            if let backend = counter.backend { self.retireCounter(ofRemovedBackend: backend) }
         }
         let names = Set(pools.map(\.settings.name))
-        self.removedTotalsByPool = self.removedTotalsByPool.filter { names.contains($0.key) }
+        self.removedBackendTotalsByPool = self.removedBackendTotalsByPool.filter { names.contains($0.key) }
     }
 
     var totals: TCPStreamTotals {
         var totals = TCPStreamTotals()
-        for counter in Array(self.counters.values) + self.drainingCounters + self.removedTotalsByPool.values {
+        for counter in Array(self.countersByBackendID.values) + self.drainingBackendCounters
+            + self.removedBackendTotalsByPool.values
+        {
             totals.add(counter)
         }
         return totals
@@ -91,13 +98,13 @@ struct TCPStreamTotals: Sendable {
 
     private(set) var counts: [Key: Counts] = [:]
 
-    fileprivate mutating func add(_ counter: TCPBackendCounter) {
-        let key = Key(pool: counter.pool, backend: counter.backend?.name ?? PoolReport.removedBackendsLabel)
+    fileprivate mutating func add(_ counter: TCPBackendTrafficCounters) {
+        let key = Key(pool: counter.poolName, backend: counter.backend?.name ?? PoolReport.removedBackendsLabel)
         let counts = Counts(
             openConnections: counter.openConnections,
             totalConnections: counter.totalConnections,
-            bytesReceived: counter.bytesReceived,
-            bytesSent: counter.bytesSent
+            bytesReceived: counter.bytesFromClients,
+            bytesSent: counter.bytesToClients
         )
         self.counts[key, default: Counts()].merge(counts)
     }
@@ -106,12 +113,14 @@ struct TCPStreamTotals: Sendable {
         for (key, counts) in other.counts { self.counts[key, default: Counts()].merge(counts) }
     }
 
-    /// The counts, sorted by pool and backend name.
-    var report: [ListenerReport.Streams] {
+    /// The TCP connection and byte counts of each backend, sorted by pool and backend name.
+    var report: [ListenerReport.BackendTCPStats] {
         self.counts.sorted { ($0.key.pool, $0.key.backend) < ($1.key.pool, $1.key.backend) }.map { key, counts in
-            var streams = ListenerReport.Streams()
+            var streams = ListenerReport.BackendTCPStats()
             (streams.pool, streams.backend) = (key.pool, key.backend)
-            (streams.open, streams.total) = (counts.openConnections, Int(clamping: counts.totalConnections))
+            (streams.openConnections, streams.totalConnections) = (
+                counts.openConnections, Int(clamping: counts.totalConnections)
+            )
             (streams.bytesReceived, streams.bytesSent) = (
                 Int(clamping: counts.bytesReceived), Int(clamping: counts.bytesSent)
             )

@@ -11,13 +11,13 @@ import TLS
 extension TCPProxyStream {
     /// Finds the pool by the listener's routes, and a backend in it.
     func findBackend(now: UInt64) {
-        self.worker.exchangeCount += 1
-        self.isInFlight = true
+        self.worker.inFlightCount += 1
+        self.countsAsInFlight = true
         guard
-            let index = self.listener.settings.streamRouter?.poolIndex(
+            let index = self.listener.settings.tcpRouter?.poolIndex(
                 for: self.clientHello,
                 from: self.clientInfo.address,
-                onMatch: { self.record.routeNumber = $0 + 1 }
+                onMatch: { self.timingsAndOutcome.routeNumber = $0 + 1 }
             ) ?? self.listener.passthroughPoolIndex(for: self.clientHello)
         else {
             self.end(.noRoute)
@@ -27,22 +27,26 @@ extension TCPProxyStream {
     }
 
     /// Assigns the TCP stream to a pool and starts backend selection.
-    private func assignPool(_ pool: LoopPool, now: UInt64) {
+    private func assignPool(_ pool: PerLoopPoolState, now: UInt64) {
         self.pool = pool
         // TCP streams always hash the client's address, regardless of the pool's `hash_key`.
         let isHashed = if case .none = pool.settings.hashKeySource { false } else { true }
-        self.hashKey = isHashed ? HashKeySource.clientKey(self.clientInfo.address) : 0
-        self.dispatch(pool, now: now)
+        self.hashKey = isHashed ? HashKeySource.clientAddressHashKey(self.clientInfo.address) : 0
+        self.connectOrQueue(in: pool, now: now)
     }
 
     /// Connects to a backend, or queues the stream, or ends it with `reason` if no backend is left.
-    private func dispatch(_ pool: LoopPool, orEnd reason: LocalResponseReason = .noBackend, now: UInt64) {
-        // New streams join the back of the queue; a retry has already waited.
+    private func connectOrQueue(
+        in pool: PerLoopPoolState,
+        orFailWith reason: LocalResponseReason = .noBackend,
+        now: UInt64
+    ) {
+        // A new TCP stream must not overtake those already queued. A retry skips the queue, since it has had its turn.
         if self.triedBackends.isEmpty, pool.hasQueuedRequests {
             self.enterQueue(pool, now: now)
             return
         }
-        switch pool.acquire(key: self.hashKey, tried: self.triedBackends, now: now) {
+        switch pool.acquireBackend(hashKey: self.hashKey, tried: self.triedBackends, now: now) {
         case .backend(let lease): self.connect(lease, of: pool, now: now)
         case .none: self.end(reason)
         default: self.enterQueue(pool, now: now)
@@ -51,24 +55,25 @@ extension TCPProxyStream {
 
     // MARK: Waiting
 
-    private func enterQueue(_ pool: LoopPool, now: UInt64) {
+    private func enterQueue(_ pool: PerLoopPoolState, now: UInt64) {
         guard pool.enqueue(self) else {
             self.end(.queueFull)
             return
         }
         self.setDeadline(.queue, now: now, after: pool.settings.queueTimeout)
-        if pool.isRetired {
-            self.move(to: pool.successor)
+        if pool.isReplacedByReload {
+            self.move(to: pool.replacementPool)
             return
         }
-        // A slot may have become free between the pick and entering the queue, and nothing else would wake this stream.
+        // A backend may have gained capacity just before this stream was queued, and nothing else would wake the
+        // stream.
         pool.dispatchQueuedRequests()
     }
 
-    func retryPick() -> Bool {
-        guard let pool = self.pool, self.isWaiting else { return true }
+    func retryBackendPick() -> Bool {
+        guard let pool = self.pool, self.isQueued else { return true }
         let now = self.worker.now
-        switch pool.acquire(key: self.hashKey, tried: self.triedBackends, now: now) {
+        switch pool.acquireBackend(hashKey: self.hashKey, tried: self.triedBackends, now: now) {
         case .backend(let lease):
             pool.dequeue(self)
             self.connect(lease, of: pool, now: now)
@@ -81,34 +86,34 @@ extension TCPProxyStream {
         }
     }
 
-    var preferredBackend: LoopBackend? { nil }
+    var preferredBackend: PerLoopBackendState? { nil }
 
     func rejectAsQueueFull() {
         self.pool?.dequeue(self)
         self.end(.queueFull)
     }
 
-    func move(to successor: LoopPool?) {
-        guard let pool = self.pool, self.isWaiting else { return }
+    func move(to replacementPool: PerLoopPoolState?) {
+        guard let pool = self.pool, self.isQueued else { return }
         pool.dequeue(self)
-        guard let successor else {
+        guard let replacementPool else {
             self.end(.noBackend)
             return
         }
         self.triedBackends = TriedBackends()
         self.backend = nil
-        self.assignPool(successor, now: self.worker.now)
+        self.assignPool(replacementPool, now: self.worker.now)
     }
 
     // MARK: Connecting
 
-    /// Opens a connection to the leased backend.
-    private func connect(_ lease: consuming Lease, of pool: LoopPool, now: UInt64) {
+    /// Opens a connection to the backend that was selected for this stream.
+    private func connect(_ lease: consuming BackendLease, of pool: PerLoopPoolState, now: UInt64) {
         let backend = lease.backend
         self.backend = backend
         self.lease = consume lease
         self.stateMachine.connectStarted()
-        guard let failover = AddressFailover(backend.shared, timeout: pool.settings.connectTimeout) else {
+        guard let failover = BackendAddressFailover(backend.shared, timeout: pool.settings.connectTimeout) else {
             self.backendFailed(.backendUnreachable, now: now)
             return
         }
@@ -117,36 +122,36 @@ extension TCPProxyStream {
     }
 
     /// Connects to one address of the backend.
-    private func connect(_ failover: AddressFailover, of pool: LoopPool, now: UInt64) {
+    private func connect(_ failover: BackendAddressFailover, of pool: PerLoopPoolState, now: UInt64) {
         self.addressFailover = failover
         self.setDeadline(.connecting, now: now, after: failover.timeout)
         guard let upstream = self.openConnection(to: failover.address, of: pool) else {
             self.backendFailed(.backendUnreachable, now: now)
             return
         }
-        self.upstream = upstream
+        self.backendSide = upstream
     }
 
     /// Starts connecting.
     ///
     /// Returns nil if TLS setup fails.
-    private func openConnection(to address: SocketAddress, of pool: LoopPool) -> TCPStreamSide? {
+    private func openConnection(to address: SocketAddress, of pool: PerLoopPoolState) -> TCPStreamSide? {
         let connector = self.worker.connector
         guard let secured = pool.shared.tls else {
-            let connection = connector.connect(to: address, by: nil, for: self.worker)
+            let connection = connector.connect(to: address, tls: nil, for: self.worker)
             return TCPStreamSide(.backend, of: self, on: connection, tls: nil)
         }
         guard let endpoint = self.backend?.shared.endpoint,
             let handler = try? secured.makeTLSHandler(
                 for: endpoint,
                 host: self.clientHello?.serverName.flatMap { BackendSNI.fromHost($0) },
-                isStream: true
+                isTCPProxy: true
             )
         else { return nil }
         let tls = TLSConnectionState(handler)
         // With TLS, the PROXY header precedes the handshake; otherwise it goes out with the client's first bytes.
         let header = self.outboundProxyHeader(for: pool)
-        let connection = connector.connect(to: address, by: tls, after: header, for: self.worker)
+        let connection = connector.connect(to: address, tls: tls, proxyHeader: header, for: self.worker)
         return TCPStreamSide(.backend, of: self, on: connection, tls: tls)
     }
 
@@ -165,16 +170,16 @@ extension TCPProxyStream {
     }
 
     /// The PROXY header for the backend; nil in pools that send none.
-    private func outboundProxyHeader(for pool: LoopPool) -> ByteBuffer? {
-        pool.settings.sendProxy.map {
-            ByteBuffer(bytes: ProxyProtocolHeader(endpoints: self.clientAddresses).serialized($0))
+    private func outboundProxyHeader(for pool: PerLoopPoolState) -> ByteBuffer? {
+        pool.settings.proxyProtocolVersion.map {
+            ByteBuffer(bytes: ProxyProtocolHeader(endpoints: self.clientAddressPair).serialized($0))
         }
     }
 
     /// The client's address and the one that it connected to; nil for a Unix socket.
-    private var clientAddresses: ProxyProtocolHeader.AddressPair? {
+    private var clientAddressPair: ProxyProtocolHeader.AddressPair? {
         if let route = self.proxyHeader?.endpoints { return route }
-        guard let address = self.clientInfo.address, let destination = self.client?.connection.localEndpoint else {
+        guard let address = self.clientInfo.address, let destination = self.clientSide?.connection.localEndpoint else {
             return nil
         }
         return ProxyProtocolHeader.AddressPair(
@@ -184,25 +189,26 @@ extension TCPProxyStream {
     }
 
     /// Starts forwarding once the backend connection and any TLS handshake are complete.
-    func connected(_ upstream: TCPStreamSide, now: UInt64) {
-        guard self.upstream === upstream, let client = self.client, let pool = self.pool, let backend = self.backend
+    func backendConnected(_ upstream: TCPStreamSide, now: UInt64) {
+        guard self.backendSide === upstream, let client = self.clientSide, let pool = self.pool,
+            let backend = self.backend
         else { return }
         // The backend was removed, or its TCP streams were closed, while this stream was connecting.
-        guard !pool.shouldCloseStreams(at: backend) else {
+        guard !pool.shouldCloseTCPStreams(at: backend) else {
             self.detachUpstream()
             self.backendFailed(.backendWithdrawn, now: now)
             return
         }
         backend.counts.requests &+= 1
         self.addressFailover = nil
-        self.record.connectedAt = now
-        self.record.counter = self.listener.streamCounters.countConnection(at: backend.shared, of: pool)
-        upstream.join(client)
-        client.join(upstream)
+        self.timingsAndOutcome.connectedAt = now
+        self.timingsAndOutcome.trafficCounter = self.listener.tcpCounters.countConnection(at: backend.shared, of: pool)
+        upstream.startForwarding(client)
+        client.startForwarding(upstream)
         let action = self.stateMachine.connected()
         if upstream.tls == nil, let header = self.outboundProxyHeader(for: pool) { upstream.connection.enqueue(header) }
-        if let held = self.pendingInput {
-            self.pendingInput = nil
+        if let held = self.pendingClientInput {
+            self.pendingClientInput = nil
             self.bytesForwarded(held.readableBytes, from: .client)
             upstream.connection.enqueue(held)
         }
@@ -230,10 +236,10 @@ extension TCPProxyStream {
 
     /// Resets the backend connection and detaches it from this stream.
     func detachUpstream() {
-        let upstream = self.upstream
-        self.upstream = nil
-        self.client?.detach()
-        upstream?.abandon()
+        let upstream = self.backendSide
+        self.backendSide = nil
+        self.clientSide?.stopForwarding()
+        upstream?.resetAndDetach()
     }
 
     /// Retries on another backend after a failure that occurred before any bytes were exchanged.
@@ -245,19 +251,22 @@ extension TCPProxyStream {
             self.end(reason)
             return
         }
-        self.record.retries += 1
+        self.timingsAndOutcome.retries += 1
         if self.worker.accessLog != nil {
-            self.record.failedAttempts.addAttempt(BackendFailure(reason), of: failed.shared.name)
+            self.timingsAndOutcome.failedAttemptsLogValue.appendFailedAttempt(
+                BackendFailure(reason),
+                backendName: failed.shared.name
+            )
         }
         failed.counts.retries &+= 1
-        self.dispatch(pool, orEnd: reason, now: now)
+        self.connectOrQueue(in: pool, orFailWith: reason, now: now)
     }
 
-    /// Releases the backend slot.
+    /// Releases the backend lease, so that the TCP stream no longer counts toward the backend's load.
     func releaseLease() {
         guard let lease = self.lease.take() else { return }
-        self.record.counter?.openConnections -= 1
-        self.record.counter = nil
+        self.timingsAndOutcome.trafficCounter?.openConnections -= 1
+        self.timingsAndOutcome.trafficCounter = nil
         _ = consume lease
     }
 }

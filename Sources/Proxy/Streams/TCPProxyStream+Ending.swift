@@ -7,8 +7,8 @@ import TLS
 
 /// The end of a TCP stream: both sides finish, one fails and the other is reset, or Apus closes both.
 extension TCPProxyStream {
-    /// How long one side may keep sending after the other has closed; the same as an HTTP lingering close.
-    private static let lingerTime: UInt64 = 5_000_000_000
+    /// The nanoseconds that one side of a TCP stream may keep sending after the other has closed; the same as for HTTP.
+    private static let lingerTimeout: UInt64 = 5_000_000_000
     /// The number of activity checks per idle timeout.
     ///
     /// Polling avoids reading the clock while forwarding.
@@ -21,13 +21,13 @@ extension TCPProxyStream {
         self.setDeadline(
             .idleCheck,
             now: now,
-            after: self.listener.settings.bounds.idleTimeout / UInt64(Self.checksPerIdleTimeout)
+            after: self.listener.settings.limitsAndTimeouts.idleTimeout / UInt64(Self.checksPerIdleTimeout)
         )
     }
 
     /// Checks whether any bytes were forwarded since the last check.
     func checkIdle(now: UInt64) {
-        if self.hasDrainProgress() { self.consecutiveIdleChecks = 0 }
+        if self.hasSendQueueChangedSinceLastCheck() { self.consecutiveIdleChecks = 0 }
         self.consecutiveIdleChecks += 1
         if self.consecutiveIdleChecks > Self.checksPerIdleTimeout {
             self.end(.idleTimeout)
@@ -35,29 +35,31 @@ extension TCPProxyStream {
             self.setDeadline(
                 .idleCheck,
                 now: now,
-                after: self.listener.settings.bounds.idleTimeout / UInt64(Self.checksPerIdleTimeout)
+                after: self.listener.settings.limitsAndTimeouts.idleTimeout / UInt64(Self.checksPerIdleTimeout)
             )
         }
     }
 
-    /// Whether either side has read some of its queued data since the last call.
+    /// Whether the client or backend has consumed any of the data queued for it since the last call.
     ///
-    /// A slow reader may need longer than the idle timeout for the last megabytes, while nothing is read from the other
-    /// side.
-    private func hasDrainProgress() -> Bool {
+    /// This counts as activity, since a slow receiver may take longer than the idle timeout to empty the send buffers.
+    private func hasSendQueueChangedSinceLastCheck() -> Bool {
         let left =
-            (self.client?.connection.unacknowledgedBytes ?? 0) + (self.upstream?.connection.unacknowledgedBytes ?? 0)
+            (self.clientSide?.connection.unacknowledgedBytes ?? 0)
+            + (self.backendSide?.connection.unacknowledgedBytes ?? 0)
         defer { self.unsentBytesAtLastCheck = left }
         return left != self.unsentBytesAtLastCheck
     }
 
-    /// Resets the remaining side when the linger time expires, unless it is still reading queued data.
+    /// Resets a connection that is still open after the other side's close and the linger timeout.
+    ///
+    /// The timeout restarts instead if the peer is still consuming queued data.
     func endLingering(now: UInt64) {
-        if self.hasDrainProgress() {
-            self.setDeadline(.lingering, now: now, after: Self.lingerTime)
+        if self.hasSendQueueChangedSinceLastCheck() {
+            self.setDeadline(.lingering, now: now, after: Self.lingerTimeout)
         } else {
-            self.client?.connection.reset()
-            self.upstream?.connection.reset()
+            self.clientSide?.connection.reset()
+            self.backendSide?.connection.reset()
         }
     }
 
@@ -65,7 +67,7 @@ extension TCPProxyStream {
 
     /// Handles a half-close.
     func inputEnded(_ side: TCPStreamSide) {
-        // The ClientHello can no longer be completed.
+        // The client half-closed before sending a complete ClientHello, so continue without one.
         if self.stateMachine.phase == .readingPreamble, self.pendingPreambleSteps.first == .hello {
             self.continueWithoutClientHello()
         }
@@ -75,7 +77,10 @@ extension TCPProxyStream {
             return
         }
         let now = self.worker.now
-        let action = self.stateMachine.halfClosed(side.side, isEarly: self.isWithinConnectTimeout(now: now))
+        let action = self.stateMachine.halfClosed(
+            side.side,
+            isWithinConnectTimeout: self.isWithinConnectTimeout(now: now)
+        )
         if action == .retry {
             self.detachUpstream()
             self.backendFailed(.connectionTerminated, now: now)
@@ -90,19 +95,19 @@ extension TCPProxyStream {
         var failure = side.failure
         if side.side == .client {
             self.clientClosedDuringHandshake(failure)
-            self.client = nil
-            self.upstream?.detach()
+            self.clientSide = nil
+            self.backendSide?.stopForwarding()
             self.listener.metrics.openConnections -= 1
         } else {
-            guard self.upstream === side else { return }
-            self.upstream = nil
-            self.client?.detach()
+            guard self.backendSide === side else { return }
+            self.backendSide = nil
+            self.clientSide?.stopForwarding()
             if wasConnecting {
                 if let error = failure {
                     guard let reason = self.tryNextAddress(after: error, now: now) else { return }
                     failure = reason
                     if let backend = self.backend?.shared.name {
-                        self.pool?.shared.tls?.handshakeFailed(reason, at: backend)
+                        self.pool?.shared.tls?.handshakeFailed(reason, backendName: backend)
                     }
                 }
                 self.backend?.counts.connectFailures &+= 1
@@ -110,25 +115,34 @@ extension TCPProxyStream {
         }
         let action = self.stateMachine.closed(
             side.side,
-            isBroken: side.failure != nil,
-            isEarly: self.isWithinConnectTimeout(now: now)
+            withError: side.failure != nil,
+            isWithinConnectTimeout: self.isWithinConnectTimeout(now: now)
         )
         let reason = self.closeReason(of: side, failure: failure, wasConnecting: wasConnecting)
         if action == .retry {
             self.backendFailed(reason, now: now)
         } else {
             if side.side == .backend { self.releaseLease() }
-            if case .reset = action { self.record.reason = self.record.reason ?? reason }
+            if case .reset = action, self.timingsAndOutcome.failureReason == nil {
+                self.timingsAndOutcome.failureReason = reason
+                if reason.isBackendFailure, let pool = self.pool, let backend = self.backend {
+                    self.worker.unloggedFailures.add(
+                        BackendFailure(reason),
+                        of: backend.shared,
+                        pool: pool.settings.name
+                    )
+                }
+            }
             self.perform(action, now: now)
         }
-        if self.client == nil, self.upstream == nil { self.finalize(now: now) }
+        if self.clientSide == nil, self.backendSide == nil { self.releaseResourcesAndLog(now: now) }
     }
 
     /// Whether the backend connection is younger than the connect timeout, so that its close counts as a connect
     /// failure.
     private func isWithinConnectTimeout(now: UInt64) -> Bool {
         guard let pool = self.pool else { return false }
-        return now &- self.record.connectedAt < pool.settings.connectTimeout
+        return now &- self.timingsAndOutcome.connectedAt < pool.settings.connectTimeout
     }
 
     /// Returns the reason for a premature close.
@@ -144,13 +158,13 @@ extension TCPProxyStream {
     func perform(_ action: TCPStreamStateMachine.Action, now: UInt64) {
         switch action {
         case .none, .retry: break
-        case .finish(.client): self.client?.connection.endOutput()
-        case .finish(.backend): self.upstream?.connection.endOutput()
-        case .reset(.client): self.client?.connection.reset()
-        case .reset(.backend): self.upstream?.connection.reset()
+        case .finish(.client): self.clientSide?.connection.endOutput()
+        case .finish(.backend): self.backendSide?.connection.endOutput()
+        case .reset(.client): self.clientSide?.connection.reset()
+        case .reset(.backend): self.backendSide?.connection.reset()
         case .linger(let side):
-            self.setDeadline(.lingering, now: now, after: Self.lingerTime)
-            (side == .client ? self.client : self.upstream)?.readMore()
+            self.setDeadline(.lingering, now: now, after: Self.lingerTimeout)
+            (side == .client ? self.clientSide : self.backendSide)?.readMore()
         }
     }
 
@@ -160,38 +174,40 @@ extension TCPProxyStream {
     ///
     /// - Parameters:
     ///   - reason: The reason to record, or nil if it is counted elsewhere.
-    ///   - abruptly: Whether to reset them, so that truncated data is not mistaken for complete.
-    func end(_ reason: LocalResponseReason?, abruptly: Bool = true) {
+    ///   - sendReset: Whether to reset them, so that truncated data is not mistaken for complete.
+    func end(_ reason: LocalResponseReason?, sendReset: Bool = true) {
         guard self.stateMachine.phase != .finished else { return }
-        self.stateMachine.abandoned()
-        self.record.reason = self.record.reason ?? reason
-        if self.isWaiting { self.pool?.dequeue(self) }
-        if abruptly { self.client?.connection.reset() } else { self.client?.connection.close() }
-        self.upstream?.connection.reset()
+        self.stateMachine.markFinished()
+        self.timingsAndOutcome.failureReason = self.timingsAndOutcome.failureReason ?? reason
+        if self.isQueued { self.pool?.dequeue(self) }
+        if sendReset { self.clientSide?.connection.reset() } else { self.clientSide?.connection.close() }
+        self.backendSide?.connection.reset()
     }
 
-    private func finalize(now: UInt64) {
+    private func releaseResourcesAndLog(now: UInt64) {
         // May be called twice, since ending one connection can end the other.
-        guard !self.record.isRecorded else { return }
-        self.record.isRecorded = true
+        guard !self.timingsAndOutcome.isLoggedAndCounted else { return }
+        self.timingsAndOutcome.isLoggedAndCounted = true
         self.worker.timers.remove(self)
-        if self.isWaiting { self.pool?.dequeue(self) }
+        if self.isQueued { self.pool?.dequeue(self) }
         self.releaseLease()
         if let tls = self.clientTLS { self.listener.handshakeQueue.remove(tls) }
         self.clientHelloHandler = nil
         self.worker.tcpStreams.remove(self)
-        self.worker.clients.capacity.connectionCounter.release()
-        self.clientSlot?.release()
-        if self.isInFlight { self.worker.exchangeCount -= 1 }
-        if let reason = self.record.reason {
-            self.worker.failures.add(reason, listener: self.listener.name, pool: self.pool?.settings.name)
+        self.worker.clients.capacity.connectionSemaphore.release()
+        self.clientLimitSlot?.release()
+        if self.countsAsInFlight { self.worker.inFlightCount -= 1 }
+        if let reason = self.timingsAndOutcome.failureReason {
+            self.worker.unloggedFailures.add(reason, listener: self.listener.name, pool: self.pool?.settings.name)
             if let pool = self.pool {
-                pool.metrics.errorsByReason.add(Int(reason.rawValue))
+                pool.metrics.errorsByReason.increment(Int(reason.rawValue))
             } else {
                 self.listener.metrics.errorsByReason[Int(reason.rawValue)] &+= 1
             }
         }
-        // A failed handshake is not logged as a connection.
-        if self.isInFlight || self.record.reason != nil { self.worker.accessLog?.write(self, now: now) }
+        // Skip the access log for a stream that ended before routing with no failure reason, as after a failed TLS handshake.
+        if self.countsAsInFlight || self.timingsAndOutcome.failureReason != nil {
+            self.worker.accessLog?.write(self, now: now)
+        }
     }
 }

@@ -17,7 +17,7 @@ extension TCPProxyStream {
     /// Call this on its event loop.
     static func begin(on connection: Connection, dispatcher: ConnectionDispatcher, router: TCPRouter) {
         let stream = TCPProxyStream(worker: dispatcher.worker, listener: dispatcher.listener)
-        let proxySources = dispatcher.listener.settings.peers.acceptProxy
+        let proxySources = dispatcher.listener.settings.peerPolicy.proxyProtocolPeers
         stream.attachClient(connection, tls: nil)
         if !proxySources.isEmpty, proxySources.contains(stream.clientInfo.address) {
             stream.pendingPreambleSteps.append(.proxyHeader)
@@ -45,21 +45,21 @@ extension TCPProxyStream {
             stream.pendingPreambleSteps.append(.hello)
         }
         stream.pendingPreambleSteps.append(.handshake)
-        let secured = try tls.begin(in: pipeline)
+        let secured = try tls.addTLSHandlers(in: pipeline)
         stream.clientTLS = secured
-        let connection = try Connection.attach(pipeline, tls: secured, on: dispatcher.worker.socketLoop)
+        let connection = try Connection.attach(to: pipeline, tls: secured, on: dispatcher.worker.epollLoop)
         stream.attachClient(connection, tls: secured)
     }
 
-    func attachClient(_ connection: Connection, tls: ClientTLS?) {
-        self.client = TCPStreamSide(.client, of: self, on: connection, tls: tls)
+    func attachClient(_ connection: Connection, tls: DownstreamTLSState?) {
+        self.clientSide = TCPStreamSide(.client, of: self, on: connection, tls: tls)
         self.worker.tcpStreams.append(self)
-        self.worker.clients.capacity.connectionCounter.forceAcquire()
+        self.worker.clients.capacity.connectionSemaphore.forceAcquire()
         self.listener.metrics.openConnections += 1
         self.listener.metrics.acceptedConnections &+= 1
-        self.record.startedAt = self.worker.now
+        self.timingsAndOutcome.startedAt = self.worker.now
         let remote = connection.remoteEndpoint
-        self.clientInfo = RequestClient(address: remote?.address, port: remote?.port ?? 0, isSecure: tls != nil)
+        self.clientInfo = EffectiveClientInfo(address: remote?.address, port: remote?.port ?? 0, isSecure: tls != nil)
     }
 
     func sideOpened(_ side: TCPStreamSide) {
@@ -69,7 +69,8 @@ extension TCPProxyStream {
             if self.pendingPreambleSteps.first == .proxyHeader || self.admitClient(now: now) {
                 self.awaitNextPreambleStep(now: now)
             }
-        case .backend: if side.tls == nil { self.connected(side, now: now) } else { self.backendTCPConnected(now: now) }
+        case .backend:
+            if side.tls == nil { self.backendConnected(side, now: now) } else { self.backendTCPConnected(now: now) }
         }
     }
 
@@ -79,21 +80,22 @@ extension TCPProxyStream {
     /// bytes are dropped.
     func received(_ bytes: ByteBuffer, from side: TCPStreamStateMachine.Side) {
         guard side == .client, self.stateMachine.phase != .open, self.stateMachine.phase != .finished else { return }
-        if self.pendingInput == nil {
-            self.pendingInput = bytes
+        if self.pendingClientInput == nil {
+            self.pendingClientInput = bytes
         } else {
-            self.pendingInput?.writeImmutableBuffer(bytes)
+            self.pendingClientInput?.writeImmutableBuffer(bytes)
         }
-        while self.stateMachine.phase == .readingPreamble, let step = self.pendingPreambleSteps.first, self.parse(step)
+        while self.stateMachine.phase == .readingPreamble, let step = self.pendingPreambleSteps.first,
+            self.tryParsePreambleStep(step)
         {}
-        if self.pendingInput?.readableBytes == 0 { self.pendingInput = nil }
+        if self.pendingClientInput?.readableBytes == 0 { self.pendingClientInput = nil }
     }
 
-    /// Parses one preamble step.
+    /// Parses one step of connection setup, such as the PROXY header or ClientHello.
     ///
-    /// Returns false if it is incomplete or invalid.
-    private func parse(_ step: PreambleStep) -> Bool {
-        guard let pending = self.pendingInput else { return false }
+    /// Returns false if the input is incomplete or invalid.
+    private func tryParsePreambleStep(_ step: PreambleStep) -> Bool {
+        guard let pending = self.pendingClientInput else { return false }
         switch step {
         case .proxyHeader:
             switch pending.withUnsafeReadableBytes({ ProxyProtocolHeader.parse($0) }) {
@@ -101,10 +103,10 @@ extension TCPProxyStream {
                 return false
             case .failed:
                 self.listener.metrics.errorsByReason[Int(LocalResponseReason.malformedProxyHeader.rawValue)] &+= 1
-                self.client?.connection.close()
+                self.clientSide?.connection.close()
                 return false
             case .complete(let header, let length):
-                self.pendingInput?.moveReaderIndex(forwardBy: length)
+                self.pendingClientInput?.moveReaderIndex(forwardBy: length)
                 self.proxyHeaderReceived(header)
             }
         case .hello:
@@ -126,30 +128,32 @@ extension TCPProxyStream {
         }
     }
 
-    /// Waits for the next preamble step, or connects right away if none is left, since the backend may speak first.
+    /// Waits for the next setup step (PROXY header, ClientHello or TLS handshake).
+    ///
+    /// If none is left, connects at once, since the backend may speak first.
     private func awaitNextPreambleStep(now: UInt64) {
         switch self.pendingPreambleSteps.first {
         case .hello where !self.needsClientHello:
             self.continueWithoutClientHello()
         case .proxyHeader, .hello:
-            self.setDeadline(.preamble, now: now, after: self.listener.settings.bounds.headTimeout)
+            self.setDeadline(.preamble, now: now, after: self.listener.settings.limitsAndTimeouts.requestHeadTimeout)
         case .handshake:
             guard let tls = self.clientTLS else { break }
-            self.listener.beginHandshake(tls, of: self, loops: self.worker.loopCount)
-            self.setDeadline(.preamble, now: now, after: self.listener.settings.handshakeLimits.timeout)
+            self.listener.beginHandshake(tls, delegate: self, eventLoopCount: self.worker.loopCount)
+            self.setDeadline(.preamble, now: now, after: self.listener.settings.tlsHandshakeLimits.timeout)
         case nil:
             self.stateMachine.preambleCompleted()
             self.findBackend(now: now)
         }
     }
 
-    /// Whether routing needs a ClientHello because no PROXY header has supplied both SNI and ALPN.
+    /// Whether routing must read the ClientHello, which is unnecessary if a PROXY header has supplied both SNI and ALPN.
     private var needsClientHello: Bool {
-        self.listener.settings.streamRouter?.needsClientHello(of: self.clientInfo.address) == true
+        self.listener.settings.tcpRouter?.needsClientHello(of: self.clientInfo.address) == true
             && (self.proxyHeader?.authority == nil || self.proxyHeader?.applicationProtocol == nil)
     }
 
-    /// Advances past a preamble step, ignoring duplicate or late ones.
+    /// Marks the PROXY header, ClientHello or TLS handshake as complete, ignoring duplicate or late reports.
     private func completePreambleStep(_ step: PreambleStep) {
         guard self.stateMachine.phase == .readingPreamble, self.pendingPreambleSteps.first == step else { return }
         self.pendingPreambleSteps.removeFirst()
@@ -163,7 +167,7 @@ extension TCPProxyStream {
             self.clientInfo.address = source.address
             self.clientInfo.port = source.port
         }
-        if header.isSecure == true { self.clientInfo.isSecure = true }
+        if header.clientUsedTLS == true { self.clientInfo.isSecure = true }
         self.completePreambleStep(.proxyHeader)
     }
 
@@ -183,37 +187,37 @@ extension TCPProxyStream {
 
     func handshakeCompleted(_ side: TCPStreamSide) {
         guard let tls = side.tls, !tls.isEstablished else { return }
-        if side.side == .client, !self.acceptsCertificate(of: tls) {
+        if side.side == .client, !self.acceptsClientCertificate(of: tls) {
             self.failHandshake(.clientCertificate)
             return
         }
         tls.isEstablished = true
         guard side.side == .client else {
-            self.connected(side, now: self.worker.now)
+            self.backendConnected(side, now: self.worker.now)
             return
         }
         if let tls = self.clientTLS { self.listener.handshakeQueue.remove(tls) }
-        self.listener.metrics.completedHandshakes &+= 1
+        self.listener.metrics.completedTLSHandshakes &+= 1
         self.completePreambleStep(.handshake)
     }
 
     /// Whether the client's certificate, if it was asked for one, is neither expired nor revoked.
-    private func acceptsCertificate(of tls: TLSConnectionState) -> Bool {
+    private func acceptsClientCertificate(of tls: TLSConnectionState) -> Bool {
         let listener = self.listener
         guard listener.settings.requestsClientCertificates, let certificate = tls.handler.peerCertificate else {
             return true
         }
-        return listener.settings.tls?.accepts(certificate, at: Int(time(nil))) != false
+        return listener.settings.tls?.acceptsClientCertificate(certificate, at: Int(time(nil))) != false
     }
 
-    /// Continues without a ClientHello.
+    /// Stops waiting for a TLS ClientHello and continues setting up the stream without one.
     func continueWithoutClientHello() {
         if let handler = self.clientHelloHandler { handler.stopWaiting() } else { self.received(.absent) }
     }
 
-    /// Handles a preamble timeout.
+    /// Handles a timeout while waiting for the PROXY header, ClientHello or TLS handshake.
     ///
-    /// A missing ClientHello is not an error, since the backend may speak first.
+    /// A missing ClientHello is not an error, since in some protocols the server speaks first.
     func preambleTimedOut(now: UInt64) {
         switch self.pendingPreambleSteps.first {
         case .hello: self.continueWithoutClientHello()
@@ -223,13 +227,13 @@ extension TCPProxyStream {
     }
 }
 
-extension TCPProxyStream: HandshakeOwner {
-    func failHandshake(_ failure: HandshakeFailure) {
+extension TCPProxyStream: TLSHandshakeDelegate {
+    func failHandshake(_ failure: TLSHandshakeFailure) {
         guard let tls = self.clientTLS, !tls.isEstablished, self.stateMachine.phase == .readingPreamble else { return }
-        if tls.isHandshaking { self.listener.metrics.handshakeFailures[Int(failure.rawValue)] &+= 1 }
+        if tls.isHandshaking { self.listener.metrics.handshakeFailuresByReason[Int(failure.rawValue)] &+= 1 }
         self.listener.handshakeQueue.remove(tls)
         // Close gracefully, since a reset could overtake the TLS alert.
-        self.end(nil, abruptly: false)
+        self.end(nil, sendReset: false)
     }
 
     /// Fails a handshake in progress when the client disconnects.
@@ -238,7 +242,7 @@ extension TCPProxyStream: HandshakeOwner {
         else {
             return
         }
-        self.failHandshake(HandshakeFailure(error))
+        self.failHandshake(TLSHandshakeFailure(error))
     }
 }
 
@@ -246,23 +250,29 @@ extension TCPProxyStream: HandshakeOwner {
 extension TCPProxyStream {
     /// Checks bans and limits against the real client address, and resets the connection if they reject it.
     private func admitClient(now: UInt64) -> Bool {
-        if self.proxyHeader != nil, self.listener.settings.bans?.rejectsConnection(self.clientInfo.address) == true {
+        if self.proxyHeader != nil,
+            self.listener.settings.banEnforcer?.rejectsConnection(self.clientInfo.address) == true
+        {
             self.listener.metrics.errorsByReason[Int(LocalResponseReason.banned.rawValue)] &+= 1
             self.end(nil)
             return false
         }
         guard let limits = self.listener.settings.l4ClientLimits else { return true }
-        // A load balancer's own connection, such as a health check, is exempt.
+        // A downstream load balancer's own connection, such as a health check, is exempt from bans and limits.
         if let proxyHeader = self.proxyHeader, proxyHeader.endpoints == nil { return true }
         switch limits.admit(self.clientInfo.address, now: now) {
         case .unlimited:
             return true
         case .counted(let connection):
-            self.clientSlot = connection
+            self.clientLimitSlot = connection
             return true
         case .rejected(let reason):
             self.listener.metrics.errorsByReason[Int(reason.rawValue)] &+= 1
-            self.worker.rejectedClients.add(reason, by: self.clientInfo.address, at: self.listener.name)
+            self.worker.rejectedClients.addRejection(
+                reason,
+                from: self.clientInfo.address,
+                onListener: self.listener.name
+            )
             self.end(nil)
             return false
         }

@@ -4,7 +4,7 @@ import Routing
 ///
 /// It does no I/O: each event is a mutating function that returns an action. Either side may half-close.
 struct TCPStreamStateMachine {
-    /// One of the two connections.
+    /// The client side or the backend side of a TCP stream.
     enum Side: Equatable {
         case client
         case backend
@@ -25,9 +25,9 @@ struct TCPStreamStateMachine {
         ///
         /// Can transition to ``pickingBackend``, ``open`` and ``finished``.
         case connecting
-        /// Forwarding.
+        /// Data is being forwarded in both directions.
         ///
-        /// Can transition to ``pickingBackend`` until the first byte, and to ``finished``.
+        /// Can transition to ``finished``, or back to ``pickingBackend`` if nothing has been forwarded yet.
         case open
         /// The stream has ended, and no more bytes are forwarded.
         case finished
@@ -46,7 +46,7 @@ struct TCPStreamStateMachine {
     }
 
     /// The maximum number of backend attempts, as for an HTTP request.
-    static let maxAttempts = RetryRules.defaultAttempts
+    static let maxAttempts = RetryRules.defaultMaxAttempts
 
     private(set) var phase = Phase.readingPreamble
     /// Whether any byte, or an end of input, was forwarded from one side to the other.
@@ -69,7 +69,9 @@ struct TCPStreamStateMachine {
         self.attemptCount += 1
     }
 
-    /// Opens the stream, propagating an earlier half-close by the client.
+    /// Starts forwarding once the backend has connected.
+    ///
+    /// If the client has already half-closed, the backend connection is half-closed too.
     mutating func connected() -> Action {
         self.phase = .open
         guard self.hasClientInputEnded else { return .none }
@@ -83,10 +85,10 @@ struct TCPStreamStateMachine {
 
     /// Handles a half-close.
     ///
-    /// `isEarly` means that the backend connection is so new that its close counts as a connect failure.
-    mutating func halfClosed(_ side: Side, isEarly: Bool) -> Action {
-        guard !self.hasEnded(side), self.phase != .finished else { return .none }
-        if side == .backend, self.canReplaceBackend(isEarly) {
+    /// `isWithinConnectTimeout` means that the backend connection is so new that its close counts as a connect failure.
+    mutating func halfClosed(_ side: Side, isWithinConnectTimeout: Bool) -> Action {
+        guard !self.hasInputEnded(side), self.phase != .finished else { return .none }
+        if side == .backend, self.canFailOver(isWithinConnectTimeout: isWithinConnectTimeout) {
             self.phase = .pickingBackend
             return .retry
         }
@@ -99,8 +101,8 @@ struct TCPStreamStateMachine {
 
     /// Handles a full close.
     ///
-    /// `isBroken` is true if an error caused it.
-    mutating func closed(_ side: Side, isBroken: Bool, isEarly: Bool) -> Action {
+    /// `withError` is true if an error caused it.
+    mutating func closed(_ side: Side, withError: Bool, isWithinConnectTimeout: Bool) -> Action {
         switch (self.phase, side) {
         case (.finished, _):
             return .none
@@ -111,23 +113,29 @@ struct TCPStreamStateMachine {
             self.phase = .finished
             return .reset(side.other)
         case (.open, _):
-            return self.closedWhileOpen(side, isBroken: isBroken, isEarly: isEarly)
+            return self.sideClosedWhileForwarding(
+                side,
+                withError: withError,
+                isWithinConnectTimeout: isWithinConnectTimeout
+            )
         }
     }
 
-    private mutating func closedWhileOpen(_ side: Side, isBroken: Bool, isEarly: Bool) -> Action {
-        switch (self.hasEnded(side), self.hasEnded(side.other)) {
+    private mutating func sideClosedWhileForwarding(_ side: Side, withError: Bool, isWithinConnectTimeout: Bool)
+        -> Action
+    {
+        switch (self.hasInputEnded(side), self.hasInputEnded(side.other)) {
         case (true, true):
             return .none
         case (true, false):
-            // The closed connection had finished sending, and the opposite peer may still be reading that data.
+            // This side closed after sending all its data, so give the other side time to read it.
             return .linger(side.other)
-        case (false, true) where !isBroken:
+        case (false, true) where !withError:
             // Treat the close as an EOF from this connection.
             self.markInputEnded(of: side)
             return .finish(side.other)
         case (false, _):
-            if side == .backend, self.canReplaceBackend(isEarly) {
+            if side == .backend, self.canFailOver(isWithinConnectTimeout: isWithinConnectTimeout) {
                 self.phase = .pickingBackend
                 return .retry
             }
@@ -136,13 +144,15 @@ struct TCPStreamStateMachine {
         }
     }
 
-    mutating func abandoned() {
+    mutating func markFinished() {
         self.phase = .finished
     }
 
-    private func canReplaceBackend(_ isEarly: Bool) -> Bool { isEarly && !self.hasForwardedData && self.phase == .open }
+    private func canFailOver(isWithinConnectTimeout: Bool) -> Bool {
+        isWithinConnectTimeout && !self.hasForwardedData && self.phase == .open
+    }
 
-    private func hasEnded(_ side: Side) -> Bool {
+    private func hasInputEnded(_ side: Side) -> Bool {
         side == .client ? self.hasClientInputEnded : self.hasBackendInputEnded
     }
 

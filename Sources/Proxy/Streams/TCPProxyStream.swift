@@ -10,7 +10,7 @@ import Routing
 ///
 /// This class performs the actions that ``TCPStreamStateMachine`` returns. Each ``TCPStreamSide`` forwards the bytes that it
 /// receives. Confined to its event loop.
-final class TCPProxyStream: TimedObject, PoolWaiter {
+final class TCPProxyStream: TimerWheelEntry, PoolWaiter {
     enum DeadlinePurpose {
         /// The deadline for the next PROXY header, ClientHello or TLS handshake step.
         case preamble
@@ -31,57 +31,58 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
     }
 
     let worker: Worker
-    let listener: LoopListener
+    let listener: PerLoopListenerState
     var stateMachine = TCPStreamStateMachine()
     var deadlinePurpose = DeadlinePurpose.preamble
 
-    // Client state.
     /// The client connection, or nil before it is attached and after it closes.
-    var client: TCPStreamSide?
+    var clientSide: TCPStreamSide?
     var pendingPreambleSteps: [PreambleStep] = []
     /// Reads the ClientHello when Apus terminates TLS; nil once it is done.
     var clientHelloHandler: ClientHelloHandler?
     /// Reads the ClientHello where TLS is passed through.
     var clientHelloReader = ClientHelloReader()
-    var clientTLS: ClientTLS?
+    var clientTLS: DownstreamTLSState?
     var clientHello: ClientHello?
-    var clientInfo = RequestClient()
-    /// The stream's slot in `client_limit`, if one is set.
-    var clientSlot: ClientConnectionSlot?
+    var clientInfo = EffectiveClientInfo()
+    /// The slot that counts this TCP stream against the listener's per-client limit (`client_limit`), if one is set.
+    var clientLimitSlot: ClientConnectionSlot?
     /// The client's PROXY header; nil without one.
     var proxyHeader: ProxyProtocolHeader?
-    /// Client bytes received before the backend connected: one read, plus the kernel's buffer if the client
-    /// half-closed.
-    var pendingInput: ByteBuffer?
+    /// The client bytes buffered until the backend connects.
+    ///
+    /// This holds the data of one read or, if the client half-closed, everything that was in the socket's receive
+    /// buffer.
+    var pendingClientInput: ByteBuffer?
 
-    // Backend state.
-    var pool: LoopPool?
-    var backend: LoopBackend?
+    // The pool that the stream was routed to, if any.
+    var pool: PerLoopPoolState?
+    var backend: PerLoopBackendState?
     /// The lease that counts this stream as in flight at ``backend``, if any.
-    var lease: Lease?
-    var upstream: TCPStreamSide?
+    var lease: BackendLease?
+    var backendSide: TCPStreamSide?
     /// The backend addresses being tried; nil once connecting has succeeded or failed.
-    var addressFailover: AddressFailover?
+    var addressFailover: BackendAddressFailover?
     var triedBackends = TriedBackends()
     var hashKey: UInt64 = 0
 
-    var record = TCPStreamRecord()
+    var timingsAndOutcome = TCPStreamTimingsAndOutcome()
     /// Whether the stream counts as in flight, which starts with backend selection.
-    var isInFlight = false
+    var countsAsInFlight = false
     /// The number of consecutive idle checks without traffic.
     var consecutiveIdleChecks = 0
-    /// The bytes still queued for both sides at the last check.
+    /// The bytes still queued for the client and the backend at the last timeout check.
     var unsentBytesAtLastCheck = 0
 
     // Intrusive list links for the worker's stream list and the pool's wait queue.
     var nextStream: TCPProxyStream?
     unowned(unsafe) var previousStream: TCPProxyStream?
-    var isWaiting = false
+    var isQueued = false
     var nextWaiter: (any PoolWaiter)?
     unowned(unsafe) var previousWaiter: (any PoolWaiter)?
-    var arrivalTime: UInt64 { self.record.startedAt }
+    var arrivalTime: UInt64 { self.timingsAndOutcome.startedAt }
 
-    init(worker: Worker, listener: LoopListener) {
+    init(worker: Worker, listener: PerLoopListenerState) {
         self.worker = worker
         self.listener = listener
     }
@@ -94,12 +95,12 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
         self.stateMachine.bytesForwarded()
         switch side {
         case .client:
-            self.record.countBytesIn(count)
+            self.timingsAndOutcome.countBytesIn(count)
         case .backend:
-            if self.record.bytesOut == 0, let backend = self.backend {
+            if self.timingsAndOutcome.bytesOut == 0, let backend = self.backend {
                 self.pool?.recordSuccess(backend: backend)
             }
-            self.record.countBytesOut(count)
+            self.timingsAndOutcome.countBytesOut(count)
         }
     }
 
@@ -108,7 +109,8 @@ final class TCPProxyStream: TimedObject, PoolWaiter {
     /// This does not reset the idle timeout, but it rules out failover, since another backend would miss them.
     func bytesDiscarded() { self.stateMachine.bytesForwarded() }
 
-    /// Whether to read from a side that has no peer, either for the preamble or to let it finish.
+    /// Whether to read from one side while no data is being forwarded, either to complete connection setup or to detect
+    /// a close.
     ///
     /// The client's payload stays in the kernel until a backend is connected.
     func shouldRead(from side: TCPStreamStateMachine.Side) -> Bool {

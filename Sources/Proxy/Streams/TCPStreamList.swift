@@ -25,8 +25,8 @@ final class TCPStreamList {
         self.count -= 1
     }
 
-    /// Returns the matching streams as an array, since ending one may start or end others.
-    private func all(where matches: (TCPProxyStream) -> Bool = { _ in true }) -> [TCPProxyStream] {
+    /// Copies the matching TCP streams to an array, so that callers can end them while this linked list changes.
+    private func streams(where matches: (TCPProxyStream) -> Bool = { _ in true }) -> [TCPProxyStream] {
         var found: [TCPProxyStream] = []
         var stream = self.first
         while let current = stream {
@@ -36,26 +36,28 @@ final class TCPStreamList {
         return found
     }
 
-    func hasStream(startedAfter time: UInt64) -> Bool { !self.all { $0.record.startedAt > time }.isEmpty }
+    func hasStream(startedAfter time: UInt64) -> Bool {
+        !self.streams { $0.timingsAndOutcome.startedAt > time }.isEmpty
+    }
 
     func endAll() {
-        for stream in self.all() { stream.end(.shutdown) }
+        for stream in self.streams() { stream.end(.shutdown) }
     }
 
     /// Ends the streams to a backend that is down or has finished draining.
-    func end(at backend: SharedBackend) {
-        for stream in self.all(where: { $0.isServed(by: backend) }) { stream.end(.backendWithdrawn) }
+    func endStreams(to backend: SharedBackendState) {
+        for stream in self.streams(where: { $0.isServed(by: backend) }) { stream.end(.backendWithdrawn) }
     }
 
-    /// Moves streams to the new pools of the same names, keeping their backends.
-    func apply(_ pools: [String: LoopPool]) {
-        for stream in self.all() { stream.apply(pools) }
+    /// Moves the TCP streams to the reloaded pools of the same names, keeping their backends.
+    func moveToReloadedPools(_ pools: [String: PerLoopPoolState]) {
+        for stream in self.streams() { stream.moveToReloadedPools(pools) }
     }
 }
 
 extension TCPProxyStream {
-    /// Whether bytes pass between the client and this backend.
-    fileprivate func isServed(by backend: SharedBackend) -> Bool {
+    /// Whether this TCP stream is forwarding data to the given backend.
+    fileprivate func isServed(by backend: SharedBackendState) -> Bool {
         self.lease != nil && self.stateMachine.phase == .open && self.backend?.shared === backend
     }
 
@@ -63,14 +65,16 @@ extension TCPProxyStream {
     ///
     /// If its pool or backend was removed, it stays with the old one until it ends. Queued streams have already been
     /// moved.
-    fileprivate func apply(_ pools: [String: LoopPool]) {
+    fileprivate func moveToReloadedPools(_ pools: [String: PerLoopPoolState]) {
         guard self.lease != nil, let pool = self.pool, let successor = pools[pool.settings.name], successor !== pool,
             let own = self.backend?.shared, let backend = successor.backends.first(where: { $0.shared === own })
         else { return }
-        self.lease?.move(to: successor, backend)
+        self.lease?.move(to: successor, backend: backend)
         self.pool = successor
         self.backend = backend
         self.triedBackends = TriedBackends()
-        if successor.shouldCloseStreams(at: backend), self.stateMachine.phase == .open { self.end(.backendWithdrawn) }
+        if successor.shouldCloseTCPStreams(at: backend), self.stateMachine.phase == .open {
+            self.end(.backendWithdrawn)
+        }
     }
 }

@@ -37,13 +37,13 @@ final class TCPStreamSide: ConnectionDelegate {
     }
 
     /// Starts forwarding to the other side.
-    func join(_ otherSide: TCPStreamSide) { self.otherSide = otherSide }
+    func startForwarding(_ otherSide: TCPStreamSide) { self.otherSide = otherSide }
 
     /// Stops forwarding because the other side has closed.
-    func detach() { self.otherSide = nil }
+    func stopForwarding() { self.otherSide = nil }
 
     /// Resets this connection without notifying the stream.
-    func abandon() {
+    func resetAndDetach() {
         self.stream = nil
         self.otherSide = nil
         self.connection.reset()
@@ -56,7 +56,7 @@ final class TCPStreamSide: ConnectionDelegate {
         self.readMore()
     }
 
-    func tlsEstablished(_ agreed: String?) { self.stream?.handshakeCompleted(self) }
+    func tlsEstablished(_ negotiatedProtocol: String?) { self.stream?.handshakeCompleted(self) }
 
     func userEventTriggered(_ event: Any) { self.stream?.handleEvent(event) }
 
@@ -65,7 +65,7 @@ final class TCPStreamSide: ConnectionDelegate {
             self.stream?.received(bytes, from: self.side)
             return
         }
-        if otherSide.connection.isOutputBroken {
+        if otherSide.connection.hasOutputFailed {
             self.stream?.bytesDiscarded()
         } else {
             self.stream?.bytesForwarded(bytes.readableBytes, from: self.side)
@@ -74,7 +74,7 @@ final class TCPStreamSide: ConnectionDelegate {
         }
     }
 
-    func readEnded() {
+    func readCompleted() {
         self.otherSide?.connection.flush()
         self.readMore()
     }
@@ -90,7 +90,8 @@ final class TCPStreamSide: ConnectionDelegate {
     func becameWritable() { self.otherSide?.readMore() }
 
     func outputFailed() {
-        // Stay open while forwarding, so that data already sent by this peer still reaches the opposite connection.
+        // After a write error, close only if the opposite connection is gone. Otherwise data that this peer has already
+        // sent can still be forwarded.
         if self.otherSide == nil { self.connection.close() }
     }
 

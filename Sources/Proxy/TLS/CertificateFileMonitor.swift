@@ -12,7 +12,7 @@ import TLS
 /// Reloads the certificate files of listeners and pools, and warns before they expire.
 final class CertificateFileMonitor: Sendable {
     /// Limits certificate expiry warnings to one a day.
-    private let expiryWarningThrottle = NIOLockedValueBox(RepeatedLogThrottle(interval: 86_400))
+    private let expiryWarningThrottle = NIOLockedValueBox(RepeatedLogThrottle(intervalSeconds: 86_400))
     private let workers: [Worker]
     private let logger: Logger
 
@@ -23,10 +23,10 @@ final class CertificateFileMonitor: Sendable {
     /// Active exchanges are unaffected. Backend connections made with the old files are not reused, and client
     /// connections close after their next response if the trusted CAs changed. An unchanged file costs a few system
     /// calls and is not read.
-    func refresh(listeners: [OpenListener], pools: [SharedPool]) async {
-        var watched: [(label: String, name: String, files: any ExpiringFiles)] = []
+    func reloadChangedCertificates(listeners: [OpenListener], pools: [SharedPoolState]) async {
+        var watched: [(label: String, name: String, files: any CertificateExpirySource)] = []
         for listener in listeners {
-            // All sockets of one listener share its TLS settings.
+            // Add each listener's TLS settings only once, since all its sockets share them.
             guard let tls = listener.tls, watched.last?.files as? ListenerTLS !== tls else { continue }
             watched.append(("listener", listener.name, tls))
         }
@@ -36,11 +36,11 @@ final class CertificateFileMonitor: Sendable {
         let (logger, expiries) = (self.logger, self.expiryWarningThrottle)
         // File I/O blocks, so use the thread pool.
         let taken = try? await NIOThreadPool.singleton.runIfActive {
-            defer { Self.logExpiries(of: looked.map(\.files), expiries, logger) }
+            defer { Self.logExpiryWarnings(of: looked.map(\.files), expiries, logger) }
             return looked.compactMap { label, name, files in
                 let before = (files as? BackendTLS)?.context
                 let change = files.reloadIfChanged()
-                Self.logChange(change, label, name, logger)
+                Self.logReloadResult(change, ownerKind: label, ownerName: name, logger)
                 for reason in (files as? ListenerTLS)?.crlProblemsToLog(at: Int(time(nil))) ?? [] {
                     let metadata: Logger.Metadata = [label: "\(name)", "reason": "\(reason)"]
                     logger.warning("rejecting client certificates: no valid CRL", metadata: metadata)
@@ -49,35 +49,40 @@ final class CertificateFileMonitor: Sendable {
                     return nil
                 }
                 return files
-            } as [any WatchedFiles]
+            } as [any ReloadableFromFiles]
         }
         if let taken, !taken.isEmpty { await self.certificatesChanged(of: taken.compactMap { $0 as? BackendTLS }) }
     }
 
     /// Notifies the event loops that the certificates of these pools, and possibly of listeners, have changed.
-    private func certificatesChanged(of pools: [BackendTLS]) async {
+    private func certificatesChanged(of backendTLSContexts: [BackendTLS]) async {
         for worker in self.workers {
-            try? await worker.eventLoop.submit { worker.certificatesChanged(of: pools) }.get()
+            try? await worker.eventLoop.submit { worker.certificatesChanged(of: backendTLSContexts) }.get()
         }
     }
 
     /// Warns once a day about certificates and CRLs that expire soon.
-    private static func logExpiries(
-        of files: [any ExpiringFiles],
-        _ logged: NIOLockedValueBox<RepeatedLogThrottle>,
+    private static func logExpiryWarnings(
+        of sources: [any CertificateExpirySource],
+        _ throttle: NIOLockedValueBox<RepeatedLogThrottle>,
         _ logger: Logger
     ) {
         let now = Int(time(nil))
         // Deduplicate the warnings, since listeners and pools may share certificate files.
-        let notices = Set(files.flatMap { $0.expiryWarnings(at: now) }).sorted()
-        for notice in logged.withLockedValue({ $0.reasonsToLog(notices, at: now) }) {
+        let notices = Set(sources.flatMap { $0.expiryWarnings(at: now) }).sorted()
+        for notice in throttle.withLockedValue({ $0.reasonsToLog(notices, at: now) }) {
             logger.warning("certificate or CRL expires soon", metadata: ["reason": "\(notice)"])
         }
     }
 
-    private static func logChange(_ change: FileChange, _ label: String, _ name: String, _ logger: Logger) {
-        var metadata: Logger.Metadata = [label: "\(name)"]
-        switch change {
+    private static func logReloadResult(
+        _ result: FileReloadResult,
+        ownerKind: String,
+        ownerName: String,
+        _ logger: Logger
+    ) {
+        var metadata: Logger.Metadata = [ownerKind: "\(ownerName)"]
+        switch result {
         case .none: break
         case .reloaded: logger.notice("certificates reloaded", metadata: metadata)
         case .rejected(let reason):

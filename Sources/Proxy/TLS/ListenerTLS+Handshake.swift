@@ -13,26 +13,26 @@ import TLS
 /// it.
 extension ListenerTLS {
     /// Returns a fatal TLS alert record.
-    private static func alert(_ description: UInt8) -> ByteBuffer {
-        ByteBuffer(bytes: [21, 3, 3, 0, 2, 2, description])
+    private static func fatalAlertRecord(_ alertCode: UInt8) -> ByteBuffer {
+        ByteBuffer(bytes: [21, 3, 3, 0, 2, 2, alertCode])
     }
     /// The TLS alert sent when ALPN finds no common protocol (RFC 7301 section 3.2).
-    private static let noApplicationProtocol: UInt8 = 120
+    private static let noApplicationProtocolAlert: UInt8 = 120
     /// The TLS alert sent when no certificate matches the SNI name (RFC 6066 section 3).
-    private static let unrecognizedName: UInt8 = 112
+    private static let unrecognizedNameAlert: UInt8 = 112
 
     /// Appends a connection's TLS handlers to the pipeline.
-    func begin(in pipeline: ChannelPipeline.SynchronousOperations) throws -> ClientTLS {
+    func addTLSHandlers(in pipeline: ChannelPipeline.SynchronousOperations) throws -> DownstreamTLSState {
         let snapshot = self.snapshot
-        let tls = ClientTLS(snapshot.makeTLSHandler(snapshot.context))
+        let tls = DownstreamTLSState(snapshot.makeTLSHandler(snapshot.context))
         let inspectsHello =
-            snapshot.selector != nil || !self.configured.protocols.isEmpty || self.configured.rejectsUnknownNames
-            || snapshot.clientVerifiers != nil || !self.configured.passthroughPools.isEmpty
-        if inspectsHello || self.issued.awaitsALPNChallenge {
+            snapshot.selector != nil || !self.settings.alpnProtocols.isEmpty || self.settings.rejectsUnknownSNI
+            || snapshot.clientVerifiers != nil || !self.settings.passthroughPoolIndicesBySNI.isEmpty
+        if inspectsHello || self.issuedCertificates.awaitsALPNChallenge {
             try pipeline.addHandler(
                 ClientHelloHandler { outcome, context in
                     guard case .complete(let hello) = outcome else { return true }
-                    return self.inspect(hello, tls, snapshot, context)
+                    return self.admitClientHello(hello, tls, snapshot, context)
                 }
             )
         }
@@ -43,14 +43,14 @@ extension ListenerTLS {
     /// Inspects a ClientHello before the TLS library does.
     ///
     /// Returns false if the handshake was rejected.
-    private func inspect(
+    private func admitClientHello(
         _ hello: ClientHello,
-        _ tls: ClientTLS,
+        _ tls: DownstreamTLSState,
         _ snapshot: Snapshot,
         _ context: ChannelHandlerContext
     ) -> Bool {
-        if hello.alpnProtocols == [IssuedCertificates.challengeProtocol], let name = hello.serverName,
-            let challengeContext = self.issued.challengeContext(of: name)
+        if hello.alpnProtocols == [IssuedCertificates.challengeALPNProtocol], let name = hello.serverName,
+            let challengeContext = self.issuedCertificates.alpnChallengeContext(for: name)
         {
             do {
                 let pipeline = context.pipeline.syncOperations
@@ -59,26 +59,27 @@ extension ListenerTLS {
                 return true
             } catch { return false }
         }
-        if !self.configured.passthroughPools.isEmpty, let client = tls.owner as? ClientConnection,
+        if !self.settings.passthroughPoolIndicesBySNI.isEmpty,
+            let client = tls.handshakeDelegate as? ClientConnection,
             client.listener.passthroughPoolIndex(for: hello) != nil
         {
-            return TCPProxyStream.takeOver(client, after: hello, in: context)
+            return TCPProxyStream.takeOverForTLSPassthrough(client, after: hello, in: context)
         }
         if snapshot.rejectsServerName(hello.serverName) {
-            context.writeAndFlush(NIOAny(Self.alert(Self.unrecognizedName)), promise: nil)
-            tls.owner?.failHandshake(.unknownName)
+            context.writeAndFlush(NIOAny(Self.fatalAlertRecord(Self.unrecognizedNameAlert)), promise: nil)
+            tls.handshakeDelegate?.failHandshake(.unknownName)
             return false
         }
-        let protocols = self.configured.protocols
-        if !protocols.isEmpty, !hello.alpnProtocols.isEmpty, !hello.alpnProtocols.contains(where: protocols.contains) {
-            context.writeAndFlush(NIOAny(Self.alert(Self.noApplicationProtocol)), promise: nil)
-            tls.owner?.failHandshake(.applicationProtocol)
+        if self.rejectsALPNProtocols(of: hello) {
+            context.writeAndFlush(NIOAny(Self.fatalAlertRecord(Self.noApplicationProtocolAlert)), promise: nil)
+            tls.handshakeDelegate?.failHandshake(.applicationProtocol)
             return false
         }
         let index = snapshot.selector?.certificateIndex(for: hello) ?? 0
-        // Without SNI, the client could not have selected another certificate.
+        // Record the certificate that SNI selected, to detect requests for hosts that need another one (421). Skip
+        // clients without SNI, which would get the same certificate on a new connection.
         if let name = hello.serverName {
-            tls.serverCertificate = snapshot.selector.map { PresentedCertificate($0, index: index) }
+            tls.serverCertificate = snapshot.selector.map { SNISelectedCertificate($0, index: index) }
             tls.clientVerifier = snapshot.clientVerifiers?[name]
         }
         if let verifier = tls.clientVerifier {
@@ -89,17 +90,26 @@ extension ListenerTLS {
                 )
                 return true
             } catch {
-                tls.owner?.failHandshake(.clientCertificate)
+                tls.handshakeDelegate?.failHandshake(.clientCertificate)
                 return false
             }
         }
         guard let choice = snapshot.selector else { return true }
-        if let other = snapshot.alternateContexts[index], index != choice.certificateIndex(forName: hello.serverName) {
+        if let other = snapshot.alternateKeyTypeContexts[index],
+            index != choice.certificateIndex(forName: hello.serverName)
+        {
             do { try tls.replaceHandler(to: snapshot.makeTLSHandler(other), in: context.channel) } catch {
                 return false
             }
         }
         return true
+    }
+
+    /// Whether the client offers only ALPN protocols that the listener does not support.
+    func rejectsALPNProtocols(of hello: ClientHello) -> Bool {
+        let protocols = self.settings.alpnProtocols
+        return !protocols.isEmpty && !hello.alpnProtocols.isEmpty
+            && !hello.alpnProtocols.contains(where: protocols.contains)
     }
 }
 

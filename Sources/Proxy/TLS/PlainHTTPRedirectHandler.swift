@@ -12,7 +12,7 @@ final class PlainHTTPRedirectHandler: ChannelInboundHandler, RemovableChannelHan
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
-    private static let headEnd = Array("\r\n\r\n".utf8)
+    private static let headTerminator = Array("\r\n\r\n".utf8)
 
     /// The owning connection; nil once the handler is removed.
     ///
@@ -41,10 +41,13 @@ final class PlainHTTPRedirectHandler: ChannelInboundHandler, RemovableChannelHan
         }
         self.head.setOrWriteBuffer(&bytes)
         guard let head = self.head, let client = self.client else { return }
-        let limit = client.listener.settings.bounds.headLimits.headerSize
-        if let end = head.readableBytesView.firstRange(of: Self.headEnd)?.upperBound {
+        let limit = client.listener.settings.limitsAndTimeouts.headLimits.headerSize
+        if let end = head.readableBytesView.firstRange(of: Self.headTerminator)?.upperBound {
             self.hasResponded = true
-            self.respond(head.getSlice(at: head.readerIndex, length: end - head.readableBytesView.startIndex), client)
+            self.respond(
+                to: head.getSlice(at: head.readerIndex, length: end - head.readableBytesView.startIndex),
+                from: client
+            )
         } else if head.readableBytes > limit {
             client.failHandshake(.plainHTTP)
         }
@@ -66,13 +69,13 @@ final class PlainHTTPRedirectHandler: ChannelInboundHandler, RemovableChannelHan
         return !view.starts(with: "PRI ".utf8)
     }
 
-    private func respond(_ head: ByteBuffer?, _ client: ClientConnection) {
-        guard let head, let listener = client.listener.httpsRedirectListener(head) else {
+    private func respond(to requestHead: ByteBuffer?, from client: ClientConnection) {
+        guard let requestHead, let listener = client.listener.copyForHTTPSRedirect(requestHead: requestHead) else {
             client.failHandshake(.plainHTTP)
             return
         }
         client.recordPlainHTTPRequest()
-        SubrequestConnection.send(head, for: client, by: listener) { response in
+        SubrequestConnection.send(requestHead, for: client, through: listener) { response in
             guard let response, let context = self.context else { return client.closeNow() }
             let written = context.eventLoop.makePromise(of: Void.self)
             context.writeAndFlush(self.wrapOutboundOut(response), promise: written)
@@ -81,27 +84,30 @@ final class PlainHTTPRedirectHandler: ChannelInboundHandler, RemovableChannelHan
     }
 }
 
-extension LoopListener {
-    /// Returns a listener copy that redirects to `https`, or explains the problem if the request has no host.
+extension PerLoopListenerState {
+    /// Returns a copy of the listener whose only route responds to a plaintext request on a TLS port.
     ///
-    /// Returns nil if that route cannot be compiled.
-    fileprivate func httpsRedirectListener(_ head: ByteBuffer) -> LoopListener? {
-        let host = head.withUnsafeReadableBytes { HeaderLines.joinedValues(of: "host", in: $0) } ?? []
-        guard let router = try? Router([host.isEmpty ? Route.tlsRequired : .httpsRedirect]) else { return nil }
-        let own = self.subrequestCopy(with: router)
-        // Close the connection after the response.
+    /// The route redirects to `https`, or sends an error page if the request has no host. Returns nil if it cannot be
+    /// compiled.
+    func copyForHTTPSRedirect(requestHead: ByteBuffer) -> PerLoopListenerState? {
+        let host = requestHead.withUnsafeReadableBytes { HeaderLines.joinedValues(of: "host", in: $0) } ?? []
+        guard let router = try? Router([host.isEmpty ? Route.tlsRequiredErrorRoute : .httpsRedirect]) else {
+            return nil
+        }
+        let own = self.copyForSubrequests(with: router)
+        // Mark the temporary redirect listener as removed, since connections of a removed listener close after their response.
         own.isRemoved = true
         return own
     }
 }
 
 extension ClientConnection {
-    /// Counts the plain request as a failed handshake.
+    /// Counts a plaintext HTTP request on a TLS port as a failed handshake.
     ///
     /// The handshake timeout still applies to the response.
     fileprivate func recordPlainHTTPRequest() {
         guard let tls = self.tls, tls.isHandshaking else { return }
-        self.listener.metrics.handshakeFailures[Int(HandshakeFailure.plainHTTP.rawValue)] &+= 1
+        self.listener.metrics.handshakeFailuresByReason[Int(TLSHandshakeFailure.plainHTTP.rawValue)] &+= 1
         self.listener.handshakeQueue.remove(tls)
     }
 }

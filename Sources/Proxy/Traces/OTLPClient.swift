@@ -12,45 +12,51 @@ struct OTLPClient: Sendable {
     private static let maxResponseSize = 65_536
 
     let settings: TracingSettings
-    private let address: HTTPURL
+    private let collectorURL: HTTPURL
     private let headers: [(name: String, value: String)]
     private let encoder: OTLPRequestEncoder
-    private let client: HTTPClient
+    private let httpClient: HTTPClient
 
     /// Creates a client for the configured collector.
     ///
-    /// `node` holds the default resource attributes, which the configuration may override. Throws if the URL or the CA
+    /// `nodeAttributes` holds the default resource attributes, which the configuration may override. Throws if the URL
+    /// or the CA
     /// certificates are invalid.
-    init(_ settings: TracingSettings, node: [String: String], version: String, eventLoop: any EventLoop) throws {
-        guard let address = HTTPURL(settings.url) else { throw HTTPClient.Failure(text: "'traces.to' must be a URL") }
+    init(_ settings: TracingSettings, nodeAttributes: [String: String], version: String, eventLoop: any EventLoop)
+        throws
+    {
+        guard let address = HTTPURL(settings.collectorURL) else {
+            throw HTTPClient.Failure(text: "'traces.to' must be a URL")
+        }
         self.settings = settings
-        self.address = address
+        self.collectorURL = address
         self.headers =
-            [("Content-Type", "application/x-protobuf")] + settings.headers.map { (name: $0.name, value: $0.value) }
-        let attributes = node.merging(settings.attributes) { $1 }.sorted { $0.key < $1.key }
+            [("Content-Type", "application/x-protobuf")]
+            + settings.exportHeaders.map { (name: $0.name, value: $0.value) }
+        let attributes = nodeAttributes.merging(settings.resourceAttributes) { $1 }.sorted { $0.key < $1.key }
         self.encoder = OTLPRequestEncoder(attributes.map { (name: $0.key, value: $0.value) }, version: version)
-        self.client = try HTTPClient(trusting: settings.caFile, eventLoop: eventLoop)
+        self.httpClient = try HTTPClient(trusting: settings.caFile, eventLoop: eventLoop)
     }
 
     /// Exports spans, and returns the outcome and any error message.
-    func send(_ spans: [SpanBatch], within time: Duration) async -> (outcome: SpanQueue.Outcome, trouble: String?) {
+    func send(_ spans: [SpanBatch], timeout: Duration) async -> (outcome: SpanQueue.Outcome, errorMessage: String?) {
         let request = HTTPClient.Request(
             method: "POST",
-            self.address,
+            self.collectorURL,
             headers: self.headers,
             body: self.encoder.encodeRequest(with: spans),
-            timeout: time,
+            timeout: timeout,
             maxSize: Self.maxResponseSize
         )
         do throws(HTTPClient.Failure) {
-            let response = try await self.client.send(request)
+            let response = try await self.httpClient.send(request)
             let outcome = SpanQueue.Outcome(
                 status: response.status,
                 retryAfter: response["retry-after"],
                 body: response.body
             )
             guard case .accepted(let refused) = outcome else { return (outcome, "status \(response.status)") }
-            return (outcome, refused == 0 ? nil : "spans rejected: \(OTLPPartialSuccess(response.body).reason)")
+            return (outcome, refused == 0 ? nil : "spans rejected: \(OTLPPartialSuccess(response.body).errorMessage)")
         } catch {
             return (.retryable(seconds: nil), error.text)
         }

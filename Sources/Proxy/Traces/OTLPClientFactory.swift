@@ -2,20 +2,20 @@ import ApusConfiguration
 import NIOCore
 import Tracing
 
-/// Creates collector clients that identify this node.
+/// Creates OpenTelemetry (OTLP) clients that label their spans with this node's identity.
 struct OTLPClientFactory: Sendable {
     let nodeName: String
     /// The Apus version.
-    let version: String
+    let apusVersion: String
     let eventLoop: any EventLoop
 
     /// Creates the client for the configured collector, if any.
     func makeClient(for configuration: Configuration) throws -> OTLPClient? {
-        try configuration.traces.map { traces in
+        try configuration.tracing.map { traces in
             var node = ["service.name": "apus", "service.instance.id": nodeName]
-            if !version.isEmpty { node["service.version"] = version }
+            if !apusVersion.isEmpty { node["service.version"] = apusVersion }
             if let zone = configuration.node.zone { node["cloud.availability_zone"] = zone }
-            return try OTLPClient(traces, node: node, version: version, eventLoop: eventLoop)
+            return try OTLPClient(traces, nodeAttributes: node, version: apusVersion, eventLoop: eventLoop)
         }
     }
 }

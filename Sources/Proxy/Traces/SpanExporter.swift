@@ -6,7 +6,7 @@ import Tracing
 /// Exports spans off the event loops, so that a slow collector never delays requests.
 final class SpanExporter: Sendable {
     private struct State {
-        var queue = SpanQueue(limit: 0)
+        var queue = SpanQueue(maxQueuedBytes: 0)
         var collector: OTLPClient?
         /// Whether tracing was disabled, so that failed exports are dropped rather than retried.
         var isTracingDisabled = false
@@ -23,8 +23,9 @@ final class SpanExporter: Sendable {
         var time: ContinuousClock.Instant?
     }
 
-    /// The minimum time between log messages about a status change, and about further losses.
-    private static let logIntervals = (change: Duration.seconds(10), loss: Duration.seconds(60))
+    /// The minimum intervals between log messages: `change` for span export failing or recovering, and `loss` for
+    /// dropped spans.
+    private static let minLogIntervals = (change: Duration.seconds(10), loss: Duration.seconds(60))
     private static let shutdownTimeout = Duration.seconds(3)
 
     private let state = NIOLockedValueBox(State())
@@ -34,7 +35,7 @@ final class SpanExporter: Sendable {
     init(logger: Logger) { self.logger = logger }
 
     /// The cumulative span counts by outcome.
-    var counts: SpanQueue.Counts { self.state.withLockedValue { $0.queue.counts } }
+    var counts: SpanQueue.Counts { self.state.withLockedValue { $0.queue.spanCounts } }
 
     /// Switches to a new collector.
     ///
@@ -44,7 +45,7 @@ final class SpanExporter: Sendable {
             state.isTracingDisabled = collector == nil
             guard let collector else { return }
             state.collector = collector
-            state.queue.limit = collector.settings.queueSize
+            state.queue.maxQueuedBytes = collector.settings.maxQueuedBytes
             state.queue.resetBackoff()
         }
     }
@@ -59,7 +60,7 @@ final class SpanExporter: Sendable {
         }
         guard isFree else { return }
         Task {
-            while await self.sendNextExportRequest(now: self.elapsedSeconds, within: OTLPClient.exportTimeout) {}
+            while await self.sendNextExportRequest(now: self.elapsedSeconds, timeout: OTLPClient.exportTimeout) {}
             self.state.withLockedValue { $0.isSending = false }
             self.logStatus()
         }
@@ -68,25 +69,25 @@ final class SpanExporter: Sendable {
     /// Exports the remaining spans within the shutdown timeout, and drops the rest.
     func finish() async {
         let end = ContinuousClock.now + Self.shutdownTimeout
-        while .now < end, await self.sendNextExportRequest(now: .infinity, within: end - .now) {}
+        while .now < end, await self.sendNextExportRequest(now: .infinity, timeout: end - .now) {}
         self.state.withLockedValue { $0.queue.dropAll() }
         self.logStatus(isShuttingDown: true)
     }
 
     private var elapsedSeconds: Double { (ContinuousClock.now - self.startTime) / .seconds(1) }
 
-    /// Sends one request.
+    /// Sends one OTLP export request.
     ///
-    /// Returns false if nothing is due or the export must be retried.
-    private func sendNextExportRequest(now: Double, within time: Duration) async -> Bool {
+    /// Returns false if no spans are due or the export must be retried.
+    private func sendNextExportRequest(now: Double, timeout: Duration) async -> Bool {
         let next = self.state.withLockedValue { state in
             state.collector.map { ($0, state.queue.takeBatchesForExport(now: now)) }
         }
         guard let (collector, message) = next, !message.isEmpty else { return false }
-        let (outcome, trouble) = await collector.send(message, within: time)
+        let (outcome, errorMessage) = await collector.send(message, timeout: timeout)
         return self.state.withLockedValue { state in
-            state.queue.complete(message, outcome, now: self.elapsedSeconds)
-            state.lastError = trouble
+            state.queue.recordExportResult(message, outcome, now: self.elapsedSeconds)
+            state.lastError = errorMessage
             guard case .retryable = outcome else { return true }
             if state.isTracingDisabled { state.queue.dropAll() }
             return false
@@ -95,24 +96,25 @@ final class SpanExporter: Sendable {
 
     /// Logs export failures, lost spans and recovery, with rate limiting.
     private func logStatus(isShuttingDown: Bool = false) {
-        let news = self.state.withLockedValue { state -> (trouble: String?, wasTrouble: Bool, lost: UInt64)? in
+        let statusChange = self.state.withLockedValue {
+            state -> (errorMessage: String?, wasFailing: Bool, lost: UInt64)? in
             let logged = state.lastLogged
             let hasChanged = (state.lastError == nil) != (logged.errorMessage == nil)
-            let interval = hasChanged ? Self.logIntervals.change : Self.logIntervals.loss
+            let interval = hasChanged ? Self.minLogIntervals.change : Self.minLogIntervals.loss
             let isDue = isShuttingDown || logged.time.map { .now - $0 >= interval } ?? true
-            let all = state.queue.counts.rejected + state.queue.counts.dropped
+            let all = state.queue.spanCounts.rejected + state.queue.spanCounts.dropped
             guard isDue, all > logged.lostSpanCount || hasChanged else { return nil }
             state.lastLogged = LoggedState(errorMessage: state.lastError, lostSpanCount: all, time: .now)
             return (state.lastError, logged.errorMessage != nil, all - logged.lostSpanCount)
         }
-        guard let news else { return }
-        let lost = "\(news.lost)"
-        if let trouble = news.trouble {
+        guard let statusChange else { return }
+        let lost = "\(statusChange.lost)"
+        if let errorMessage = statusChange.errorMessage {
             self.logger.warning(
                 "failed to export spans",
-                metadata: ["reason": "\(trouble)", "lost": "\(lost)"]
+                metadata: ["reason": "\(errorMessage)", "lost": "\(lost)"]
             )
-        } else if news.wasTrouble {
+        } else if statusChange.wasFailing {
             self.logger.notice("span export recovered", metadata: ["lost": "\(lost)"])
         } else {
             self.logger.warning("dropped spans because the collector is too slow", metadata: ["lost": "\(lost)"])

@@ -18,7 +18,7 @@ package final class CompiledResponseRules: Sendable {
         }
 
         /// Whether any header with this name satisfies the condition.
-        func matches(for headers: [Header], _ budget: MatchBudget) -> Bool {
+        func matches(for headers: [Header], _ budget: RuleMatchingCPUBudget) -> Bool {
             let values = headers.filter { $0.isNamed(self.name) }.map(\.value)
             return switch self.value {
             case .exact(let text): values.contains { $0.elementsEqual(text.utf8) }
@@ -32,13 +32,13 @@ package final class CompiledResponseRules: Sendable {
         }
     }
 
-    private struct Replacement: Sendable {
+    private struct HeaderValueReplacement: Sendable {
         let name: String
         let regex: RegularExpression
         let parts: [Template.Part]
 
         /// Returns the replaced value, or nil if the regex does not match.
-        func value(for value: [UInt8], _ budget: MatchBudget) -> [UInt8]? {
+        func value(for value: [UInt8], _ budget: RuleMatchingCPUBudget) -> [UInt8]? {
             guard value.withUnsafeBytes({ self.regex.matches($0, within: budget) }) == true else { return nil }
             let groups = self.regex.captureRanges(value)
             return self.parts.flatMap { part -> [UInt8] in
@@ -46,7 +46,8 @@ package final class CompiledResponseRules: Sendable {
                 case .text(let text): Array(text.utf8)
                 case .value(.group(let index), let fallback):
                     index < groups.count && !groups[index].isEmpty ? Array(value[groups[index]]) : Array(fallback.utf8)
-                // Configuration validation warns about these variables in a header replacement.
+                // A header replacement supports only regex capture groups. Any other variable yields its default value,
+                // and configuration validation warns about it.
                 case .value(_, let fallback), .logged(_, let fallback): Array(fallback.utf8)
                 }
             }
@@ -57,7 +58,7 @@ package final class CompiledResponseRules: Sendable {
         let statuses: [ClosedRange<Int>]
         let conditions: [HeaderCondition]
         let headers: Route.HeaderChanges
-        let replacements: [Replacement]
+        let replacements: [HeaderValueReplacement]
         let expiry: ResponseSettings.ResponseRule.Expiry?
         let status: Int?
     }
@@ -78,26 +79,26 @@ package final class CompiledResponseRules: Sendable {
 
     private let rules: [CompiledRule]
 
-    /// Returns nil if there are no rules.
+    /// Compiles the response rules; nil if there are none.
     init?(_ rules: [ResponseSettings.ResponseRule]) {
         guard !rules.isEmpty else { return nil }
         self.rules = rules.map { rule in
             CompiledRule(
-                statuses: rule.statuses,
+                statuses: rule.matchedStatuses,
                 conditions: rule.headerConditions.map { HeaderCondition($0) },
-                headers: rule.headers,
-                replacements: rule.replacements.compactMap { replacement in
-                    // Validation guarantees that the regex compiles.
+                headers: rule.headerChanges,
+                replacements: rule.headerReplacements.compactMap { replacement in
+                    // Compiling cannot fail, because the regex was checked when the configuration was loaded.
                     (try? RegularExpression(replacement.regex)).map { regex in
-                        Replacement(
+                        HeaderValueReplacement(
                             name: replacement.name,
                             regex: regex,
-                            parts: Template(replacement.text).parts
+                            parts: Template(replacement.replacementTemplate).parts
                         )
                     }
                 },
-                expiry: rule.expiry,
-                status: rule.status
+                expiry: rule.cacheExpiry,
+                status: rule.newStatus
             )
         }
     }
@@ -110,7 +111,9 @@ package final class CompiledResponseRules: Sendable {
     ///   - now: The Unix time in seconds.
     ///   - budget: The work limit for matching headers.
     /// - Returns: The new head, or nil if no rule matches. The body is unaffected.
-    package func rewriteHead(_ head: UnsafeRawBufferPointer, status: Int, now: Int, _ budget: MatchBudget) -> [UInt8]? {
+    package func rewriteHead(_ head: UnsafeRawBufferPointer, status: Int, now: Int, _ budget: RuleMatchingCPUBudget)
+        -> [UInt8]?
+    {
         var headers = HeaderLines(head).map { Header(name: Array($0.name), value: Array($0.value)) }
         var currentStatus = status
         var isChanged = false
@@ -119,7 +122,7 @@ package final class CompiledResponseRules: Sendable {
                 rule.conditions.allSatisfy({ $0.matches(for: headers, budget) })
             else { continue }
             isChanged = true
-            Self.editHeaders(&headers, by: rule, budget)
+            Self.editHeaders(&headers, using: rule, budget)
             if let expiry = rule.expiry,
                 !rule.statuses.isEmpty || Self.statusesWithExpiresHeader.contains(currentStatus)
             {
@@ -129,12 +132,16 @@ package final class CompiledResponseRules: Sendable {
             if let new = rule.status, ![204, 304].contains(currentStatus) { currentStatus = new }
         }
         guard isChanged else { return nil }
-        var output = Array("HTTP/1.1 \(currentStatus) \(ReasonPhrase.of(currentStatus))\r\n".utf8)
+        var output = Array("HTTP/1.1 \(currentStatus) \(ReasonPhrase.forStatus(currentStatus))\r\n".utf8)
         for header in headers { output += header.name + [0x3A, 0x20] + header.value + [0x0D, 0x0A] }
         return output + [0x0D, 0x0A]
     }
 
-    private static func editHeaders(_ headers: inout [Header], by rule: CompiledRule, _ budget: MatchBudget) {
+    private static func editHeaders(
+        _ headers: inout [Header],
+        using rule: CompiledRule,
+        _ budget: RuleMatchingCPUBudget
+    ) {
         for replacement in rule.replacements {
             for index in headers.indices where headers[index].isNamed(replacement.name) {
                 if let value = replacement.value(for: headers[index].value, budget) { headers[index].value = value }
@@ -159,7 +166,7 @@ package final class CompiledResponseRules: Sendable {
             case .never: (2_145_916_555, "max-age=315360000")
             }
         headers.removeAll { $0.isNamed("expires") || $0.isNamed("cache-control") }
-        headers.append(Header(name: Array("Expires".utf8), value: Array(WallClock.httpDate(date).utf8)))
+        headers.append(Header(name: Array("Expires".utf8), value: Array(WallClock.httpDate(unixSeconds: date).utf8)))
         headers.append(Header(name: Array("Cache-Control".utf8), value: Array(control.utf8)))
     }
 }

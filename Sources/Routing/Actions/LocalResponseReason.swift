@@ -4,7 +4,7 @@ package import HTTPWire
 ///
 /// Each reason has a status and an error type (RFC 9209 section 2.3), reported in `Proxy-Status` and the access log.
 package enum LocalResponseReason: UInt8, CaseIterable, Sendable {
-    // Caused by the client.
+    // The following errors are caused by the client.
     case malformedRequest
     case malformedBody
     case headTooLarge
@@ -24,11 +24,11 @@ package enum LocalResponseReason: UInt8, CaseIterable, Sendable {
     case misdirected
     case notAccepted
     case banned
-    // Caused by the configuration.
+    // The following errors are caused by the configuration.
     case noRoute
     case proxyLoopDetected
     case authUnavailable
-    // Caused by the backends.
+    // The following errors are caused by backends.
     case noBackend
     case queueFull
     case queueTimeout
@@ -46,7 +46,7 @@ package enum LocalResponseReason: UInt8, CaseIterable, Sendable {
     case backendDown
     case tunnelIdle
     case backendWithdrawn
-    // Caused by this Apus node itself.
+    // The following errors are caused by this Apus node itself.
     case requestLimit
     case overloaded
     case resourcesExhausted
@@ -104,7 +104,7 @@ package enum LocalResponseReason: UInt8, CaseIterable, Sendable {
     }
 
     /// The error type for `Proxy-Status` (RFC 9209 section 2.3).
-    package var errorType: StaticString {
+    package var proxyStatusErrorType: StaticString {
         switch self {
         case .malformedRequest, .malformedBody, .headTooLarge, .targetTooLong, .bodyTooLarge, .headTimeout,
             .bodyTimeout, .notImplemented, .versionNotSupported, .clientGone, .clientStalled, .malformedProxyHeader,
@@ -132,14 +132,14 @@ package enum LocalResponseReason: UInt8, CaseIterable, Sendable {
     }
 
     /// The Retry-After value in seconds; nil if retrying would not help.
-    package var retryAfter: Int? {
+    package var retryAfterSeconds: Int? {
         switch self {
         case .clientLimit, .queueFull, .queueTimeout, .requestLimit, .overloaded, .resourcesExhausted: 1
         default: nil
         }
     }
 
-    /// The name in metrics and in the access log.
+    /// The reason's name in metrics and in the access log.
     package var name: StaticString {
         switch self {
         case .malformedRequest: "malformed_request"
@@ -194,19 +194,19 @@ package enum LocalResponseReason: UInt8, CaseIterable, Sendable {
     /// Follows Envoy unless another code is clearly better.
     package var grpcStatus: Int {
         switch self {
-        // DEADLINE_EXCEEDED
+        // gRPC status DEADLINE_EXCEEDED.
         case .responseTimeout, .headTimeout, .bodyTimeout, .responseStalled: 4
-        // PERMISSION_DENIED
+        // gRPC status PERMISSION_DENIED.
         case .banned: 7
-        // RESOURCE_EXHAUSTED
+        // gRPC status RESOURCE_EXHAUSTED.
         case .headTooLarge, .targetTooLong, .bodyTooLarge, .rateLimited, .clientLimit: 8
-        // UNIMPLEMENTED
+        // gRPC status UNIMPLEMENTED.
         case .noRoute, .notImplemented, .versionNotSupported: 12
-        // INTERNAL
+        // gRPC status INTERNAL.
         case .malformedRequest, .malformedBody, .internalError: 13
-        // UNAUTHENTICATED
+        // gRPC status UNAUTHENTICATED.
         case .unauthorized: 16
-        // UNAVAILABLE
+        // gRPC status UNAVAILABLE.
         default: 14
         }
     }

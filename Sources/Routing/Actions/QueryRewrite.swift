@@ -5,63 +5,67 @@ import HTTPWire
 struct QueryRewrite: Sendable {
     private struct TemplatedString: Sendable {
         let literal: [UInt8]
-        /// Nil if the string contains no variables.
+        /// The compiled template; nil if the string contains no variables.
         let template: CompiledTemplate?
 
-        init(_ text: String, for context: EscapingContext) {
+        init(_ text: String, for context: TemplateEscapingContext) {
             self.literal = Array(text.utf8)
             self.template = CompiledTemplate(text, for: context)
         }
 
-        func bytes(_ values: TemplateValues) -> [UInt8] {
+        func expandedBytes(_ values: TemplateVariableResolver) -> [UInt8] {
             guard let template = self.template else { return self.literal }
             var text: [UInt8] = []
-            template.write(values, to: &text)
+            template.write(using: values, to: &text)
             return text
         }
     }
 
-    private enum Form: Sendable {
+    private enum Operation: Sendable {
         case whole(TemplatedString)
         case parameters(set: [(name: [UInt8], value: TemplatedString)], dropped: Set<[UInt8]>)
     }
 
-    private let form: Form
+    private let operation: Operation
 
     init(_ change: Route.QueryChange) {
         switch change {
-        case .whole(let text): self.form = .whole(TemplatedString(text, for: .query))
+        case .whole(let text): self.operation = .whole(TemplatedString(text, for: .query))
         case .parameters(let set, let removed):
-            self.form = .parameters(
-                set: set.map { (QueryEncoding.encoded(Array($0.name.utf8)), TemplatedString($0.value, for: .text)) },
+            self.operation = .parameters(
+                set: set.map {
+                    (QueryEncoding.percentEncoded(Array($0.name.utf8)), TemplatedString($0.value, for: .text))
+                },
                 dropped: Set((set.map(\.name) + removed).map { Array($0.utf8) })
             )
         }
     }
 
-    /// The templates that contain variables.
+    /// The query rewrite's templates that contain request variables.
     var templates: [CompiledTemplate] {
-        switch self.form {
+        switch self.operation {
         case .whole(let text): [text.template].compactMap(\.self)
         case .parameters(let set, _): set.compactMap(\.value.template)
         }
     }
 
     /// The query for a request, without its `?`; empty for none.
-    func query(_ values: TemplateValues) -> [UInt8] {
+    func rewrittenQuery(using resolver: TemplateVariableResolver) -> [UInt8] {
         let and = UInt8(ascii: "&")
-        switch self.form {
+        switch self.operation {
         case .whole(let text):
-            // An empty original query would leave a dangling `&`.
-            var query = text.bytes(values)[...]
+            // Trim `&` from both ends, where it is left over if a variable such as `${query}` is empty.
+            var query = text.expandedBytes(resolver)[...]
             while query.last == and { query.removeLast() }
             return Array(query.drop { $0 == and })
         case .parameters(let set, let dropped):
-            let request = values.request
-            var query = QueryPairs(request.parser.request.query.slice(of: request.bytes)).queryString(without: dropped)
+            let request = resolver.request
+            var query = QueryPairs(request.parser.request.query.slice(of: request.headBytes)).queryString(
+                without: dropped
+            )
             for (name, value) in set {
                 if !query.isEmpty { query.append(and) }
-                query += name + [UInt8(ascii: "=")] + QueryEncoding.encoded(value.bytes(values))
+                query += name + [UInt8(ascii: "=")] + QueryEncoding.percentEncoded(value.expandedBytes(resolver))
             }
             return query
         }
@@ -70,9 +74,9 @@ struct QueryRewrite: Sendable {
 
 extension QueryEncoding {
     /// Percent-encodes a query parameter name or value.
-    fileprivate static func encoded(_ text: [UInt8]) -> [UInt8] {
+    fileprivate static func percentEncoded(_ text: [UInt8]) -> [UInt8] {
         var query: [UInt8] = []
-        EscapingContext.query.write(text, .text, to: &query)
+        TemplateEscapingContext.query.write(text, .text, to: &query)
         return query
     }
 }

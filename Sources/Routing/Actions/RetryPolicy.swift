@@ -9,23 +9,23 @@ package final class RetryPolicy: Sendable {
     /// Whether an attempt that exceeds `perTryTimeout` keeps running alongside the next one (hedging).
     package let isHedgingEnabled: Bool
     /// Nanoseconds that a request waits for a backend to come back when none can be reached.
-    package let backendWaitTimeout: UInt64
+    package let backendRecoveryTimeout: UInt64
     /// The default time that a request waits for a reachable backend, in nanoseconds.
-    package static let defaultBackendWaitTimeout = RetrySettings.defaults.wait.nanoseconds
+    package static let defaultBackendRecoveryTimeout = RetrySettings.defaults.backendRecoveryTimeout.nanoseconds
     private let retriableStatuses: [Int]
 
     package init(_ retries: RetrySettings) {
         var rules = RetryRules()
-        rules.maxAttempts = retries.attempts
-        rules.onConnectFailure = retries.onConnectFailure
-        rules.onReset = retries.onReset
-        rules.retriesNonIdempotent = retries.includesNonIdempotent
-        rules.retriesOnStatusOrTimeout = !retries.statuses.isEmpty || retries.perTryTimeout != nil
+        rules.maxAttempts = retries.maxAttempts
+        rules.retriesOnConnectFailure = retries.retriesOnConnectFailure
+        rules.retriesOnConnectionReset = retries.retriesOnReset
+        rules.retriesNonIdempotent = retries.retriesNonIdempotent
+        rules.retriesOnStatusOrTimeout = !retries.retriableStatuses.isEmpty || retries.perTryTimeout != nil
         self.rules = rules
         self.perTryTimeout = retries.perTryTimeout?.nanoseconds
-        self.isHedgingEnabled = retries.hedges
-        self.backendWaitTimeout = retries.wait.nanoseconds
-        self.retriableStatuses = retries.statuses
+        self.isHedgingEnabled = retries.hedgesOnPerTryTimeout
+        self.backendRecoveryTimeout = retries.backendRecoveryTimeout.nanoseconds
+        self.retriableStatuses = retries.retriableStatuses
     }
 
     /// Whether this response status triggers a retry on another backend.
@@ -39,23 +39,23 @@ package struct RetryRules: Equatable, BitwiseCopyable {
     /// The maximum number of attempts, including the first.
     package var maxAttempts: Int
     /// Whether to retry after a connect failure.
-    package var onConnectFailure: Bool
+    package var retriesOnConnectFailure: Bool
     /// Whether to retry when the connection closes before the response.
-    package var onReset: Bool
+    package var retriesOnConnectionReset: Bool
     /// Whether a non-idempotent request may be sent to more than one backend.
     package var retriesNonIdempotent: Bool
     /// Whether a response status or a per-try timeout can trigger a retry.
     package var retriesOnStatusOrTimeout: Bool
 
-    /// Creates the default rules.
+    /// Creates the default retry rules.
     package init() {
-        self.maxAttempts = Self.defaultAttempts
-        self.onConnectFailure = true
-        self.onReset = true
+        self.maxAttempts = Self.defaultMaxAttempts
+        self.retriesOnConnectFailure = true
+        self.retriesOnConnectionReset = true
         self.retriesNonIdempotent = false
         self.retriesOnStatusOrTimeout = false
     }
 
     /// The default number of attempts: the first plus three retries.
-    package static var defaultAttempts: Int { 4 }
+    package static var defaultMaxAttempts: Int { 4 }
 }

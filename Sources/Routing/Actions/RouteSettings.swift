@@ -1,12 +1,12 @@
-import ApusConfiguration
+package import ApusConfiguration
 package import HTTPWire
 
 /// The route settings that apply for the lifetime of a request.
 ///
-/// Exchanges retain them across reloads, so they contain no pool or route indices.
+/// In-flight requests retain them across reloads, so they contain no pool or route indices.
 package final class RouteSettings: Sendable {
     /// The changes to the forwarded request, if any.
-    package let requestChanges: RequestChanges?
+    package let requestChanges: UpstreamRequestChanges?
     /// The edits to response headers, if any.
     package let responseChanges: HeaderEdits?
     /// Overrides the pool's response timeout, in nanoseconds.
@@ -17,25 +17,27 @@ package final class RouteSettings: Sendable {
     package let bodyTimeout: UInt64?
     /// Overrides the tunnel timeout, in nanoseconds.
     package let tunnelTimeout: UInt64?
-    /// The limit on the whole exchange, in nanoseconds.
+    /// The time limit for the whole request and its response, in nanoseconds.
     package let requestTimeout: UInt64?
+    /// The timeout for each backend attempt, in nanoseconds.
+    package let attemptTimeout: UInt64?
     /// Overrides the listener's request body size limit, in bytes.
     package let maxBodySize: UInt64?
     /// Overrides the pool's retry settings.
-    package let retries: RetryPolicy?
+    package let retryPolicy: RetryPolicy?
     /// Overrides the listener's allowed upgrade protocols.
-    package let upgrades: UpgradeProtocols?
+    package let allowedUpgrades: AllowedUpgradeProtocols?
     /// The response policy of the route, or else of its listener, if any.
-    package let responsePolicy: ResponsePolicy?
+    package let responseSettings: CompiledResponseSettings?
 
-    init(_ route: Route, responsePolicy: ResponsePolicy?) {
-        self.responsePolicy = responsePolicy
+    init(_ route: Route, responsePolicy: CompiledResponseSettings?) {
+        self.responseSettings = responsePolicy
         let headers = HeaderEdits(route.requestHeaders)
         let path = route.rewrite.path.map { PathRewrite($0, match: route.match) }
         let changesRequest = headers != nil || path != nil || route.rewrite.host != nil
         self.requestChanges =
             changesRequest
-            ? RequestChanges(
+            ? UpstreamRequestChanges(
                 headers: headers,
                 host: route.rewrite.host,
                 path: path,
@@ -47,14 +49,15 @@ package final class RouteSettings: Sendable {
         self.bodyTimeout = route.timeouts.body?.nanoseconds
         self.tunnelTimeout = route.timeouts.tunnel?.nanoseconds
         self.requestTimeout = route.timeouts.request?.nanoseconds
-        self.upgrades = route.upgrades.map { UpgradeProtocols($0) }
+        self.attemptTimeout = route.timeouts.attempt?.nanoseconds
+        self.allowedUpgrades = route.allowedUpgradeProtocols.map { AllowedUpgradeProtocols($0) }
         self.maxBodySize =
             switch route.limits.bodySize {
             case nil: nil
             case .unlimited: .max
             case .bytes(let size): UInt64(size)
             }
-        self.retries = route.retries.map { RetryPolicy($0) }
+        self.retryPolicy = route.retries.map { RetryPolicy($0) }
     }
 }
 
@@ -77,8 +80,17 @@ extension HeaderEdits {
         guard !changes.isEmpty else { return nil }
         self.init(
             droppedNames: changes.remove + changes.set.map(\.name),
+            variants: HeaderNameSpellingMatcher(changes),
             lines: (changes.set + changes.add).map { ($0.name, $0.value) }
         )
+    }
+}
+
+extension HeaderNameSpellingMatcher {
+    /// Compiles `remove_variants`, which also removes header spellings such as `X_User` for `X-User`; nil if it is not set.
+    package convenience init?(_ changes: Route.HeaderChanges) {
+        guard let variants = changes.removedVariants else { return nil }
+        self.init(of: changes.remove + changes.set.map(\.name), includesUnderscores: variants == .all)
     }
 }
 
@@ -87,9 +99,9 @@ extension PathRewrite {
     init(_ change: Route.PathChange, match: Route.Match) {
         switch (change, match.path) {
         case (.whole(let path), _): self.init(whole: path)
-        case (.prefix(let prefix), .prefix(let matched)): self.init(prefix: prefix, replacing: matched)
+        case (.prefix(let prefix), .prefix(let matched)): self.init(replacementPrefix: prefix, replacing: matched)
         // Unreachable: configuration validation allows a prefix rewrite only on a route that matches a path prefix.
-        case (.prefix(let prefix), _): self.init(prefix: prefix, replacing: "/")
+        case (.prefix(let prefix), _): self.init(replacementPrefix: prefix, replacing: "/")
         }
     }
 }

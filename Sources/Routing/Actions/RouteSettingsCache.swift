@@ -4,48 +4,50 @@ package import ApusConfiguration
 ///
 /// A configuration source such as Kubernetes may generate thousands of routes that share a few variants.
 package struct RouteSettingsCache {
-    typealias Prepared = (templates: RouteTemplates?, settings: RouteSettings)
+    typealias CompiledSettings = (templates: RouteInterpolationTemplates?, settings: RouteSettings)
 
     /// The cache key: the route properties that differ most often.
     private struct Key: Hashable {
         var path: Route.Path?
-        /// The identity of the options object, which similar routes share.
+        /// The object identity of the route's options, which similar routes share.
         var options: ObjectIdentifier
     }
 
     /// The listener's response settings.
-    private let responses: ResponseSettings
+    private let listenerResponseSettings: ResponseSettings
     private let pageCache: ErrorPageCache
     /// The most recently compiled route for each cache key, with its compiled settings.
-    private var cached: [Key: (route: Route, prepared: Prepared)] = [:]
+    private var compiledRoutesByKey: [Key: (route: Route, prepared: CompiledSettings)] = [:]
 
     package init(responses: ResponseSettings, pageCache: ErrorPageCache) {
-        (self.responses, self.pageCache) = (responses, pageCache)
+        (self.listenerResponseSettings, self.pageCache) = (responses, pageCache)
     }
 
-    mutating func prepare(_ route: Route) throws(ErrorPageLoadError) -> Prepared {
+    mutating func compiledSettings(_ route: Route) throws(ErrorPageLoadError) -> CompiledSettings {
         var route = route
         let path = route.match.path
-        (route.match.hosts, route.match.path, route.limitScope) = ([], nil, nil)
+        (route.match.hosts, route.match.path, route.limitCounterName) = ([], nil, nil)
         if case .pool = route.target { route.target = .pool(0) }
         if !route.replacesPath {
-            let prepared = try self.lookUp(route)
+            let prepared = try self.lookUpOrCompile(route)
             guard prepared.templates?.usesCaptures == true else { return prepared }
         }
         route.match.path = path
-        return try self.lookUp(route)
+        return try self.lookUpOrCompile(route)
     }
 
-    private mutating func lookUp(_ route: Route) throws(ErrorPageLoadError) -> Prepared {
+    private mutating func lookUpOrCompile(_ route: Route) throws(ErrorPageLoadError) -> CompiledSettings {
         let key = Key(path: route.match.path, options: route.options.storageIdentifier)
-        if let cached = self.cached[key], cached.route == route { return cached.prepared }
-        let rules = try ResponsePolicy(
-            route.responseSettings.inheriting(self.responses),
+        if let compiledRoutesByKey = self.compiledRoutesByKey[key], compiledRoutesByKey.route == route {
+            return compiledRoutesByKey.prepared
+        }
+        let rules = try CompiledResponseSettings(
+            route.responseSettings.inheriting(from: self.listenerResponseSettings),
             for: route,
             pageCache: self.pageCache
         )
-        let prepared = (RouteTemplates(route), RouteSettings(route, responsePolicy: rules))
-        self.cached[key] = (route, prepared)
+        let prepared = (RouteInterpolationTemplates(route), RouteSettings(route, responsePolicy: rules))
+        self.compiledRoutesByKey[key] = (route, prepared)
         return prepared
     }
 }

@@ -17,17 +17,17 @@ package struct WeightedSplit: Sendable {
         self.hashKeySource = hashKeySource.map(HashKeySource.init) ?? .none
     }
 
-    /// Maps a uniformly distributed number to a target; nil if all weights are 0.
+    /// Maps a hash or random number to a pool in proportion to the weights; nil if all weights are 0.
     ///
-    /// Targets occupy adjacent ranges, so a number keeps its pool across weight changes where possible.
-    package func target(for number: UInt64) -> Route.WeightedTarget? {
-        self.index(for: number).map { self.targets[$0] }
+    /// Each pool owns a contiguous range of numbers, so a small change of weights moves few hash keys to another pool.
+    package func target(for hashOrRandomValue: UInt64) -> Route.WeightedTarget? {
+        self.targetIndex(for: hashOrRandomValue).map { self.targets[$0] }
     }
 
-    /// The position of a number's target among the targets with a positive weight.
-    func index(for number: UInt64) -> Int? {
+    /// Maps a uniformly distributed number to the index of a target, counting only targets with a positive weight.
+    func targetIndex(for hashOrRandomValue: UInt64) -> Int? {
         guard let total = self.cumulativeWeights.last else { return nil }
-        let point = number.multipliedFullWidth(by: total).high
+        let point = hashOrRandomValue.multipliedFullWidth(by: total).high
         return self.cumulativeWeights.firstIndex { point < $0 }
     }
 

@@ -1,6 +1,6 @@
 /// A trie of JSON pointers (RFC 6901), so that one pass over a document evaluates all of them.
 struct JSONPointerTree: Sendable {
-    /// A document position that a pointer ends at or passes through.
+    /// A node of the JSON pointer trie, which stands for one path in the document, such as `/user` in `/user/id`.
     struct PointerNode: Sendable {
         /// The index of the parent node; the root's own index for the root.
         let parent: Int
@@ -16,7 +16,7 @@ struct JSONPointerTree: Sendable {
     ///
     /// The first is the document root.
     let nodes: [PointerNode]
-    /// The number of pointers, which are numbered from 0.
+    /// The number of JSON pointers in the tree, which are numbered from 0.
     let pointerCount: Int
 
     /// Builds the tree from each pointer's unescaped tokens and its zero-based index.

@@ -3,7 +3,7 @@
 /// The whole document is validated so that parsers cannot disagree on where it ends. A duplicate key on a pointer's
 /// path makes its value ambiguous, because some parsers use the first and others the last.
 struct JSONScanner {
-    /// The value found at a pointer.
+    /// The value that a JSON pointer refers to in the document.
     enum LookupResult {
         case missing
         /// The document is malformed or too deeply nested, or a key on the path is duplicated.
@@ -24,135 +24,139 @@ struct JSONScanner {
     /// A single long string may exceed it.
     private static let bytesPerBudgetCheck = 4_096
 
-    private var tokens: JSONTokenizer
+    private var tokenizer: JSONTokenizer
     private let pointerTree: JSONPointerTree
-    private let budget: MatchBudget
+    private let budget: RuleMatchingCPUBudget
     /// The number of input bytes already counted against the CPU time budget.
     private var bytesChargedToBudget = 0
-    /// The results, by pointer index.
-    private var results: [LookupResult]
+    /// The value found for each JSON pointer.
+    private var resultsByPointerIndex: [LookupResult]
     /// How often each node of the JSON pointer tree was visited, to detect duplicate object keys.
-    private var visitCountsByNode: [UInt8]
+    private var visitCountsByPointerNode: [UInt8]
 
-    private init(_ bytes: UnsafeRawBufferPointer, _ tree: JSONPointerTree, _ budget: MatchBudget) {
-        self.tokens = JSONTokenizer(bytes: bytes)
+    private init(_ bytes: UnsafeRawBufferPointer, _ tree: JSONPointerTree, _ budget: RuleMatchingCPUBudget) {
+        self.tokenizer = JSONTokenizer(bytes: bytes)
         self.pointerTree = tree
         self.budget = budget
-        self.results = [LookupResult](repeating: .missing, count: tree.pointerCount)
-        self.visitCountsByNode = [UInt8](repeating: 0, count: tree.nodes.count)
+        self.resultsByPointerIndex = [LookupResult](repeating: .missing, count: tree.pointerCount)
+        self.visitCountsByPointerNode = [UInt8](repeating: 0, count: tree.nodes.count)
     }
 
-    /// Looks up every pointer, in index order.
+    /// Looks up every JSON pointer, and returns the results by pointer index.
     ///
-    /// All results are ambiguous if the budget runs out.
-    static func values(
-        at tree: JSONPointerTree,
-        in bytes: UnsafeRawBufferPointer,
-        within budget: MatchBudget
+    /// All results are ambiguous if the request's CPU budget runs out.
+    static func lookUpPointers(
+        _ tree: JSONPointerTree,
+        in json: UnsafeRawBufferPointer,
+        within budget: RuleMatchingCPUBudget
     ) -> [LookupResult] {
-        var scanner = JSONScanner(bytes, tree, budget)
+        var scanner = JSONScanner(json, tree, budget)
         let isValue = scanner.parseValue(at: 0, depth: 0)
-        scanner.tokens.skipSpace()
-        guard isValue, scanner.tokens.position == bytes.count else {
+        scanner.tokenizer.skipWhitespace()
+        guard isValue, scanner.tokenizer.position == json.count else {
             return Array(repeating: .ambiguous, count: tree.pointerCount)
         }
-        scanner.markDuplicatesAmbiguous()
-        return scanner.results
+        scanner.markDuplicateKeysAmbiguous()
+        return scanner.resultsByPointerIndex
     }
 
     /// Marks results at or below a duplicated key as ambiguous.
-    private mutating func markDuplicatesAmbiguous() {
-        guard self.visitCountsByNode.contains(where: { $0 > 1 }) else { return }
+    private mutating func markDuplicateKeysAmbiguous() {
+        guard self.visitCountsByPointerNode.contains(where: { $0 > 1 }) else { return }
         for (nodeIndex, node) in self.pointerTree.nodes.enumerated() {
-            self.visitCountsByNode[nodeIndex] = max(
-                self.visitCountsByNode[nodeIndex],
-                self.visitCountsByNode[node.parent] > 1 ? 2 : 0
+            self.visitCountsByPointerNode[nodeIndex] = max(
+                self.visitCountsByPointerNode[nodeIndex],
+                self.visitCountsByPointerNode[node.parent] > 1 ? 2 : 0
             )
-            if self.visitCountsByNode[nodeIndex] > 1, node.pointerIndex >= 0 {
-                self.results[node.pointerIndex] = .ambiguous
+            if self.visitCountsByPointerNode[nodeIndex] > 1, node.pointerIndex >= 0 {
+                self.resultsByPointerIndex[node.pointerIndex] = .ambiguous
             }
         }
     }
 
-    /// Counts a visit to a tree node and returns its index, or -1 for a value outside the tree.
-    private mutating func visit(_ nodeIndex: Int?) -> Int {
+    /// Counts an occurrence of a JSON pointer's key, to detect duplicates.
+    ///
+    /// Returns the key's node index, or -1 if no pointer uses the key.
+    private mutating func recordKeyOccurrence(_ nodeIndex: Int?) -> Int {
         guard let nodeIndex else { return -1 }
-        self.visitCountsByNode[nodeIndex] = min(2, self.visitCountsByNode[nodeIndex] + 1)
+        self.visitCountsByPointerNode[nodeIndex] = min(2, self.visitCountsByPointerNode[nodeIndex] + 1)
         return nodeIndex
     }
 
-    /// Parses a value and its leading whitespace.
+    /// Parses a JSON value and its leading whitespace, returning false if it is invalid.
     ///
-    /// Returns false if it is invalid. `nodeIndex` is -1 outside the tree.
+    /// `nodeIndex` is the value's node in the JSON pointer tree, or -1 if no pointer passes through it.
     private mutating func parseValue(at nodeIndex: Int, depth: Int) -> Bool {
-        guard depth <= Self.maxDepth, self.chargeBudget() else { return false }
-        self.tokens.skipSpace()
-        let start = self.tokens.position
+        guard depth <= Self.maxDepth, self.tryChargeCPUBudget() else { return false }
+        self.tokenizer.skipWhitespace()
+        let start = self.tokenizer.position
         let pointer = nodeIndex < 0 ? -1 : self.pointerTree.nodes[nodeIndex].pointerIndex
-        switch self.tokens.nextByte {
+        switch self.tokenizer.nextByte {
         case UInt8(ascii: "{"):
-            if pointer >= 0 { self.results[pointer] = .container }
+            if pointer >= 0 { self.resultsByPointerIndex[pointer] = .container }
             return self.parseObject(at: nodeIndex, depth: depth)
         case UInt8(ascii: "["):
-            if pointer >= 0 { self.results[pointer] = .container }
+            if pointer >= 0 { self.resultsByPointerIndex[pointer] = .container }
             return self.parseArray(at: nodeIndex, depth: depth)
         case UInt8(ascii: "\""):
-            guard let text = self.tokens.parseString(keeping: pointer >= 0) else { return false }
-            if pointer >= 0 { self.results[pointer] = .string(text.withBytes { Array($0) }) }
+            guard let text = self.tokenizer.parseString(unescaping: pointer >= 0) else { return false }
+            if pointer >= 0 { self.resultsByPointerIndex[pointer] = .string(text.withBytes { Array($0) }) }
             return true
         default:
-            guard self.tokens.parseLiteral() || self.tokens.parseNumber() else { return false }
+            guard self.tokenizer.parseLiteral() || self.tokenizer.parseNumber() else { return false }
             if pointer >= 0 {
-                let text = UnsafeRawBufferPointer(rebasing: self.tokens.bytes[start..<self.tokens.position])
-                self.results[pointer] = .literal(text)
+                let text = UnsafeRawBufferPointer(rebasing: self.tokenizer.bytes[start..<self.tokenizer.position])
+                self.resultsByPointerIndex[pointer] = .literal(text)
             }
             return true
         }
     }
 
-    /// Charges newly read bytes to the budget.
+    /// Charges the newly scanned bytes to the request's CPU budget.
     ///
-    /// Returns false if it is exhausted.
-    private mutating func chargeBudget() -> Bool {
-        let count = self.tokens.position - self.bytesChargedToBudget
+    /// Returns false if the budget is exhausted.
+    private mutating func tryChargeCPUBudget() -> Bool {
+        let count = self.tokenizer.position - self.bytesChargedToBudget
         guard count >= Self.bytesPerBudgetCheck else { return true }
-        self.bytesChargedToBudget = self.tokens.position
-        return self.budget.allows(stepsSinceClockCheck: count)
+        self.bytesChargedToBudget = self.tokenizer.position
+        return self.budget.tryChargeSteps(count)
     }
 
     private mutating func parseObject(at nodeIndex: Int, depth: Int) -> Bool {
-        self.tokens.position += 1
-        self.tokens.skipSpace()
-        if self.tokens.consume(UInt8(ascii: "}")) { return true }
+        self.tokenizer.position += 1
+        self.tokenizer.skipWhitespace()
+        if self.tokenizer.consume(UInt8(ascii: "}")) { return true }
         let members = nodeIndex < 0 ? nil : self.pointerTree.nodes[nodeIndex].childrenByKey
         repeat {
-            self.tokens.skipSpace()
-            guard self.tokens.nextByte == UInt8(ascii: "\""),
-                let name = self.tokens.parseString(keeping: members != nil)
+            self.tokenizer.skipWhitespace()
+            guard self.tokenizer.nextByte == UInt8(ascii: "\""),
+                let name = self.tokenizer.parseString(unescaping: members != nil)
             else {
                 return false
             }
-            self.tokens.skipSpace()
-            guard self.tokens.consume(UInt8(ascii: ":")) else { return false }
-            let member = self.visit(members.flatMap { members in name.withBytes { members.value(of: $0) } })
+            self.tokenizer.skipWhitespace()
+            guard self.tokenizer.consume(UInt8(ascii: ":")) else { return false }
+            let member = self.recordKeyOccurrence(
+                members.flatMap { members in name.withBytes { members.value(of: $0) } }
+            )
             guard self.parseValue(at: member, depth: depth + 1) else { return false }
-            self.tokens.skipSpace()
-        } while self.tokens.consume(UInt8(ascii: ","))
-        return self.tokens.consume(UInt8(ascii: "}"))
+            self.tokenizer.skipWhitespace()
+        } while self.tokenizer.consume(UInt8(ascii: ","))
+        return self.tokenizer.consume(UInt8(ascii: "}"))
     }
 
     private mutating func parseArray(at nodeIndex: Int, depth: Int) -> Bool {
-        self.tokens.position += 1
-        self.tokens.skipSpace()
-        if self.tokens.consume(UInt8(ascii: "]")) { return true }
+        self.tokenizer.position += 1
+        self.tokenizer.skipWhitespace()
+        if self.tokenizer.consume(UInt8(ascii: "]")) { return true }
         let elements = nodeIndex < 0 ? [:] : self.pointerTree.nodes[nodeIndex].childrenByIndex
         var index = 0
         repeat {
-            let element = self.visit(elements.isEmpty ? nil : elements[index])
+            let element = self.recordKeyOccurrence(elements.isEmpty ? nil : elements[index])
             guard self.parseValue(at: element, depth: depth + 1) else { return false }
             index += 1
-            self.tokens.skipSpace()
-        } while self.tokens.consume(UInt8(ascii: ","))
-        return self.tokens.consume(UInt8(ascii: "]"))
+            self.tokenizer.skipWhitespace()
+        } while self.tokenizer.consume(UInt8(ascii: ","))
+        return self.tokenizer.consume(UInt8(ascii: "]"))
     }
 }

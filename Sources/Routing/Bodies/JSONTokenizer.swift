@@ -10,7 +10,7 @@ struct JSONTokenizer {
     /// NUL is never valid outside strings.
     var nextByte: UInt8 { self.position < self.bytes.count ? self.bytes[self.position] : 0 }
 
-    mutating func skipSpace() {
+    mutating func skipWhitespace() {
         while true {
             switch self.nextByte {
             case 0x20, 0x09, 0x0A, 0x0D: self.position += 1
@@ -36,7 +36,7 @@ struct JSONTokenizer {
         return false
     }
 
-    /// Parses `[-] int [frac] [exp]`.
+    /// Parses a JSON number (RFC 8259 section 6) and returns whether it is valid.
     mutating func parseNumber() -> Bool {
         _ = self.consume(UInt8(ascii: "-"))
         let startsWithZero = self.nextByte == UInt8(ascii: "0")
@@ -59,7 +59,7 @@ struct JSONTokenizer {
     struct ScannedString {
         /// The raw bytes between the quotes.
         let raw: UnsafeRawBufferPointer
-        /// The unescaped bytes; nil if there are no escapes or the string is not needed.
+        /// The JSON string with its escapes decoded; nil if it has none or the caller only skips the string.
         let unescaped: [UInt8]?
 
         /// Calls a closure with the decoded text.
@@ -69,7 +69,7 @@ struct JSONTokenizer {
     }
 
     /// Parses a string; nil if it is invalid.
-    mutating func parseString(keeping: Bool) -> ScannedString? {
+    mutating func parseString(unescaping: Bool) -> ScannedString? {
         self.position += 1
         let start = self.position
         var text: [UInt8] = []
@@ -81,14 +81,14 @@ struct JSONTokenizer {
             switch byte {
             case UInt8(ascii: "\""):
                 let end = self.position - 1
-                let hasEscapes = keeping && rest > start
+                let hasEscapes = unescaping && rest > start
                 if hasEscapes { text += self.bytes[rest..<end] }
                 let raw = UnsafeRawBufferPointer(rebasing: self.bytes[start..<end])
                 return ScannedString(raw: raw, unescaped: hasEscapes ? text : nil)
             case UInt8(ascii: "\\"):
                 let end = self.position - 1
                 guard let scalar = self.parseEscape() else { return nil }
-                if keeping {
+                if unescaping {
                     text += self.bytes[rest..<end]
                     text += scalar.utf8
                 }
@@ -135,7 +135,7 @@ struct JSONTokenizer {
         guard digits.count == 4 else { return nil }
         var value: UInt32 = 0
         for byte in digits {
-            guard let digit = FormScanner.hexValue(byte) else { return nil }
+            guard let digit = URLEncodedFormScanner.hexValue(byte) else { return nil }
             value = value << 4 | UInt32(digit)
         }
         self.position += 4

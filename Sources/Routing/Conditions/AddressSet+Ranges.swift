@@ -13,7 +13,7 @@ extension AddressSet {
                 guard let address = bytes.withUnsafeBytes({ IPAddress(bytes: $0) }) else { continue }
                 // Treat an IPv4-mapped IPv6 network as IPv4.
                 let bits = bytes.count == 16 && address.isIPv4 ? max(0, prefix - 96) : prefix
-                self.networks.append(IPNetwork(address, prefix: bits))
+                self.networks.append(IPNetwork(address, prefixLength: bits))
             }
         }
     }

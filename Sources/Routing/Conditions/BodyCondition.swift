@@ -19,9 +19,9 @@ final class BodyCondition: Sendable {
     }
 
     private enum Source: Sendable {
-        /// A JSON pointer, by its index in ``RequestAttributeIndex``.
+        /// A value in a JSON body, identified by its index among the JSON pointers that the routes read.
         case json(Int)
-        /// A form field, by its index in ``RequestAttributeIndex``.
+        /// A form field, identified by its index among the form fields that the routes read.
         case form(Int)
         case whole
     }
@@ -31,11 +31,11 @@ final class BodyCondition: Sendable {
     private let source: Source
     private let matcher: ValueMatcher
 
-    /// Compiles a condition and registers the attributes it reads.
+    /// Compiles a request body condition, and registers its JSON pointer or form field in `attributes`.
     ///
     /// - Throws: ``RegularExpression/Failure``.
     init(_ body: Route.Body, _ attributes: inout RequestAttributeRegistry) throws {
-        self.maxBodySize = body.limit
+        self.maxBodySize = body.maxBodyBytes
         self.source =
             switch body.selector {
             case .json(let pointer): .json(attributes.registerJSONPointer(pointer))
@@ -64,18 +64,18 @@ final class BodyCondition: Sendable {
             if case .length(let length) = request.parser.request.framing, length > UInt64(self.maxBodySize) {
                 return .fails
             }
-            if case .form = self.source, !request.attributeCache.isForm(request) { return .fails }
+            if case .form = self.source, !request.attributeCache.isURLEncodedForm(request) { return .fails }
             return .needsBody
         case .whole(let body):
             guard body.count <= self.maxBodySize else { return .fails }
-            if case .form = self.source, !request.attributeCache.isForm(request) { return .fails }
+            if case .form = self.source, !request.attributeCache.isURLEncodedForm(request) { return .fails }
             return self.matches(body, request) ? .matches : .fails
         }
     }
 
     private func matches(_ body: UnsafeRawBufferPointer, _ request: RouteMatchContext) -> Bool {
         let budget = request.budget
-        guard budget.allows(stepsSinceClockCheck: 1) else { return false }
+        guard budget.tryChargeSteps(1) else { return false }
         switch self.source {
         case .whole:
             guard case .regex(let regex) = self.matcher else { return false }
@@ -93,16 +93,16 @@ final class BodyCondition: Sendable {
             case .string(let value): return value.withUnsafeBytes { self.matches(text: $0, budget) }
             case .literal(let value):
                 if case .literal(let wanted) = self.matcher { return wanted.isEqual(to: value) }
-                return self.testsPresence
-            case .container: return self.testsPresence
+                return self.requiresOnlyPresence
+            case .container: return self.requiresOnlyPresence
             }
         }
     }
 
     private var matchesMissingValue: Bool { if case .present(false) = self.matcher { true } else { false } }
-    private var testsPresence: Bool { if case .present(true) = self.matcher { true } else { false } }
+    private var requiresOnlyPresence: Bool { if case .present(true) = self.matcher { true } else { false } }
 
-    private func matches(text: UnsafeRawBufferPointer, _ budget: MatchBudget) -> Bool {
+    private func matches(text: UnsafeRawBufferPointer, _ budget: RuleMatchingCPUBudget) -> Bool {
         switch self.matcher {
         case .text(let wanted): wanted.isEqual(to: text)
         case .literal: false

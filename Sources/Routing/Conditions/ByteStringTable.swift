@@ -18,19 +18,18 @@ struct ByteStringTable: Sendable {
 
     private var keyBytes: [UInt8] = []
     private var entries: [Entry] = []
-    /// The entries by hash, with linear probing.
+    /// The hash table's slots, with linear probing.
     ///
-    /// At most half full.
+    /// At most half of them are in use.
     private var slots: [Slot] = []
 
-    /// Creates an empty table.
     init() {}
 
     /// Builds a table.
     ///
     /// For duplicate keys, the first wins.
     init(_ values: some Collection<(key: [UInt8], value: Int)>) {
-        for (key, value) in values { key.withUnsafeBytes { _ = self.insert(value, for: $0) } }
+        for (key, value) in values { key.withUnsafeBytes { _ = self.insertIfAbsent(value, forKey: $0) } }
     }
 
     var isEmpty: Bool { self.entries.isEmpty }
@@ -75,24 +74,24 @@ struct ByteStringTable: Sendable {
     }
 
     /// Adds a key unless the table has it already, and returns the key's value in the table.
-    mutating func insert(_ value: Int, for bytes: UnsafeRawBufferPointer) -> Int {
+    mutating func insertIfAbsent(_ value: Int, forKey bytes: UnsafeRawBufferPointer) -> Int {
         let key = Key(bytes)
         if let existing = self.value(of: key) { return existing }
-        if 2 * self.entries.count >= self.slots.count { self.doubleSlots() }
-        self.place(Slot(hash: key.hash, entry: Int32(self.entries.count)))
+        if 2 * self.entries.count >= self.slots.count { self.growSlotTable() }
+        self.insertSlot(Slot(hash: key.hash, entry: Int32(self.entries.count)))
         let start = self.keyBytes.count
         self.keyBytes.append(contentsOf: bytes)
         self.entries.append(Entry(keyStart: UInt32(start), keyEnd: UInt32(self.keyBytes.count), value: value))
         return value
     }
 
-    private mutating func doubleSlots() {
+    private mutating func growSlotTable() {
         let previous = self.slots
         self.slots = [Slot](repeating: Slot(), count: max(2, 2 * previous.count))
-        for slot in previous where slot.entry >= 0 { self.place(slot) }
+        for slot in previous where slot.entry >= 0 { self.insertSlot(slot) }
     }
 
-    private mutating func place(_ slot: Slot) {
+    private mutating func insertSlot(_ slot: Slot) {
         let mask = self.slots.count - 1
         var index = Int(slot.hash) & mask
         while self.slots[index].entry >= 0 { index = (index + 1) & mask }

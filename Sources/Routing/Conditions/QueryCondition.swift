@@ -12,16 +12,18 @@ struct QueryCondition: Sendable {
         case present(Bool)
     }
 
-    /// The indices in ``RequestAttributeIndex`` of the parameter name, as configured and percent-decoded.
-    private let attributeIndices: [Int]
+    /// The parameter's indices among the query parameters that the routes read, for its name as configured and percent-decoded.
+    private let parameterNameIndices: [Int]
     private let matcher: ValueMatcher
     private let appliesToAllOccurrences: Bool
 
-    /// Compiles a condition and registers the attributes it reads.
+    /// Compiles a query parameter condition, and registers the parameter's name in `attributes`.
     ///
     /// - Throws: ``RegularExpression/Failure``.
     init(_ condition: Route.NamedValue, _ attributes: inout RequestAttributeRegistry) throws {
-        self.attributeIndices = Self.rawAndDecodedForms(condition.name).map { attributes.registerParameter($0) }
+        self.parameterNameIndices = Self.rawAndDecodedForms(condition.name).map {
+            attributes.registerQueryParameter($0)
+        }
         self.appliesToAllOccurrences = condition.appliesToAllOccurrences
         self.matcher =
             switch condition.value {
@@ -36,9 +38,9 @@ struct QueryCondition: Sendable {
             }
     }
 
-    /// A configured string and, if different, its decoded form.
+    /// Returns a configured query name or value as written and, if different, percent-decoded.
     ///
-    /// The configuration may use either.
+    /// The configuration may use either form.
     private static func rawAndDecodedForms(_ text: String) -> [[UInt8]] {
         let written = Array(text.utf8)
         let decoded = written.withUnsafeBytes { QueryEncoding.withDecoded($0) { Array($0) } }
@@ -47,9 +49,9 @@ struct QueryCondition: Sendable {
 
     func matches(_ request: RouteMatchContext) -> Bool {
         var isPresent = false
-        for index in self.attributeIndices {
-            let parameters = request.attributeCache.parameters(index, of: request)
-            guard request.chargeBudget(comparisons: 1 + parameters.count) else { return false }
+        for index in self.parameterNameIndices {
+            let parameters = request.attributeCache.queryValues(index, of: request)
+            guard request.tryChargeCPUBudget(comparisons: 1 + parameters.count) else { return false }
             if self.appliesToAllOccurrences {
                 if parameters.contains(where: { !self.matches($0, request) }) { return false }
             } else if parameters.contains(where: { self.matches($0, request) }) {
@@ -62,7 +64,7 @@ struct QueryCondition: Sendable {
 
     private func matches(_ value: RequestAttributeCache.Parameter, _ request: RouteMatchContext) -> Bool {
         switch self.matcher {
-        case .exact(let wanted): value.withDecodedValue { Self.isAny(of: wanted, $0) }
+        case .exact(let wanted): value.withDecodedValue { Self.anyValue(in: wanted, equals: $0) }
         case .prefix(let prefixes):
             value.withDecodedValue { decoded in prefixes.contains { $0.isPrefix(of: decoded) } }
         case .regex(let regex, let matchesRawValue):
@@ -72,7 +74,7 @@ struct QueryCondition: Sendable {
         }
     }
 
-    private static func isAny(of wanted: [[UInt8]], _ text: UnsafeRawBufferPointer) -> Bool {
-        wanted.contains { $0.isEqual(to: text) }
+    private static func anyValue(in candidates: [[UInt8]], equals text: UnsafeRawBufferPointer) -> Bool {
+        candidates.contains { $0.isEqual(to: text) }
     }
 }

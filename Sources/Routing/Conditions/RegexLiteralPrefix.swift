@@ -2,13 +2,14 @@
 ///
 /// Comparing the prefix first skips most regexes in a long list.
 enum RegexLiteralPrefix {
-    /// Returns the prefix, which may be empty.
+    /// Returns the literal bytes that every match of `pattern` starts with; may be empty.
     ///
     /// `isUnanchored` means the regex may match anywhere in a value.
-    static func bytes(of pattern: String, isUnanchored: Bool) -> [UInt8] {
+    static func extract(from pattern: String, isUnanchored: Bool) -> [UInt8] {
         let pattern = Array(pattern.utf8)
         let isAnchored = pattern.first == UInt8(ascii: "^")
-        // Options such as (?i) only affect what follows them, and a leading option ends the prefix.
+        // An unanchored regex, or one with `|`, has no guaranteed literal prefix. Inline options such as (?i) are
+        // harmless, since they affect only what follows and the prefix ends at their `(`.
         guard isAnchored || !isUnanchored, !pattern.contains(UInt8(ascii: "|")) else { return [] }
         var bytes: [UInt8] = []
         var index = isAnchored ? 1 : 0
@@ -18,7 +19,8 @@ enum RegexLiteralPrefix {
                 index += 1
                 byte = pattern[index]
             } else if self.metacharacters.contains(byte) {
-                // A quantifier may apply to the previous byte, even across a comment or \E.
+                // The literal prefix ends at this metacharacter. Drop its last byte too, since a quantifier may make
+                // that optional, as in `ab?` or `ab(?#comment)?`.
                 _ = bytes.popLast()
                 break
             }

@@ -9,7 +9,7 @@ package final class RegularExpression: @unchecked Sendable {
     /// The step limit for one match.
     ///
     /// PCRE2's default of 10 million takes about 0.1 s, too long for an event loop.
-    private static let matchLimit: UInt32 = 50_000
+    private static let maxStepsPerMatch: UInt32 = 50_000
     private static let abortedMatches = Atomic<Int>(0)
     /// The number of matches aborted as too expensive since the process started.
     package static var abortedMatchCount: Int { abortedMatches.load(ordering: .relaxed) }
@@ -49,10 +49,10 @@ package final class RegularExpression: @unchecked Sendable {
         }
         // JIT compilation fails where executable memory is forbidden; PCRE2 then uses its interpreter.
         _ = pcre2_jit_compile_8(compiled, UInt32(PCRE2_JIT_COMPLETE))
-        pcre2_set_match_limit_8(context, Self.matchLimit)
-        pcre2_set_depth_limit_8(context, Self.matchLimit)
+        pcre2_set_match_limit_8(context, Self.maxStepsPerMatch)
+        pcre2_set_depth_limit_8(context, Self.maxStepsPerMatch)
         self.isUnanchored = isUnanchored
-        self.literalPrefix = RegexLiteralPrefix.bytes(of: pattern, isUnanchored: isUnanchored)
+        self.literalPrefix = RegexLiteralPrefix.extract(from: pattern, isUnanchored: isUnanchored)
         self.compiledPattern = compiled
         self.matchContext = context
     }
@@ -63,7 +63,7 @@ package final class RegularExpression: @unchecked Sendable {
     }
 
     /// Returns the compilation error for a pattern, or nil if it is valid.
-    package static func validate(_ pattern: String) -> String? {
+    package static func compilationError(for pattern: String) -> String? {
         do {
             _ = try RegularExpression(pattern)
             return nil
@@ -75,7 +75,7 @@ package final class RegularExpression: @unchecked Sendable {
     /// Whether `value` matches.
     ///
     /// Returns nil and counts an aborted match if the cost limit is exceeded.
-    package func matches(_ value: UnsafeRawBufferPointer, within budget: MatchBudget) -> Bool? {
+    package func matches(_ value: UnsafeRawBufferPointer, within budget: RuleMatchingCPUBudget) -> Bool? {
         guard self.literalPrefix.isPrefix(of: value) else { return false }
         let result = withUnsafePointer(to: UInt8(0)) { placeholder in
             // PCRE2 needs a non-null pointer even for an empty subject.
@@ -88,8 +88,8 @@ package final class RegularExpression: @unchecked Sendable {
     }
 
     /// Whether the whole value matches.
-    private func matchesWhole(_ subject: UnsafeBufferPointer<UInt8>, _ budget: MatchBudget) -> Bool? {
-        guard budget.allowsRegexMatch(), let matchData = pcre2_match_data_create_8(1, nil) else { return nil }
+    private func matchesWhole(_ subject: UnsafeBufferPointer<UInt8>, _ budget: RuleMatchingCPUBudget) -> Bool? {
+        guard budget.tryChargeRegexMatch(), let matchData = pcre2_match_data_create_8(1, nil) else { return nil }
         defer { pcre2_match_data_free_8(matchData) }
         return switch Self.match(self.compiledPattern, subject, from: 0, matchData, self.matchContext) {
         case 0...: true
@@ -100,25 +100,25 @@ package final class RegularExpression: @unchecked Sendable {
     }
 
     /// Whether any part of the value matches.
-    private func matchesAnywhere(_ subject: UnsafeBufferPointer<UInt8>, _ budget: MatchBudget) -> Bool? {
-        if subject.count < WindowedRegexSearch.maxOffsetsPerWindow {
-            guard budget.allowsRegexSearch(from: subject.count + 1) else { return nil }
-            if let isFound = budget.shortRegexSearch.matchesAnywhere(self.compiledPattern, in: subject) {
+    private func matchesAnywhere(_ subject: UnsafeBufferPointer<UInt8>, _ budget: RuleMatchingCPUBudget) -> Bool? {
+        if subject.count < CostBoundedLongRegexSearch.maxOffsetsPerWindow {
+            guard budget.tryChargeRegexSearch(startOffsetCount: subject.count + 1) else { return nil }
+            if let isFound = budget.regexSearchForShortValues.matchesAnywhere(self.compiledPattern, in: subject) {
                 return isFound
             }
         }
-        guard budget.allowsRegexMatch(), let matchData = pcre2_match_data_create_8(1, nil) else { return nil }
+        guard budget.tryChargeRegexMatch(), let matchData = pcre2_match_data_create_8(1, nil) else { return nil }
         defer { pcre2_match_data_free_8(matchData) }
         guard let context = pcre2_match_context_copy_8(self.matchContext) else { return nil }
         defer { pcre2_match_context_free_8(context) }
-        var search = WindowedRegexSearch(
-            code: self.compiledPattern,
-            context: context,
+        var search = CostBoundedLongRegexSearch(
+            compiledPattern: self.compiledPattern,
+            matchContext: context,
             matchData: matchData,
             subject: subject,
             budget: budget
         )
-        let isFound = search.run()
+        let isFound = search.matchesAnywhere()
         return search.wasAborted && !isFound ? nil : isFound
     }
 
@@ -142,16 +142,32 @@ package final class RegularExpression: @unchecked Sendable {
 
     /// Calls `pcre2_match` and returns its result, which is negative if nothing matches.
     static func match(
-        _ code: OpaquePointer,
+        _ compiledPattern: OpaquePointer,
         _ subject: UnsafeBufferPointer<UInt8>,
-        from start: Int,
+        from startOffset: Int,
         _ matchData: OpaquePointer,
-        _ context: OpaquePointer
+        _ matchContext: OpaquePointer
     ) -> CInt {
-        let result = pcre2_match_8(code, subject.baseAddress, subject.count, start, 0, matchData, context)
+        let result = pcre2_match_8(
+            compiledPattern,
+            subject.baseAddress,
+            subject.count,
+            startOffset,
+            0,
+            matchData,
+            matchContext
+        )
         guard result == PCRE2_ERROR_JIT_STACKLIMIT else { return result }
         // The JIT stack overflowed on a long value. Retry with the interpreter, which uses the heap.
-        return pcre2_match_8(code, subject.baseAddress, subject.count, start, UInt32(PCRE2_NO_JIT), matchData, context)
+        return pcre2_match_8(
+            compiledPattern,
+            subject.baseAddress,
+            subject.count,
+            startOffset,
+            UInt32(PCRE2_NO_JIT),
+            matchData,
+            matchContext
+        )
     }
 
     private static func errorMessage(_ code: CInt) -> String {
@@ -164,9 +180,9 @@ package final class RegularExpression: @unchecked Sendable {
 extension RegularExpression {
     private struct Cache {
         /// Compiled regexes, keyed by pattern.
-        var regexes: [[UInt8]: RegularExpression] = [:]
-        /// The cache size at which unused regexes are evicted.
-        var maxCount = 0
+        var regexesByPattern: [[UInt8]: RegularExpression] = [:]
+        /// The number of cached regexes at which unused ones are evicted.
+        var evictionThreshold = 0
     }
 
     private static let cache = Mutex(Cache())
@@ -176,16 +192,17 @@ extension RegularExpression {
     /// A reload rebuilds all routes, and recompiling would dominate its time.
     static func cached(_ pattern: String) throws -> RegularExpression {
         let key = Array(pattern.utf8)
-        if let regex = self.cache.withLock({ $0.regexes[key] }) { return regex }
+        if let regex = self.cache.withLock({ $0.regexesByPattern[key] }) { return regex }
         let regex = try RegularExpression(pattern)
         self.cache.withLock { cache in
-            if cache.regexes.count >= cache.maxCount {
-                for key in Array(cache.regexes.keys) where isKnownUniquelyReferenced(&cache.regexes[key]) {
-                    cache.regexes[key] = nil
+            if cache.regexesByPattern.count >= cache.evictionThreshold {
+                for key in Array(cache.regexesByPattern.keys)
+                where isKnownUniquelyReferenced(&cache.regexesByPattern[key]) {
+                    cache.regexesByPattern[key] = nil
                 }
-                cache.maxCount = 2 * cache.regexes.count + 16
+                cache.evictionThreshold = 2 * cache.regexesByPattern.count + 16
             }
-            cache.regexes[key] = regex
+            cache.regexesByPattern[key] = regex
         }
         return regex
     }

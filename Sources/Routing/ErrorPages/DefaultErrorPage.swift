@@ -3,7 +3,7 @@ package import HTTPWire
 /// The built-in error pages, used when no custom page is configured.
 package enum DefaultErrorPage {
     /// Renders the default error body in `format`; nil for plain text, where the body is just the status.
-    package static func body(_ info: ErrorResponseInfo, as format: ResponseFormat) -> String? {
+    package static func body(_ info: ErrorResponseInfo, as format: LocalResponseFormat) -> String? {
         switch format {
         case .text: nil
         case .json: self.problemDetails(info)
@@ -15,7 +15,7 @@ package enum DefaultErrorPage {
     private static func problemDetails(_ info: ErrorResponseInfo) -> String {
         let request = info.requestID.isEmpty ? "" : ",\"request_id\":\"\(self.escaped(info.requestID, for: .json))\""
         return """
-            {"type":"about:blank","title":"\(info.phrase)","status":\(info.status),"time":"\(info.time)"\(request)}
+            {"type":"about:blank","title":"\(info.statusPhrase)","status":\(info.status),"time":"\(info.time)"\(request)}
 
             """
     }
@@ -44,7 +44,7 @@ package enum DefaultErrorPage {
             <html lang="en">
             <meta charset="utf-8">
             <meta name="viewport" content="width=device-width, initial-scale=1">
-            <title>\(info.status) \(info.phrase)</title>
+            <title>\(info.status) \(info.statusPhrase)</title>
             <style>
             :root { color-scheme: light dark; --ground: #f5f6f8; --text: #20252c; --quiet: #667080; --line: #d9dde3 }
             @media (prefers-color-scheme: dark) {
@@ -60,7 +60,7 @@ package enum DefaultErrorPage {
               font: .875rem/1.5 ui-monospace, monospace; overflow-wrap: anywhere }
             </style>
             <main>
-            <p class="status">\(info.status) \(info.phrase)</p>
+            <p class="status">\(info.status) \(info.statusPhrase)</p>
             <h1>\(title)</h1>
             <p>\(self.escaped(advice, for: .markup))\(anchor)</p>
             <p class="facts">\(info.time)\(request)</p>
@@ -74,7 +74,7 @@ package enum DefaultErrorPage {
     private static func titleAndAdvice(for status: Int) -> (title: String, advice: String) {
         switch status {
         case 401: ("You need to sign in", "This page requires an account.")
-        case 403: ("You may not see this page", "If you need access, contact the site administrator.")
+        case 403: ("Access denied", "If you need access, contact the site administrator.")
         case 404, 410: ("Page not found", "Check the address for typing errors, or start from the home page.")
         case 408: ("The request timed out", "Your request did not arrive in time. Please try again.")
         case 413: ("The request is too large", "The data you sent exceeds the size limit of this site.")
@@ -86,7 +86,7 @@ package enum DefaultErrorPage {
         }
     }
 
-    private static func escaped(_ text: String, for context: EscapingContext) -> String {
+    private static func escaped(_ text: String, for context: TemplateEscapingContext) -> String {
         var output: [UInt8] = []
         context.write(text.utf8, .text, to: &output)
         return String(decoding: output, as: UTF8.self)

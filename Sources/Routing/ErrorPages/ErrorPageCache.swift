@@ -7,19 +7,19 @@ import Synchronization
 ///
 /// Blocks, so it must not be used on an event loop.
 package final class ErrorPageCache: Sendable {
-    /// The maximum page size, enough for embedded images.
-    static let maxSize = 1 << 20
+    /// The maximum size of an error page file in bytes, enough for embedded images.
+    static let maxPageFileSize = 1 << 20
 
-    private let pages = Mutex<[String: ErrorPageTemplate]>([:])
+    private let templatesByPath = Mutex<[String: ErrorPageTemplate]>([:])
 
     package init() {}
 
     func page(at path: String, as format: ResponseSettings.ErrorPage.Format) throws(ErrorPageLoadError)
         -> ErrorPageTemplate
     {
-        if let page = self.pages.withLock({ $0[path] }) { return page }
+        if let page = self.templatesByPath.withLock({ $0[path] }) { return page }
         let page = try Self.read(path, as: format)
-        self.pages.withLock { $0[path] = page }
+        self.templatesByPath.withLock { $0[path] = page }
         return page
     }
 
@@ -28,14 +28,15 @@ package final class ErrorPageCache: Sendable {
     {
         let bytes: [UInt8]
         do throws(FileReadError) {
-            bytes = try FileContents(path: path, maxSize: self.maxSize, isRegular: true).bytes
+            bytes = try FileContents(path: path, maxSize: self.maxPageFileSize, requiresRegularFile: true).bytes
         } catch {
-            throw ErrorPageLoadError("\(path): cannot be read: \(error.text)")
+            throw ErrorPageLoadError("\(path): cannot be read: \(error.reason)")
         }
-        guard bytes.count <= self.maxSize else {
+        guard bytes.count <= self.maxPageFileSize else {
             throw ErrorPageLoadError("\(path): is larger than 1 MiB; reduce the size of the error page")
         }
-        guard let text = String(validating: TextFile.utf8(of: bytes) ?? bytes, as: UTF8.self) else {
+        guard let text = String(validating: TextFileNormalizer.convertedToUTF8(of: bytes) ?? bytes, as: UTF8.self)
+        else {
             throw ErrorPageLoadError("\(path): is not valid UTF-8; save it as UTF-8")
         }
         switch format {
@@ -49,25 +50,22 @@ package final class ErrorPageCache: Sendable {
     /// Parses an HAProxy error file, which holds a complete HTTP response.
     private static func parseRawResponse(_ text: String, _ path: String) throws(ErrorPageLoadError) -> ErrorPageTemplate
     {
-        let gap = text.firstRange(of: "\r\n\r\n") ?? text.firstRange(of: "\n\n")
-        guard text.hasPrefix("HTTP/"), let gap else {
+        guard let response = RawHTTPResponseFile(text) else {
             throw ErrorPageLoadError(
                 "\(path): is not a raw HTTP response (status line, headers, empty line); use .html for a page"
             )
         }
-        let lines = text[..<gap.lowerBound].split(whereSeparator: \.isNewline)
-        let header = lines.first { $0.lowercased().hasPrefix("content-type:") }
-        let type = header.map { $0.dropFirst("content-type:".count).drop { $0 == " " } }.map(String.init) ?? "text/html"
+        let type = response.headers.first { $0.name == "content-type" }?.value ?? "text/html"
         guard type.utf8.allSatisfy({ (0x20...0x7E).contains($0) }) else {
             throw ErrorPageLoadError("\(path): Content-Type contains non-ASCII characters; remove them")
         }
-        let format: ResponseFormat =
-            switch EscapingContext(contentType: type) {
+        let format: LocalResponseFormat =
+            switch TemplateEscapingContext(contentType: type) {
             case .markup: .html
             case .json: .json
             default: .text
             }
-        return ErrorPageTemplate(String(text[gap.upperBound...]), format: format, contentType: type)
+        return ErrorPageTemplate(response.body, format: format, contentType: type)
     }
 }
 
@@ -78,7 +76,7 @@ package struct ErrorPageLoadError: Error, CustomStringConvertible {
     init(_ description: String) { self.description = description }
 
     /// Validates an error page file and returns its problems, if any.
-    package static func problems(ofPage path: String) -> [FileProblem] {
+    package static func problems(ofPage path: String) -> [ReferencedFileDiagnostic] {
         let fileExtension = path.lowercased().split(separator: ".").last.map(String.init) ?? ""
         do throws(ErrorPageLoadError) {
             _ = try ErrorPageCache().page(
@@ -87,7 +85,7 @@ package struct ErrorPageLoadError: Error, CustomStringConvertible {
             )
             return []
         } catch {
-            return [FileProblem(error.description)]
+            return [ReferencedFileDiagnostic(error.description)]
         }
     }
 }

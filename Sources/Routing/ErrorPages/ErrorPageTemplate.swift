@@ -7,7 +7,7 @@ package final class ErrorPageTemplate: Sendable {
     enum Placeholder: String, CaseIterable {
         case status
         case phrase
-        /// The reason for the local response, as in the access log.
+        /// Why Apus generated the error response, as named in the access log.
         case reason
         /// The time in RFC 3339 format.
         case time
@@ -19,17 +19,17 @@ package final class ErrorPageTemplate: Sendable {
         case value(Template.Variable, fallback: [UInt8])
     }
 
-    package let format: ResponseFormat
+    package let format: LocalResponseFormat
     package let contentType: String
     private let parts: [Part]
 
     /// Parses a template.
     ///
     /// A nil `contentType` uses the format's default.
-    init(_ text: String, format: ResponseFormat, contentType: String? = nil) {
+    init(_ text: String, format: LocalResponseFormat, contentType: String? = nil) {
         self.format = format
         self.contentType = contentType ?? "\(format.contentType)"
-        self.parts = Self.parts(of: text)
+        self.parts = Self.parseParts(of: text)
     }
 
     /// The request variables that the template uses.
@@ -37,18 +37,18 @@ package final class ErrorPageTemplate: Sendable {
         self.parts.compactMap { if case .value(let value, _) = $0 { value } else { nil } }
     }
 
-    private static func parts(of text: String) -> [Part] {
+    private static func parseParts(of templateText: String) -> [Part] {
         // Leave unknown names alone, because JavaScript also uses `${…}`.
-        Template(text).parts.flatMap { part -> [Part] in
+        Template(templateText).parts.flatMap { part -> [Part] in
             switch part {
-            case .text(let text): self.placeholders(in: text)
+            case .text(let templateText): self.splitAtPlaceholders(in: templateText)
             case .value(let value, let fallback): [.value(value, fallback: Array(fallback.utf8))]
             case .logged(_, let fallback): [.text(Array(fallback.utf8))]
             }
         }
     }
 
-    private static func placeholders(in text: String) -> [Part] {
+    private static func splitAtPlaceholders(in text: String) -> [Part] {
         var parts: [Part] = []
         var literal: [UInt8] = []
         var rest = text[...]
@@ -68,8 +68,8 @@ package final class ErrorPageTemplate: Sendable {
     }
 
     /// Renders the page, escaping request values for its format.
-    package func body(_ info: ErrorResponseInfo, _ variables: [CapturedVariable]) -> [UInt8] {
-        let context: EscapingContext =
+    package func body(_ info: ErrorResponseInfo, _ variables: [SavedTemplateVariable]) -> [UInt8] {
+        let context: TemplateEscapingContext =
             switch self.format {
             case .html: .markup
             case .json: .json
@@ -81,8 +81,8 @@ package final class ErrorPageTemplate: Sendable {
             case .text(let text): body += text
             case .placeholder(let placeholder): context.write(info[placeholder].utf8, .word, to: &body)
             case .value(let value, let fallback):
-                if let captured = variables.first(where: { $0.value == value }), let bytes = captured.bytes {
-                    context.write(bytes, captured.kind, to: &body)
+                if let captured = variables.first(where: { $0.variable == value }), let bytes = captured.bytes {
+                    context.write(bytes, captured.encoding, to: &body)
                 } else {
                     body += fallback
                 }
@@ -95,17 +95,17 @@ package final class ErrorPageTemplate: Sendable {
 /// The details of an error response that a page can show.
 package struct ErrorResponseInfo {
     let status: Int
-    let phrase: String
-    /// The local response reason; empty if a backend or route produced the response.
-    let reason: String
+    let statusPhrase: String
+    /// Why Apus generated the error response; empty if a backend or route produced it.
+    let localResponseReason: String
     let time: String
     /// The request ID; may be empty.
     let requestID: String
 
     package init(status: Int, phrase: String, reason: String = "", time: String, requestID: String = "") {
         self.status = status
-        self.phrase = phrase
-        self.reason = reason
+        self.statusPhrase = phrase
+        self.localResponseReason = reason
         self.time = time
         self.requestID = requestID
     }
@@ -113,23 +113,23 @@ package struct ErrorResponseInfo {
     subscript(placeholder: ErrorPageTemplate.Placeholder) -> String {
         switch placeholder {
         case .status: "\(self.status)"
-        case .phrase: self.phrase
-        case .reason: self.reason
+        case .phrase: self.statusPhrase
+        case .reason: self.localResponseReason
         case .time: self.time
         }
     }
 }
 
 /// The value of a request variable, saved for rendering a template later.
-package struct CapturedVariable {
-    let value: Template.Variable
-    /// The value's bytes; nil when the request does not have it.
+package struct SavedTemplateVariable {
+    let variable: Template.Variable
+    /// The request variable's value; nil if the request has none.
     let bytes: [UInt8]?
-    let kind: EscapingContext.ValueEncoding
+    let encoding: TemplateEscapingContext.ValueEncoding
 
-    package init(value: Template.Variable, bytes: [UInt8]?, kind: EscapingContext.ValueEncoding) {
-        self.value = value
+    package init(value: Template.Variable, bytes: [UInt8]?, kind: TemplateEscapingContext.ValueEncoding) {
+        self.variable = value
         self.bytes = bytes
-        self.kind = kind
+        self.encoding = kind
     }
 }

@@ -7,18 +7,18 @@ package struct ErrorPages: Sendable {
     /// The request variables used by any of the pages.
     package let variables: [Template.Variable]
 
-    /// Loads the pages; nil if there are none.
+    /// Loads the custom error pages; nil if none are configured.
     init?(_ pages: [ResponseSettings.ErrorPage], pageCache: ErrorPageCache) throws(ErrorPageLoadError) {
         guard !pages.isEmpty else { return nil }
         var templates: [(statuses: ClosedRange<Int>, text: ErrorPageTemplate)] = []
-        for page in pages { templates.append((page.statuses, try pageCache.page(at: page.path, as: page.format))) }
+        for page in pages { templates.append((page.statuses, try pageCache.page(at: page.filePath, as: page.format))) }
         self.pages = templates
         self.variables = templates.flatMap(\.text.variables).reduce(into: []) { all, value in
             if !all.contains(value) { all.append(value) }
         }
     }
 
-    /// The first page of each format for a status, in configuration order.
+    /// Returns the custom error pages for a status, keeping only the first configured page of each format, such as HTML or JSON.
     package func templates(for status: Int) -> [ErrorPageTemplate] {
         var found: [ErrorPageTemplate] = []
         for page in self.pages where page.statuses.contains(status) {

@@ -1,6 +1,6 @@
 package import HTTPWire
 
-/// The identity headers derived from a credential, prepared once for all requests that present it.
+/// The headers that tell backends who an authenticated client is, built once for all requests with the same credential.
 package final class IdentityHeaderLines: Sendable {
     package typealias Line = (name: String, value: [UInt8])
 
@@ -9,16 +9,16 @@ package final class IdentityHeaderLines: Sendable {
     package let headers: [Line]
     /// The headers with normalized names, for matching.
     fileprivate let normalizedHeaders: [(name: HeaderNameSet, value: [UInt8])]
-    /// The edits that add the headers to a request.
+    /// The header edits that add the authenticated user's identity headers to a request.
     package let headerEdits: HeaderEdits
-    /// The identity header edits as ``RequestChanges``, for requests that their route does not otherwise change.
-    package let requestChanges: RequestChanges
+    /// The identity header edits as ``UpstreamRequestChanges``, for requests that their route does not otherwise change.
+    package let requestChanges: UpstreamRequestChanges
 
     package init(_ all: [Line]) {
         self.headers = all
         self.normalizedHeaders = all.map { (HeaderNameSet([$0.name]), $0.value) }
         self.headerEdits = HeaderEdits(nil, dropping: all.map(\.name), adding: all)
-        self.requestChanges = RequestChanges(nil, followedBy: self.headerEdits)
+        self.requestChanges = UpstreamRequestChanges(nil, followedBy: self.headerEdits)
     }
 }
 
@@ -28,42 +28,46 @@ package final class IdentityHeaderLines: Sendable {
 /// Confined to one event loop.
 package final class IdentityHeaders {
     /// The header names whose client-supplied values are ignored.
-    package let names: HeaderNameSet
+    package let ignoredClientHeaderNames: HeaderNameSet
     /// The headers set by authentication.
     package let lines: IdentityHeaderLines
-    /// The header names whose reads ``isRead(for:by:)`` is currently detecting.
-    private var watchedNames: HeaderNameSet?
-    private var wasWatchedHeaderRead = false
+    /// The identity header names being watched, to detect whether routing reads one before authentication has set it.
+    private var headerNamesAwaitingAuth: HeaderNameSet?
+    private var wasHeaderReadBeforeAuth = false
 
-    /// Creates the empty state before authentication.
+    /// Creates the identity headers of a request that is not yet authenticated, with no values set.
     package init(_ names: HeaderNameSet) {
-        self.names = names
+        self.ignoredClientHeaderNames = names
         self.lines = .none
     }
 
-    /// Creates the state after authentication.
+    /// Records the identity headers for the backend after an authentication step.
     ///
     /// - Parameters:
-    ///   - previous: The earlier state, if any.
+    ///   - previous: The headers from an earlier step, if any.
     ///   - names: All header names that this authentication can set.
     ///   - lines: The headers that it did set.
-    package init(_ previous: IdentityHeaders?, adding names: HeaderNameSet, _ lines: IdentityHeaderLines) {
-        self.names = previous?.names.union(names) ?? names
+    package init(
+        _ previous: IdentityHeaders?,
+        adding names: HeaderNameSet,
+        _ lines: IdentityHeaderLines
+    ) {
+        self.ignoredClientHeaderNames = previous?.ignoredClientHeaderNames.union(names) ?? names
         self.lines = lines
     }
 
     /// Whether any value of a header satisfies `predicate`; nil if it is not an identity header.
-    func contains(_ name: UnsafeRawBufferPointer, where predicate: (UnsafeRawBufferPointer) -> Bool) -> Bool? {
-        if self.watchedNames?.contains(name) == true { self.wasWatchedHeaderRead = true }
-        guard self.names.contains(name) else { return nil }
+    func hasValue(forHeader name: UnsafeRawBufferPointer, where predicate: (UnsafeRawBufferPointer) -> Bool) -> Bool? {
+        if self.headerNamesAwaitingAuth?.contains(name) == true { self.wasHeaderReadBeforeAuth = true }
+        guard self.ignoredClientHeaderNames.contains(name) else { return nil }
         return self.lines.normalizedHeaders.contains { $0.name.contains(name) && $0.value.withUnsafeBytes(predicate) }
     }
 
     /// Runs `body` and returns whether it read any of the named headers, which authentication has yet to set.
-    package func isRead(for names: HeaderNameSet, by body: () -> Void) -> Bool {
-        (self.watchedNames, self.wasWatchedHeaderRead) = (names, false)
+    package func isAnyHeaderRead(among names: HeaderNameSet, during body: () -> Void) -> Bool {
+        (self.headerNamesAwaitingAuth, self.wasHeaderReadBeforeAuth) = (names, false)
         body()
-        self.watchedNames = nil
-        return self.wasWatchedHeaderRead
+        self.headerNamesAwaitingAuth = nil
+        return self.wasHeaderReadBeforeAuth
     }
 }

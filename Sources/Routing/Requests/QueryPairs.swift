@@ -34,8 +34,9 @@ package struct QueryPairs {
         return nil
     }
 
-    /// Calls `body` with the first decoded value of the decoded `name`, or with nil.
-    package func withFirstValue<Result>(_ name: some Sequence<UInt8>, _ body: (UnsafeRawBufferPointer?) -> Result)
+    /// Calls `body` with the decoded value of the first query parameter whose decoded name is `name`, or with nil if
+    /// there is none.
+    package func withFirstValue<Result>(named name: some Sequence<UInt8>, _ body: (UnsafeRawBufferPointer?) -> Result)
         -> Result
     {
         var pairs = self
@@ -47,11 +48,11 @@ package struct QueryPairs {
         return body(nil)
     }
 
-    /// Returns the query without the parameters whose decoded names are in `dropped`.
-    package func queryString(without dropped: Set<[UInt8]>) -> [UInt8] {
+    /// Returns the query without the parameters whose decoded names are in `droppedNames`.
+    package func queryString(without droppedNames: Set<[UInt8]>) -> [UInt8] {
         var (pairs, text): (Self, [UInt8]) = (self, [])
         while let pair = pairs.next() {
-            if QueryEncoding.withDecoded(pair.name, { dropped.contains(Array($0)) }) { continue }
+            if QueryEncoding.withDecoded(pair.name, { droppedNames.contains(Array($0)) }) { continue }
             if !text.isEmpty { text.append(UInt8(ascii: "&")) }
             text += pair.whole
         }
@@ -67,7 +68,7 @@ enum QueryEncoding {
         text.contains { $0 == UInt8(ascii: "%") || $0 == UInt8(ascii: "+") }
     }
 
-    /// Calls a closure with the decoded text.
+    /// Calls `body` with a query name or value after decoding `+` and percent escapes.
     static func withDecoded<Result>(
         _ text: UnsafeRawBufferPointer,
         _ body: (UnsafeRawBufferPointer) -> Result
@@ -81,7 +82,8 @@ enum QueryEncoding {
                 if byte == UInt8(ascii: "+") {
                     byte = UInt8(ascii: " ")
                 } else if byte == UInt8(ascii: "%"), position + 2 <= text.count,
-                    let high = FormScanner.hexValue(text[position]), let low = FormScanner.hexValue(text[position + 1])
+                    let high = URLEncodedFormScanner.hexValue(text[position]),
+                    let low = URLEncodedFormScanner.hexValue(text[position + 1])
                 {
                     position += 2
                     byte = high << 4 | low

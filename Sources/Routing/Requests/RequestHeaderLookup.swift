@@ -8,20 +8,20 @@ import HTTPWire
 package struct RequestHeaderLookup: Sendable {
     /// The lowercase header name.
     private let name: [UInt8]
-    private let known: KnownHeader
-    private let pseudoHeader: TLSPseudoHeader?
+    private let knownHeader: KnownHeader
+    private let certificateVariable: ClientCertificateVariable?
 
     package init(_ name: String) {
         self.name = Array(name.lowercased().utf8)
-        self.pseudoHeader = TLSPseudoHeader(rawValue: name.lowercased())
-        self.known = self.name.withUnsafeBytes { KnownHeader($0) }
+        self.certificateVariable = ClientCertificateVariable(rawValue: name.lowercased())
+        self.knownHeader = self.name.withUnsafeBytes { KnownHeader($0) }
     }
 
     /// Calls `body` with the header's first value, or with nil if it is absent.
     package func withFirstValue<Result>(in request: RequestView, _ body: (UnsafeRawBufferPointer?) -> Result) -> Result
     {
         var result: Result?
-        _ = self.contains(in: request) { value in
+        _ = self.hasValue(in: request) { value in
             result = body(value)
             return true
         }
@@ -29,19 +29,21 @@ package struct RequestHeaderLookup: Sendable {
     }
 
     /// Whether any value of the header satisfies `predicate`.
-    package func contains(in request: RequestView, where predicate: (UnsafeRawBufferPointer) -> Bool) -> Bool {
-        if let pseudoHeader = self.pseudoHeader {
-            guard var value = request.identity?.pseudoHeaders[pseudoHeader] else { return false }
+    package func hasValue(in request: RequestView, where predicate: (UnsafeRawBufferPointer) -> Bool) -> Bool {
+        if let certificateVariable = self.certificateVariable {
+            guard var value = request.certificateIdentity?.certificateVariables[certificateVariable] else {
+                return false
+            }
             return value.withUTF8 { predicate(UnsafeRawBufferPointer($0)) }
         }
         if let identityHeaders = request.identityHeaders,
-            let isFound = self.name.withUnsafeBytes({ identityHeaders.contains($0, where: predicate) })
+            let isFound = self.name.withUnsafeBytes({ identityHeaders.hasValue(forHeader: $0, where: predicate) })
         {
             return isFound
         }
-        if request.client.trusts(self.known) {
+        if request.client.trusts(self.knownHeader) {
             var isPresent = false
-            let (parser, bytes) = (request.parser, request.bytes)
+            let (parser, bytes) = (request.parser, request.headBytes)
             var next = self.name.withUnsafeBytes { parser.firstHeaderIndex(named: $0, in: bytes) }
             while let index = next {
                 if predicate(parser.header(index).value.slice(of: bytes)) { return true }
@@ -50,13 +52,13 @@ package struct RequestHeaderLookup: Sendable {
             }
             if isPresent { return false }
         }
-        guard var generated = self.generatedValue(of: request) else { return false }
+        guard var generated = self.proxyGeneratedValue(for: request) else { return false }
         return generated.withUTF8 { predicate(UnsafeRawBufferPointer($0)) }
     }
 
     /// The value that the proxy generates for this header, if any.
-    private func generatedValue(of request: RequestView) -> String? {
-        switch self.known {
+    private func proxyGeneratedValue(for request: RequestView) -> String? {
+        switch self.knownHeader {
         case .xForwardedFor, .xRealIP: return request.client.addressString
         case .xForwardedProto: return "\(request.client.scheme)"
         case .xForwardedHost:
@@ -64,7 +66,7 @@ package struct RequestHeaderLookup: Sendable {
             return host.isEmpty ? nil : String(decoding: host, as: UTF8.self)
         case .xForwardedPort: return request.requestedPort
         case .xForwardedClientCert:
-            guard let certificate = request.identity?.certificate, !certificate.isEmpty else { return nil }
+            guard let certificate = request.certificateIdentity?.certificate, !certificate.isEmpty else { return nil }
             return String(decoding: certificate, as: UTF8.self)
         default: return nil
         }

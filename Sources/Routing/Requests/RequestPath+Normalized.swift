@@ -9,7 +9,7 @@ extension RequestPath {
         guard !self.isNormalized(path) else { return body(path) }
         return withUnsafeTemporaryAllocation(byteCount: 2 * path.count, alignment: 1) { memory in
             var path = path
-            if DotSegments.arePresent(in: path), let length = DotSegments.resolve(path, into: memory) {
+            if DotSegments.arePresent(in: path), let length = DotSegments.writeResolvedPath(path, into: memory) {
                 path = UnsafeRawBufferPointer(rebasing: memory[..<length])
             }
             let compared = UnsafeMutableRawBufferPointer(rebasing: memory[path.count...])

@@ -2,13 +2,14 @@ package import ApusConfiguration
 package import HTTPWire
 
 /// A client's TLS certificate identity, as used by conditions and templates.
-package protocol ClientIdentity: AnyObject {
+package protocol ClientCertificateIdentity: AnyObject {
     /// The value of `X-Forwarded-Client-Cert`; empty without a client certificate.
     var certificate: [UInt8] { get }
     /// The certificate's subject; empty without a client certificate.
     var subject: String { get }
-    /// The result of the SNI name's client certificate policy; empty without a policy.
-    var pseudoHeaders: [TLSPseudoHeader: String] { get }
+    /// The variables that report the result of client certificate verification; empty if the SNI name has no client
+    /// certificate policy.
+    var certificateVariables: [ClientCertificateVariable: String] { get }
 }
 
 /// A borrowed view of a parsed request and its client, for route conditions, hash keys and limits.
@@ -17,14 +18,14 @@ package protocol ClientIdentity: AnyObject {
 package struct RequestView {
     package unowned(unsafe) let parser: HeadParser
     /// The raw bytes of the request line and headers.
-    package let bytes: UnsafeRawBufferPointer
-    package var client: RequestClient
+    package let headBytes: UnsafeRawBufferPointer
+    package var client: EffectiveClientInfo
     /// The client's certificate identity; nil without TLS.
-    package unowned(unsafe) let identity: (any ClientIdentity)?
-    /// The trusted proxies, if one of them sent the request.
+    package unowned(unsafe) let certificateIdentity: (any ClientCertificateIdentity)?
+    /// The trusted proxy networks; nil unless the request came from a trusted proxy.
     package let trustedProxies: AddressSet?
     /// Evaluates the configuration's `maps` (lookup tables) for this request; nil if there are none.
-    package unowned(unsafe) let maps: MapEvaluator?
+    package unowned(unsafe) let mapEvaluator: VariableMapEvaluator?
     /// The headers that authentication sets to identify the client; nil if the listener has none.
     package unowned(unsafe) let identityHeaders: IdentityHeaders?
 
@@ -32,18 +33,18 @@ package struct RequestView {
     package init(
         _ parser: HeadParser,
         _ bytes: UnsafeRawBufferPointer,
-        client: RequestClient = RequestClient(),
-        identity: (any ClientIdentity)? = nil,
+        client: EffectiveClientInfo = EffectiveClientInfo(),
+        identity: (any ClientCertificateIdentity)? = nil,
         trustedProxies: AddressSet? = nil,
-        maps: MapEvaluator? = nil,
+        maps: VariableMapEvaluator? = nil,
         identityHeaders: IdentityHeaders? = nil
     ) {
         self.parser = parser
-        self.bytes = bytes
+        self.headBytes = bytes
         self.client = client
-        self.identity = identity
+        self.certificateIdentity = identity
         self.trustedProxies = trustedProxies
-        self.maps = maps
+        self.mapEvaluator = maps
         self.identityHeaders = identityHeaders
     }
 
@@ -51,16 +52,18 @@ package struct RequestView {
     ///
     /// A trusted proxy may report one that differs from Host.
     package var requestedHost: UnsafeRawBufferPointer {
-        self.trustedProxies.flatMap { ForwardedClientResolver.host(self.parser, in: self.bytes, trusted: $0) }
-            ?? self.parser.request.authority.slice(of: self.bytes)
+        self.trustedProxies.flatMap {
+            ForwardedClientResolver.forwardedHost(self.parser, in: self.headBytes, trustedProxies: $0)
+        }
+            ?? self.parser.request.authority.slice(of: self.headBytes)
     }
 
     /// The port that the client sent its request to.
     package var requestedPort: String {
         let (head, client) = (self.parser.request, self.client)
-        if client.requestedPort != 0 { return "\(client.requestedPort)" }
+        if client.forwardedDestinationPort != 0 { return "\(client.forwardedDestinationPort)" }
         if client.forwardedHostPort != 0 { return "\(client.forwardedHostPort)" }
-        guard head.port.isEmpty else { return String(decoding: head.port.slice(of: self.bytes), as: UTF8.self) }
+        guard head.port.isEmpty else { return String(decoding: head.port.slice(of: self.headBytes), as: UTF8.self) }
         return "\(client.defaultPortForScheme)"
     }
 
@@ -69,7 +72,7 @@ package struct RequestView {
     /// An absolute-form target may omit it, which means `/` (RFC 9110 section 4.2.3).
     package var path: UnsafeRawBufferPointer {
         let path = self.parser.request.path
-        guard path.isEmpty else { return path.slice(of: self.bytes) }
+        guard path.isEmpty else { return path.slice(of: self.headBytes) }
         return UnsafeRawBufferPointer("/")
     }
 }
@@ -77,7 +80,7 @@ package struct RequestView {
 extension RequestView {
     /// The host for route matching: lowercase, without a port or trailing dot.
     package var normalizedHost: String {
-        let name = self.parser.request.host.slice(of: self.bytes)
+        let name = self.parser.request.host.slice(of: self.headBytes)
         return String(decoding: name.dropLast(name.last == UInt8(ascii: ".") ? 1 : 0), as: UTF8.self).lowercased()
     }
 }

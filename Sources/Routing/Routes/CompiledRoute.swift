@@ -13,7 +13,7 @@ final class CompiledRoute: @unchecked Sendable {
             case header(RequestHeaderLookup)
             /// A header condition that every occurrence must match.
             case allHeaders(RequestHeaderLookup)
-            /// A cookie, by its index in ``RequestAttributeIndex``.
+            /// A cookie, identified by its index among the cookies that the routes read.
             case cookie(Int)
             case map(CompiledTemplate)
         }
@@ -32,21 +32,21 @@ final class CompiledRoute: @unchecked Sendable {
     enum PathMatcher: Sendable {
         case any
         case exact([UInt8])
-        /// A prefix without a trailing slash; empty for `/`.
+        /// A path prefix without a trailing slash; empty for `/`.
         case prefix([UInt8])
         case regex(RegularExpression)
     }
 
     let target: RouteTarget
-    let location: RouteLocation
+    let routePosition: RouteTablePosition
     /// Skips the route for TLS clients if true, and for plaintext clients if false.
     ///
     /// This prevents a redirect loop for clients that already use the target scheme.
-    let skippedClientTLSState: Bool?
+    let skipWhenClientTLSEquals: Bool?
     /// The client address condition; nil matches every client.
-    @Boxed private(set) var clientCondition: ClientCondition?
+    @Boxed private(set) var clientCondition: ClientAddressCondition?
     let path: PathMatcher
-    /// The method names; empty matches all.
+    /// The HTTP methods that the route matches; empty matches all.
     let methods: [[UInt8]]
     let valueConditions: [ValueCondition]
     let queryConditions: [QueryCondition]
@@ -54,7 +54,7 @@ final class CompiledRoute: @unchecked Sendable {
     ///
     /// The route matches only if that pool exists.
     @Boxed private(set) var poolSelector: DynamicPoolSelector?
-    /// The identity headers whose values are only known after the route is chosen.
+    /// The names of the headers that the route's authentication sets; their values are unknown during route matching.
     let identityHeaderNames: HeaderNameSet
     /// The body condition, if any.
     ///
@@ -62,14 +62,19 @@ final class CompiledRoute: @unchecked Sendable {
     @Boxed private(set) var bodyCondition: BodyCondition?
 
     /// Compiles a route and registers the request attributes that it reads.
-    init(_ route: Route, at location: RouteLocation, target: RouteTarget, attributes: inout RequestAttributeRegistry)
+    init(
+        _ route: Route,
+        at location: RouteTablePosition,
+        target: RouteTarget,
+        attributes: inout RequestAttributeRegistry
+    )
         throws
     {
         self.target = target
-        self.location = location
-        self.skippedClientTLSState = route.schemeOnlyRedirect.map { $0 == "https" }
+        self.routePosition = location
+        self.skipWhenClientTLSEquals = route.schemeIfSchemeOnlyRedirect.map { $0 == "https" }
         self.bodyCondition = try route.match.body.map { try BodyCondition($0, &attributes) }
-        self.clientCondition = route.match.client.map { ClientCondition($0) }
+        self.clientCondition = route.match.clientAddress.map { ClientAddressCondition($0) }
         self.path =
             switch route.match.path {
             case nil: .any
@@ -89,7 +94,7 @@ final class CompiledRoute: @unchecked Sendable {
             + route.match.cookies.map {
                 try Self.compileValueCondition(.cookie(attributes.registerCookie($0.name)), $0.value)
             }
-            + route.match.maps.compactMap { condition in
+            + route.match.mapConditions.compactMap { condition in
                 try CompiledTemplate("${map:\(condition.name)}", for: .text)
                     .map { try Self.compileValueCondition(.map($0), condition.value) }
             }
@@ -101,7 +106,7 @@ final class CompiledRoute: @unchecked Sendable {
         self.queryConditions = try route.match.query.map { try QueryCondition($0, &attributes) }
     }
 
-    private static func compileValueCondition(_ location: ValueCondition.Source, _ value: Route.Value) throws
+    private static func compileValueCondition(_ source: ValueCondition.Source, _ value: Route.Value) throws
         -> ValueCondition
     {
         let matcher: ValueCondition.ValueMatcher =
@@ -111,47 +116,58 @@ final class CompiledRoute: @unchecked Sendable {
             case .regex(let pattern): .regex(try .cached(pattern))
             case .present(let wanted): .present(wanted)
             }
-        return ValueCondition(source: location, matcher: matcher)
+        return ValueCondition(source: source, matcher: matcher)
     }
 
     /// Whether all conditions except host and body match.
     func matches(_ request: RouteMatchContext) -> Bool {
-        self.matchesPath(request) && self.matchesRemainingConditions(request)
+        self.matchesPath(request) && self.firstFailedConditionAfterPath(request) == nil
+    }
+
+    /// Returns the first condition other than the host that a request fails, if any.
+    func firstFailedCondition(_ request: RouteMatchContext) -> RouteCondition? {
+        if self.skipWhenClientTLSEquals == request.client.isSecure { return .scheme }
+        guard self.matchesPath(request) else { return .path }
+        return self.firstFailedConditionAfterPath(request) ?? (self.matchBody(request) == nil ? .body : nil)
     }
 
     /// Checks the body condition after all others have matched; nil if it fails.
     func matchBody(_ request: RouteMatchContext) -> RouteMatchResult? {
         guard let condition = self.bodyCondition else {
-            return RouteMatchResult(target: self.target, location: self.location)
+            return RouteMatchResult(target: self.target, routePosition: self.routePosition)
         }
         switch condition.evaluate(request) {
-        case .matches: return RouteMatchResult(target: self.target, location: self.location)
+        case .matches: return RouteMatchResult(target: self.target, routePosition: self.routePosition)
         case .fails: return nil
         case .needsBody: return RouteMatchResult(target: .needsBody)
         }
     }
 
-    /// Whether the conditions other than host, path and body hold.
-    private func matchesRemainingConditions(_ request: RouteMatchContext) -> Bool {
-        if let client = self.clientCondition, !client.matches(request.client.address) { return false }
+    /// Returns the first failed condition other than host, path and body, if any.
+    private func firstFailedConditionAfterPath(_ request: RouteMatchContext) -> RouteCondition? {
+        if let client = self.clientCondition, !client.matches(request.client.address) { return .client }
         if !self.methods.isEmpty {
-            let method = request.parser.request.methodName.slice(of: request.bytes)
-            guard self.methods.contains(where: { $0.isEqual(to: method) }) else { return false }
+            let method = request.parser.request.methodName.slice(of: request.headBytes)
+            guard self.methods.contains(where: { $0.isEqual(to: method) }) else { return .method }
         }
-        return self.valueConditions.allSatisfy { $0.matches(request) }
-            && self.queryConditions.allSatisfy { $0.matches(request) }
-            && self.canResolvePool(for: request.view)
+        if let index = self.valueConditions.firstIndex(where: { !$0.matches(request) }) { return .value(index) }
+        if let index = self.queryConditions.firstIndex(where: { !$0.matches(request) }) { return .query(index) }
+        return self.canResolvePool(for: request.view) ? nil : .poolName
     }
 
-    /// Whether the templated pool name resolves now, or might after authentication.
+    /// Whether the route's templated pool name, if it has one, expands to an existing pool.
+    ///
+    /// Also true if the name cannot be known yet because it uses headers that authentication sets later.
     private func canResolvePool(for request: RequestView) -> Bool {
         guard let pool = self.poolSelector, pool.poolIndex(for: request) == nil else { return true }
-        return request.identityHeaders?.isRead(for: self.identityHeaderNames) { _ = pool.poolIndex(for: request) }
+        return request.identityHeaders?.isAnyHeaderRead(among: self.identityHeaderNames) {
+            _ = pool.poolIndex(for: request)
+        }
             == true
     }
 
     private func matchesPath(_ request: RouteMatchContext) -> Bool {
-        let path = request.path
+        let path = request.normalizedPath
         return switch self.path {
         case .any: true
         case .exact(let wanted): wanted.isEqual(to: path)
@@ -168,22 +184,22 @@ extension CompiledRoute.ValueCondition {
     func matches(_ request: RouteMatchContext) -> Bool {
         switch self.source {
         case .header(let header):
-            guard request.chargeBudget(comparisons: request.parser.headerCount) else { return false }
+            guard request.tryChargeCPUBudget(comparisons: request.parser.headerCount) else { return false }
             var isPresent = false
-            let isMatch = header.contains(in: request.view) { value in
+            let isMatch = header.hasValue(in: request.view) { value in
                 isPresent = true
                 return self.matches(value, request)
             }
             return isMatch || (!isPresent && self.matches(nil, request))
         case .allHeaders(let header):
-            return request.chargeBudget(comparisons: request.parser.headerCount)
-                && !header.contains(in: request.view) { !self.matches($0, request) }
+            return request.tryChargeCPUBudget(comparisons: request.parser.headerCount)
+                && !header.hasValue(in: request.view) { !self.matches($0, request) }
         case .cookie(let location):
-            return request.chargeBudget(comparisons: 1)
+            return request.tryChargeCPUBudget(comparisons: 1)
                 && self.matches(request.attributeCache.cookie(location, of: request), request)
         case .map(let template):
             var text: [UInt8] = []
-            template.write(TemplateValues(request: request.view), to: &text)
+            template.write(using: TemplateVariableResolver(request: request.view), to: &text)
             return text.withUnsafeBytes { self.matches($0.isEmpty ? nil : $0, request) }
         }
     }
@@ -203,12 +219,12 @@ extension CompiledRoute.ValueCondition {
 }
 
 extension RegularExpression {
-    /// Matches a value from the request head.
+    /// Whether the regex matches a value from the request head.
     ///
-    /// If the budget is exceeded, flags the request for rejection.
+    /// If matching exceeds the request's CPU budget, returns false and flags the request for rejection.
     func matches(_ value: UnsafeRawBufferPointer, inHeadOf request: RouteMatchContext) -> Bool {
         guard let isMatch = self.matches(value, within: request.budget) else {
-            request.budget.isHeadMatchAborted = true
+            request.budget.isRouteMatchAborted = true
             return false
         }
         return isMatch

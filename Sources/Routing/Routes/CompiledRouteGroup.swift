@@ -1,7 +1,7 @@
 package import ApusConfiguration
 import HTTPWire
 
-/// One of a listener's route groups (see `RouteGroup`), compiled into lookup tables.
+/// A subset of a listener's routes, compiled into its own lookup tables so that a change rebuilds only that subset.
 package final class CompiledRouteGroup: Sendable {
     /// The routes as configured.
     package let routes: [Route]
@@ -10,77 +10,82 @@ package final class CompiledRouteGroup: Sendable {
     /// The routes' actions, indexed by ``RouteTarget/actions(_:group:)``.
     package let actions: [RouteActions]
     /// The cookies, query parameters and body fields that the routes read.
-    let attributes: RequestAttributeIndex
-    /// The first route's target, if that route is unconditional.
+    let attributes: RequestAttributesUsedByRoutes
+    /// The target of every request if the group's first route has no match conditions; otherwise nil.
     let catchAllTarget: RouteTarget?
-    // `Router` combines the following values over all route groups; see its properties of the same names.
+    // Whether any route in this group changes response headers.
     let modifiesResponses: Bool
     let dependsOnPath: Bool
-    /// The hosts of the routes that depend on the path; nil if such a route matches every host.
-    private let pathDependentHosts: HostPatterns?
+    /// The host patterns of the routes that read or rewrite the request path; nil if such a route matches every host.
+    private let pathDependentHosts: HostPatternIndex?
     let maxInspectedBodySize: Int
 
     /// Compiles the routes of the group at index `group`.
     ///
     /// - Throws: ``ErrorPageLoadError``, or ``RegularExpression/Failure`` for an unvalidated configuration.
-    package init(_ routes: [Route], group: Int, prepared: inout RouteSettingsCache) throws {
+    package init(_ routes: [Route], group: Int, settingsCache: inout RouteSettingsCache) throws {
         var actions: [RouteActions] = []
         var attributes = RequestAttributeRegistry()
         let compiled = try routes.indices.map { index in
             let (route, location) = (
-                routes[index].strippingPathOverrideHeaders, RouteLocation(group: group, index: index)
+                routes[index].strippingPathOverrideHeaders, RouteTablePosition(groupIndex: group, indexInGroup: index)
             )
-            if let pool = route.forwardOnlyPoolIndex {
+            if let pool = route.poolIndexIfOnlyForwarding {
                 return try CompiledRoute(route, at: location, target: .pool(pool), attributes: &attributes)
             }
-            let shares = try route.shareRoutes.map(\.strippingPathOverrideHeaders).map {
-                RouteActions($0, at: location, prepared: try prepared.prepare($0))
+            let shares = try route.splitTargetRoutes.map(\.strippingPathOverrideHeaders).map {
+                RouteActions($0, at: location, prepared: try settingsCache.compiledSettings($0))
             }
             actions.append(
                 RouteActions(
                     route,
                     at: location,
-                    prepared: try prepared.prepare(route),
-                    shares: shares
+                    prepared: try settingsCache.compiledSettings(route),
+                    splitTargetActions: shares
                 )
             )
             let target = RouteTarget.actions(Int32(actions.count - 1), group: Int32(group))
             return try CompiledRoute(route, at: location, target: target, attributes: &attributes)
         }
-        (self.routes, self.actions, self.attributes) = (routes, actions, RequestAttributeIndex(attributes))
+        (self.routes, self.actions, self.attributes) = (routes, actions, RequestAttributesUsedByRoutes(attributes))
         self.modifiesResponses =
             actions.contains { $0.settings.responseChanges != nil } || routes.contains { $0.cors != nil }
         self.maxInspectedBodySize = compiled.compactMap { $0.bodyCondition?.maxBodySize }.max() ?? 0
-        let hostLists = routes.filter { $0.dependsOnPath || $0.shareRoutes.contains(where: \.dependsOnPath) }.map(
+        let hostLists = routes.filter { $0.dependsOnPath || $0.splitTargetRoutes.contains(where: \.dependsOnPath) }.map(
             \.match.hosts
         )
         var routesByPattern: [[Int]] = []
         self.dependsOnPath = !hostLists.isEmpty
-        self.pathDependentHosts = hostLists.contains([]) ? nil : HostPatterns(hostLists, routes: &routesByPattern)
-        let isCatchAll = routes.first?.match.isUnconditional == true && compiled.first?.skippedClientTLSState == nil
+        self.pathDependentHosts = hostLists.contains([]) ? nil : HostPatternIndex(hostLists, routes: &routesByPattern)
+        let isCatchAll = routes.first?.match.isUnconditional == true && compiled.first?.skipWhenClientTLSEquals == nil
         self.catchAllTarget = isCatchAll ? compiled.first?.target : nil
         self.routeIndex = RouteIndex(compiled, hosts: routes.map(\.match.hosts))
     }
 
-    /// Whether a route for this host depends on the path.
+    /// Whether any route for this host reads or rewrites the request path.
     func dependsOnPath(forHost host: UnsafeRawBufferPointer) -> Bool {
-        self.pathDependentHosts?.mostSpecificPattern(for: host) != HostPatterns.anyHostPatternIndex
+        self.pathDependentHosts?.mostSpecificPatternIndex(for: host) != HostPatternIndex.anyHostPatternIndex
     }
 
     /// The first route that matches a request with the normalized `path`.
-    func find(_ request: RequestView, path: UnsafeRawBufferPointer, body: RequestBodyView, budget: MatchBudget)
+    func findRoute(
+        for request: RequestView,
+        path: UnsafeRawBufferPointer,
+        body: RequestBodyView,
+        budget: RuleMatchingCPUBudget
+    )
         -> RouteMatchResult
     {
         guard !self.routes.isEmpty else { return RouteMatchResult(target: .none) }
-        let pattern = self.routeIndex.hostPatternIndex(for: request.parser.request.host.slice(of: request.bytes))
+        let pattern = self.routeIndex.hostPatternIndex(for: request.parser.request.host.slice(of: request.headBytes))
         let routed = RouteMatchContext(request, path: path, body: body, budget: budget, attributes: self.attributes)
-        return self.routeIndex.find(routed, under: pattern)
+        return self.routeIndex.findRoute(for: routed, hostPatternIndex: pattern)
     }
 }
 
 extension Route.Match {
     fileprivate var isUnconditional: Bool {
         self.hosts.isEmpty && self.path == nil && self.methods.isEmpty && self.headers.isEmpty && self.cookies.isEmpty
-            && self.query.isEmpty && self.maps.isEmpty && self.body == nil && self.client == nil
+            && self.query.isEmpty && self.mapConditions.isEmpty && self.body == nil && self.clientAddress == nil
     }
 }

@@ -1,12 +1,12 @@
 package import ApusConfiguration
 
-// Determines whether any decision depends on the request path. If so, dot segments are resolved first and ambiguous
-// paths are rejected.
+// Determines whether routing, authentication or a limit depends on the request path. If so, dot segments are resolved
+// first and ambiguous paths are rejected.
 
 extension Listener {
-    /// Whether any of the listener's own limits is keyed by path.
+    /// Whether the key of the listener's rate limit or per-client concurrency limit depends on the request path.
     package var hasPathKeyedLimit: Bool {
-        self.rateLimit?.key?.dependsOnPath == true || self.clientLimit?.key.dependsOnPath == true
+        self.rateLimit?.bucketKey?.dependsOnPath == true || self.clientLimit?.clientKey.dependsOnPath == true
     }
 }
 
@@ -16,12 +16,13 @@ extension Route {
         if case .redirect(let redirect) = self.target, redirect.path != nil { return true }
         // A templated pool name may come from a map that is keyed by the path.
         if case .named = self.target { return true }
-        return self.match.path != nil || self.files != nil || self.rewrite.path != nil || !self.match.maps.isEmpty
-            || self.requiresAuth || self.hasPathKeyedLimit || self.forwardsMapValues
+        return self.match.path != nil || self.staticFiles != nil || self.rewrite.path != nil
+            || !self.match.mapConditions.isEmpty
+            || self.requiresAuth || self.hasPathKeyedLimit || self.usesMapsInUpstreamRequest
     }
 
-    /// Whether a forward auth service or a limit makes decisions based on the whole path.
-    var hasExternalPathCheck: Bool {
+    /// Whether the route uses forward auth, or has a rate or concurrency limit keyed by the request path.
+    var hasPathBasedAuthOrLimit: Bool {
         if case .forwardAuth = self.authentication { return true }
         return self.hasPathKeyedLimit
     }
@@ -48,11 +49,11 @@ extension Route {
     }
 
     private var hasPathKeyedLimit: Bool {
-        self.rateLimit?.key?.dependsOnPath == true || self.clientLimit?.key.dependsOnPath == true
+        self.rateLimit?.bucketKey?.dependsOnPath == true || self.clientLimit?.clientKey.dependsOnPath == true
     }
 
-    /// Whether map values are used in the request sent to the backend.
-    private var forwardsMapValues: Bool {
+    /// Whether the request sent to the backend includes a value looked up in the configuration's `maps`.
+    private var usesMapsInUpstreamRequest: Bool {
         let headers = (self.requestHeaders.set + self.requestHeaders.add).map(\.value)
         let texts = headers + [self.rewrite.host].compactMap(\.self) + (self.rewrite.query?.templates ?? [])
         return texts.contains { !Template($0).mapNames.isEmpty }

@@ -3,29 +3,30 @@ import HTTPWire
 
 /// A listener's ordered routes, indexed by host and path to narrow down the candidates.
 struct RouteIndex: Sendable {
-    private let routes: [CompiledRoute]
-    private let hosts: HostPatterns
+    let routes: [CompiledRoute]
+    private let hosts: HostPatternIndex
     /// The path table of each host pattern.
-    private let pathTables: [PathTable]
-    /// For each host pattern, the maximum number of candidate route lists per path, including those of less specific
-    /// patterns.
-    private let maxCandidateListCounts: [Int]
-    private let routeLists: RouteIndexLists
+    private let pathTables: [RoutePathTable]
+    /// For each host pattern, the most lists of candidate routes that one request can select, which sizes the merge buffer.
+    ///
+    /// It includes the lists of less specific host patterns.
+    private let maxCandidateListsByHostPattern: [Int]
+    private let routeLists: CandidateRouteLists
 
-    /// The number of entries: one per route and host, and one per route without a host.
-    var count: Int { self.routeLists.count }
+    /// The number of route index entries: one for each host of each route, and one for each route without a host.
+    var hostRoutePairCount: Int { self.routeLists.count }
 
     /// Builds the index.
     ///
     /// `hosts` holds each route's host patterns.
     init(_ routes: [CompiledRoute], hosts: [[Route.Host]]) {
         var indices: [[Int]] = []
-        let patterns = HostPatterns(hosts, routes: &indices)
-        var routeLists = RouteIndexLists()
-        let pathTables = indices.map { PathTable($0, of: routes, &routeLists) }
-        self.maxCandidateListCounts = pathTables.indices.map { pattern in
+        let patterns = HostPatternIndex(hosts, routes: &indices)
+        var routeLists = CandidateRouteLists()
+        let pathTables = indices.map { RoutePathTable($0, of: routes, &routeLists) }
+        self.maxCandidateListsByHostPattern = pathTables.indices.map { pattern in
             var count = 0
-            patterns.forEach(from: pattern) { count += pathTables[$0].maxCandidateListCount }
+            patterns.forEachCoveringPattern(startingAt: pattern) { count += pathTables[$0].maxCandidateListCount }
             return count
         }
         self.routes = routes
@@ -34,52 +35,52 @@ struct RouteIndex: Sendable {
         self.routeLists = routeLists
     }
 
-    /// The most specific pattern for a host, to pass to ``find(_:under:)``.
-    func hostPatternIndex(for host: UnsafeRawBufferPointer) -> Int { self.hosts.mostSpecificPattern(for: host) }
+    /// The most specific pattern for a host, to pass to ``findRoute(for:hostPatternIndex:)``.
+    func hostPatternIndex(for host: UnsafeRawBufferPointer) -> Int { self.hosts.mostSpecificPatternIndex(for: host) }
 
     /// The first matching route among those of a host pattern and of all less specific patterns.
-    func find(_ request: RouteMatchContext, under pattern: Int) -> RouteMatchResult {
+    func findRoute(for request: RouteMatchContext, hostPatternIndex pattern: Int) -> RouteMatchResult {
         withUnsafeTemporaryAllocation(
-            of: RouteIndexLists.MergeIterator.Cursor.self,
-            capacity: self.maxCandidateListCounts[pattern]
+            of: CandidateRouteLists.MergeIterator.Cursor.self,
+            capacity: self.maxCandidateListsByHostPattern[pattern]
         ) {
             memory in
-            var walk = RouteIndexLists.MergeIterator(in: memory)
-            self.addCandidateLists(for: request.path, under: pattern, to: &walk)
+            var walk = CandidateRouteLists.MergeIterator(in: memory)
+            self.addCandidateLists(for: request.normalizedPath, hostPatternIndex: pattern, to: &walk)
             while let index = walk.next(of: self.routeLists) {
                 let route = self.routes[index]
-                guard route.skippedClientTLSState != request.client.isSecure, route.matches(request) else { continue }
+                guard route.skipWhenClientTLSEquals != request.client.isSecure, route.matches(request) else { continue }
                 if let found = route.matchBody(request) { return found }
             }
             return RouteMatchResult(target: .none)
         }
     }
 
-    /// Adds every candidate list for a path.
+    /// Adds the lists of routes that may match a path.
     ///
-    /// Each prefix is hashed once for all patterns.
+    /// Each path prefix is hashed once for all host patterns.
     private func addCandidateLists(
         for path: UnsafeRawBufferPointer,
-        under pattern: Int,
-        to walk: inout RouteIndexLists.MergeIterator
+        hostPatternIndex pattern: Int,
+        to iterator: inout CandidateRouteLists.MergeIterator
     ) {
         var (hasExact, maxDepth) = (false, -1)
-        self.hosts.forEach(from: pattern) { pattern in
-            walk.add(self.pathTables[pattern].unindexedRouteList, of: self.routeLists)
+        self.hosts.forEachCoveringPattern(startingAt: pattern) { pattern in
+            iterator.add(self.pathTables[pattern].anyPathRouteListIndex, of: self.routeLists)
             guard let paths = self.pathTables[pattern].paths else { return }
             hasExact = hasExact || !paths.exact.isEmpty
-            maxDepth = max(maxDepth, paths.maxDepth)
+            maxDepth = max(maxDepth, paths.maxPrefixDepth)
         }
-        func add(_ key: ByteStringTable.Key, _ table: (PathTable.PathLookupTables) -> ByteStringTable) {
-            self.hosts.forEach(from: pattern) { pattern in
+        func add(_ key: ByteStringTable.Key, _ table: (RoutePathTable.PathLookupTables) -> ByteStringTable) {
+            self.hosts.forEachCoveringPattern(startingAt: pattern) { pattern in
                 guard let list = self.pathTables[pattern].paths.flatMap({ table($0).value(of: key) }) else { return }
-                walk.add(list, of: self.routeLists)
+                iterator.add(list, of: self.routeLists)
             }
         }
         if hasExact { add(ByteStringTable.Key(path)) { $0.exact } }
         guard maxDepth >= 0, path.first == UInt8(ascii: "/") else { return }
         var depth = 0
-        // The prefix `/` is the empty key, found at the first slash.
+        // Look up each path prefix that ends at a segment boundary. The first is empty and stands for the prefix `/`.
         for end in 0...path.count where end == path.count || path[end] == UInt8(ascii: "/") {
             add(ByteStringTable.Key(UnsafeRawBufferPointer(rebasing: path[..<end]))) { $0.prefixes }
             depth += 1

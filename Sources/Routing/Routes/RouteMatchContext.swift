@@ -5,50 +5,50 @@ import HTTPWire
 /// Must not outlive the routing call.
 struct RouteMatchContext {
     let view: RequestView
-    /// The normalized path; see ``RequestPath``.
-    let path: UnsafeRawBufferPointer
+    /// The request path, normalized so that equivalent spellings match the same routes.
+    let normalizedPath: UnsafeRawBufferPointer
     let body: RequestBodyView
     /// The CPU time left for matching this request against routes.
-    let budget: MatchBudget
-    private let cacheStorage: RequestAttributeCache?
+    let budget: RuleMatchingCPUBudget
+    private let attributeCacheStorage: RequestAttributeCache?
 
-    /// Creates a context.
+    /// Creates the context for matching one request.
     ///
-    /// `attributes` lists what the routes read.
+    /// `attributes` lists the cookies, query parameters and body fields that the routes read.
     init(
         _ view: RequestView,
         path: UnsafeRawBufferPointer,
         body: RequestBodyView,
-        budget: MatchBudget,
-        attributes: RequestAttributeIndex
+        budget: RuleMatchingCPUBudget,
+        attributes: RequestAttributesUsedByRoutes
     ) {
         self.view = view
-        self.path = path
+        self.normalizedPath = path
         self.body = body
         self.budget = budget
-        self.cacheStorage = attributes.isEmpty ? nil : RequestAttributeCache(attributes)
+        self.attributeCacheStorage = attributes.isEmpty ? nil : RequestAttributeCache(attributes)
     }
 
     var parser: HeadParser { self.view.parser }
-    var bytes: UnsafeRawBufferPointer { self.view.bytes }
-    var client: RequestClient { self.view.client }
+    var headBytes: UnsafeRawBufferPointer { self.view.headBytes }
+    var client: EffectiveClientInfo { self.view.client }
 
-    /// The parsed attribute values.
+    /// The request's parsed cookies, query parameters and body fields.
     ///
-    /// Only conditions that registered an attribute may access this.
+    /// A route condition may access this only if it registered the value that it reads when the routes were compiled.
     var attributeCache: RequestAttributeCache {
-        guard let attributeCache = self.cacheStorage else {
+        guard let attributeCache = self.attributeCacheStorage else {
             preconditionFailure("request attribute was not registered")
         }
         return attributeCache
     }
 
-    /// Charges comparisons of head values to the budget.
+    /// Charges comparisons of request head values to the request's CPU budget.
     ///
-    /// If it is exhausted, flags the request for rejection and returns false.
-    func chargeBudget(comparisons count: Int) -> Bool {
-        if self.budget.allows(stepsSinceClockCheck: count) { return true }
-        self.budget.isHeadMatchAborted = true
+    /// If the budget is exhausted, flags the request for rejection and returns false.
+    func tryChargeCPUBudget(comparisons count: Int) -> Bool {
+        if self.budget.tryChargeSteps(count) { return true }
+        self.budget.isRouteMatchAborted = true
         return false
     }
 }

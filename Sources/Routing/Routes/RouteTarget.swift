@@ -7,29 +7,30 @@ package enum RouteTarget: Equatable, BitwiseCopyable {
     case none
     /// The route only forwards to a pool.
     case pool(Int)
-    /// The route has actions, identified by the index of its ``RouteActions`` in its group.
+    /// The route does more than forward to a pool; the values are the indices of its ``RouteActions`` and of its route
+    /// group.
     case actions(Int32, group: Int32 = 0)
     /// Whether a route matches depends on the body, which has to be read first.
     case needsBody
     /// The path has segments `.` or `..` that have to be resolved first.
     case hasDotSegments
-    /// No route can be chosen, because the path is ambiguous or matching exceeded its budget.
+    /// No route can be chosen, because the path is ambiguous or matching exceeded the request's CPU budget.
     case ambiguous
 }
 
 /// Identifies a route within a listener.
-package struct RouteLocation: BitwiseCopyable {
-    /// The index in ``Router/groups``.
-    package var group: Int
-    /// The route's index within the group.
-    package var index: Int
+package struct RouteTablePosition: BitwiseCopyable {
+    /// The index of the route's group in ``Router/groups``.
+    package var groupIndex: Int
+    /// The route's index within its ``DynamicRouteGroup``.
+    package var indexInGroup: Int
 }
 
 /// The target that the router selected and the route it belongs to.
 package struct RouteMatchResult: BitwiseCopyable {
     package var target: RouteTarget
     /// The matched route; valid only if `isMatch`.
-    package var location = RouteLocation(group: 0, index: 0)
+    package var routePosition = RouteTablePosition(groupIndex: 0, indexInGroup: 0)
 
     package var isMatch: Bool {
         switch self.target {
@@ -41,10 +42,10 @@ package struct RouteMatchResult: BitwiseCopyable {
 
 /// The state of a request body during route matching.
 package enum RequestBodyView {
-    /// A body may follow but has not been read.
+    /// The request may have a body, which has not been read yet.
     case unread
     /// The request has no body, or the body is larger than any route's body condition inspects.
     case unusable
-    /// The complete body, without framing.
+    /// The complete request body, without chunked framing.
     case whole(UnsafeRawBufferPointer)
 }

@@ -9,21 +9,22 @@ package final class Router: Sendable {
     ///
     /// The first holds the routes from the configuration file.
     package let groups: [CompiledRouteGroup]
-    /// For each host bucket (see `RouteGroup`), the indices of its groups in match order.
+    /// The indices of the route groups to search, in order, for each hash bucket of host names.
     ///
-    /// Empty if no routes were added at run time.
-    private let groupIndicesByBucket: [[Int]]
+    /// The last bucket holds wildcard and any-host routes. Empty if no routes were added at run time.
+    let groupIndicesByHostBucket: [[Int]]
     /// Whether any route changes response headers.
     package let modifiesResponses: Bool
-    /// Whether any decision depends on the path, in which case dot segments are resolved first.
+    /// Whether routing, authentication or a limit depends on the request path, in which case dot segments are resolved
+    /// first.
     package let dependsOnPath: Bool
-    /// Whether a listener limit is keyed by path.
+    /// Whether the listener's rate limit or per-client concurrency limit is keyed by the request path.
     private let hasPathKeyedLimit: Bool
     /// The maximum number of body bytes that any route reads.
     package let maxInspectedBodySize: Int
 
     package init(groups: [CompiledRouteGroup], groupIndicesByBucket: [[Int]] = [], hasPathKeyedLimit: Bool) {
-        (self.groups, self.groupIndicesByBucket, self.hasPathKeyedLimit) = (
+        (self.groups, self.groupIndicesByHostBucket, self.hasPathKeyedLimit) = (
             groups, groupIndicesByBucket, hasPathKeyedLimit
         )
         self.modifiesResponses = groups.contains { $0.modifiesResponses }
@@ -32,24 +33,26 @@ package final class Router: Sendable {
         self.catchAllTarget = self.dependsOnPath ? nil : groups[0].catchAllTarget
     }
 
-    /// Compiles routes without client limits or listener response settings.
+    /// Creates a router from a plain list of routes, with the default response settings instead of a listener's.
     package convenience init(_ routes: [Route], hasPathKeyedLimit: Bool = false) throws {
         var prepared = RouteSettingsCache(responses: .defaults, pageCache: ErrorPageCache())
-        let group = try CompiledRouteGroup(routes, group: 0, prepared: &prepared)
+        let group = try CompiledRouteGroup(routes, group: 0, settingsCache: &prepared)
         self.init(groups: [group], hasPathKeyedLimit: hasPathKeyedLimit)
     }
 
-    /// Resolves a ``RouteTarget/actions(_:group:)`` target.
-    package func actions(_ index: Int32, group: Int32) -> RouteActions { self.groups[Int(group)].actions[Int(index)] }
+    /// Returns a matched route's compiled actions, given their index and the index of the route's group.
+    package func actions(at index: Int32, inGroup groupIndex: Int32) -> RouteActions {
+        self.groups[Int(groupIndex)].actions[Int(index)]
+    }
 
-    /// The target for a request; see ``find(_:body:budget:skipsHost:)``.
+    /// Returns the target, such as a pool, of the first route that matches a request.
     package func target(
         for request: RequestView,
         body: RequestBodyView,
-        budget: MatchBudget = MatchBudget(),
-        skipsHost: Bool = false
+        budget: RuleMatchingCPUBudget = RuleMatchingCPUBudget(),
+        skipsHostInPath: Bool = false
     ) -> RouteTarget {
-        self.find(request, body: body, budget: budget, skipsHost: skipsHost).target
+        self.findRoute(for: request, body: body, budget: budget, skipsHostInPath: skipsHostInPath).target
     }
 
     /// Finds the first route that matches a request.
@@ -58,65 +61,67 @@ package final class Router: Sendable {
     ///   - request: The request.
     ///   - body: The state of its body.
     ///   - budget: The CPU budget for matching.
-    ///   - skipsHost: Whether to read a leading `//name` in the path as a host and skip it.
+    ///   - skipsHostInPath: Whether to read a leading `//name` in the path as a host and skip it.
     /// - Returns: The route's target and location.
-    package func find(
-        _ request: RequestView,
+    package func findRoute(
+        for request: RequestView,
         body: RequestBodyView,
-        budget: MatchBudget,
-        skipsHost: Bool = false
+        budget: RuleMatchingCPUBudget,
+        skipsHostInPath: Bool = false
     ) -> RouteMatchResult {
         if let target = self.catchAllTarget { return RouteMatchResult(target: target) }
-        let path = skipsHost ? RequestPath.strippingAuthority(request.path) : request.path
+        let path = skipsHostInPath ? RequestPath.strippingAuthority(request.path) : request.path
         return self.withNormalizedPath(path, of: request) { path in
-            var found = self.groups[0].find(request, path: path, body: body, budget: budget)
+            var found = self.groups[0].findRoute(for: request, path: path, body: body, budget: budget)
             func search(_ bucket: Int) {
-                for group in self.groupIndicesByBucket[bucket] {
+                for group in self.groupIndicesByHostBucket[bucket] {
                     guard found.target == .none else { return }
-                    found = self.groups[group].find(request, path: path, body: body, budget: budget)
+                    found = self.groups[group].findRoute(for: request, path: path, body: body, budget: budget)
                 }
             }
-            if !self.groupIndicesByBucket.isEmpty, found.target == .none {
-                search(RouteGroup.bucket(ofHost: request.parser.request.host.slice(of: request.bytes)))
-                search(RouteGroup.wildcardBucket)
+            if !self.groupIndicesByHostBucket.isEmpty, found.target == .none {
+                search(DynamicRouteGroup.bucketIndex(ofHost: request.parser.request.host.slice(of: request.headBytes)))
+                search(DynamicRouteGroup.wildcardBucketIndex)
             }
-            return budget.isHeadMatchAborted ? RouteMatchResult(target: .ambiguous) : found
+            return budget.isRouteMatchAborted ? RouteMatchResult(target: .ambiguous) : found
         }
     }
 
-    /// Whether a forward auth service or a limit uses the path of requests to this target.
-    package func hasExternalPathCheck(_ target: RouteTarget) -> Bool {
+    /// Whether the matched route's forward auth, or a rate or concurrency limit of the route or listener, depends on
+    /// the request path.
+    package func hasPathBasedAuthOrLimit(_ target: RouteTarget) -> Bool {
         if self.hasPathKeyedLimit { return true }
         guard case .actions(let index, let group) = target else { return false }
-        return self.actions(index, group: group).hasExternalPathCheck
+        return self.actions(at: index, inGroup: group).hasPathBasedAuthOrLimit
     }
 
-    /// Whether the request's path must be normalized; routes that tenants add for other hosts do not count.
+    /// Whether a route for the request's host, or a listener limit, depends on the path, which must then be normalized.
     package func dependsOnPath(of request: RequestView) -> Bool {
         if self.hasPathKeyedLimit || self.groups[0].dependsOnPath { return true }
-        guard !self.groupIndicesByBucket.isEmpty else { return false }
-        let host = request.parser.request.host.slice(of: request.bytes)
+        guard !self.groupIndicesByHostBucket.isEmpty else { return false }
+        let host = request.parser.request.host.slice(of: request.headBytes)
         func dependsOnPath(in bucket: Int) -> Bool {
-            self.groupIndicesByBucket[bucket].contains { self.groups[$0].dependsOnPath(forHost: host) }
+            self.groupIndicesByHostBucket[bucket].contains { self.groups[$0].dependsOnPath(forHost: host) }
         }
-        return dependsOnPath(in: RouteGroup.bucket(ofHost: host)) || dependsOnPath(in: RouteGroup.wildcardBucket)
+        return dependsOnPath(in: DynamicRouteGroup.bucketIndex(ofHost: host))
+            || dependsOnPath(in: DynamicRouteGroup.wildcardBucketIndex)
     }
 
-    /// Calls `find` with the normalized path, unless the path is ambiguous or has dot segments.
-    private func withNormalizedPath(
+    /// Calls `findRoute` with the normalized path, unless the path is ambiguous or has dot segments.
+    func withNormalizedPath(
         _ path: UnsafeRawBufferPointer,
         of request: RequestView,
-        _ find: (UnsafeRawBufferPointer) -> RouteMatchResult
+        _ findRoute: (UnsafeRawBufferPointer) -> RouteMatchResult
     ) -> RouteMatchResult {
         guard self.dependsOnPath, !RequestPath.isNormalized(path), self.dependsOnPath(of: request) else {
-            return find(path)
+            return findRoute(path)
         }
         if DotSegments.arePresent(in: path) { return RouteMatchResult(target: .hasDotSegments) }
         return withUnsafeTemporaryAllocation(byteCount: path.count, alignment: 1) { normalized in
             guard let length = RequestPath.writeNormalized(path, into: normalized) else {
                 return RouteMatchResult(target: .ambiguous)
             }
-            return find(UnsafeRawBufferPointer(rebasing: normalized[..<length]))
+            return findRoute(UnsafeRawBufferPointer(rebasing: normalized[..<length]))
         }
     }
 }

@@ -6,28 +6,28 @@ package import HTTPWire
 ///
 /// The first match wins.
 package struct TCPRouter: Sendable {
-    /// Whether any route depends on the ClientHello; see ``needsClientHello(of:)``.
+    /// Whether any route has a condition on the TLS ClientHello, such as its SNI name or ALPN protocols.
     package let inspectsClientHello: Bool
     /// Indices of all pools that routes lead to.
-    var poolIndices: [Int] { self.routes.map(\.pool) }
-    private let routes: [StreamRoute]
+    var poolIndices: [Int] { self.routes.map(\.poolIndex) }
+    private let routes: [TCPListenerRoute]
     /// Each route's weighted split, if it has one.
-    private let splits: [WeightedSplit?]
+    private let weightedSplitsByRoute: [WeightedSplit?]
     /// Each route's client address condition; nil matches every client.
-    private let clientConditions: [ClientCondition?]
-    private let sniPatterns: HostPatterns
+    private let clientConditions: [ClientAddressCondition?]
+    private let sniPatterns: HostPatternIndex
     /// The route indices of each SNI pattern.
-    let routeLists: RouteIndexLists
+    let routeLists: CandidateRouteLists
 
-    package init(_ routes: [StreamRoute]) {
+    package init(_ routes: [TCPListenerRoute]) {
         var indices: [[Int]] = []
-        self.sniPatterns = HostPatterns(routes.map(\.names), routes: &indices)
-        var routeLists = RouteIndexLists()
-        for list in indices { _ = routeLists.add(list) }
+        self.sniPatterns = HostPatternIndex(routes.map(\.sniPatterns), routes: &indices)
+        var routeLists = CandidateRouteLists()
+        for list in indices { _ = routeLists.addList(list) }
         self.routeLists = routeLists
         self.routes = routes
-        self.splits = routes.map { $0.shares.map { WeightedSplit($0) } }
-        self.clientConditions = routes.map { $0.client.map { ClientCondition($0) } }
+        self.weightedSplitsByRoute = routes.map { $0.weightedTargets.map { WeightedSplit($0) } }
+        self.clientConditions = routes.map { $0.clientAddress.map { ClientAddressCondition($0) } }
         self.inspectsClientHello = routes.prefix { !$0.isUnconditional }.contains { $0.needsClientHello }
     }
 
@@ -45,24 +45,31 @@ package struct TCPRouter: Sendable {
         -> Int?
     {
         var name = hello?.serverName ?? ""
-        let pattern = name.withUTF8 { self.sniPatterns.mostSpecificPattern(for: UnsafeRawBufferPointer($0)) }
+        let pattern = name.withUTF8 { self.sniPatterns.mostSpecificPatternIndex(for: UnsafeRawBufferPointer($0)) }
         var count = 0
-        self.sniPatterns.forEach(from: pattern) { _ in count += 1 }
-        return withUnsafeTemporaryAllocation(of: RouteIndexLists.MergeIterator.Cursor.self, capacity: count) { memory in
-            var walk = RouteIndexLists.MergeIterator(in: memory)
-            self.sniPatterns.forEach(from: pattern) { walk.add($0, of: self.routeLists) }
+        self.sniPatterns.forEachCoveringPattern(startingAt: pattern) { _ in count += 1 }
+        return withUnsafeTemporaryAllocation(of: CandidateRouteLists.MergeIterator.Cursor.self, capacity: count) {
+            memory in
+            var walk = CandidateRouteLists.MergeIterator(in: memory)
+            self.sniPatterns.forEachCoveringPattern(startingAt: pattern) { walk.add($0, of: self.routeLists) }
             while let index = walk.next(of: self.routeLists) {
-                guard self.clientConditions[index]?.matches(client) != false,
-                    self.routes[index].isSecure.map({ $0 == (hello != nil) }) != false
-                else { continue }
-                let wanted = self.routes[index].protocols
-                if wanted.isEmpty || hello?.alpnProtocols.contains(where: wanted.contains) == true {
-                    onMatch(index)
-                    guard let split = self.splits[index] else { return self.routes[index].pool }
-                    return split.target(for: .random(in: 0 ... .max))?.pool
-                }
+                guard self.failedCondition(ofRoute: index, for: hello, from: client) == nil else { continue }
+                onMatch(index)
+                guard let split = self.weightedSplitsByRoute[index] else { return self.routes[index].poolIndex }
+                return split.target(for: .random(in: 0 ... .max))?.poolIndex
             }
             return nil
         }
+    }
+
+    /// A route's condition, named by its configuration key.
+    package enum Condition: String { case sni, client, tls, alpn }
+
+    /// Returns the first condition other than `sni` that a connection fails, if any.
+    package func failedCondition(ofRoute index: Int, for hello: ClientHello?, from client: IPAddress?) -> Condition? {
+        if self.clientConditions[index]?.matches(client) == false { return .client }
+        if let isSecure = self.routes[index].clientUsesTLS, isSecure != (hello != nil) { return .tls }
+        let wanted = self.routes[index].alpnProtocols
+        return wanted.isEmpty || hello?.alpnProtocols.contains(where: wanted.contains) == true ? nil : .alpn
     }
 }

@@ -9,20 +9,20 @@ package struct CompiledTemplate: Sendable {
     }
 
     private let parts: [Part]
-    private let context: EscapingContext
+    private let escapingContext: TemplateEscapingContext
     let needsRequestID: Bool
 
     /// Compiles a template for an escaping context; nil if it has no variables.
-    package init?(_ text: String, for context: EscapingContext) {
+    package init?(_ text: String, for context: TemplateEscapingContext) {
         let template = Template(text)
         guard template.hasVariables else { return nil }
-        self.context = context
+        self.escapingContext = context
         self.needsRequestID = template.parts.contains {
             if case .value(.requestID, _) = $0 { true } else { false }
         }
         self.parts = template.parts.map { part in
             switch part {
-            // These variables only occur in access log templates.
+            // Access log variables have no value outside the access log, so use their defaults.
             case .logged(_, let fallback): .text(Array(fallback.utf8))
             case .text(let text): .text(Array(text.utf8))
             case .value(let value, let fallback): .value(value, fallback: Array(fallback.utf8))
@@ -36,50 +36,53 @@ package struct CompiledTemplate: Sendable {
     }
 
     /// Appends the expanded template to `output`.
-    func write(_ values: TemplateValues, to output: inout [UInt8]) {
-        self.write(values, for: self.context, to: &output)
+    func write(using resolver: TemplateVariableResolver, to output: inout [UInt8]) {
+        self.write(using: resolver, for: self.escapingContext, to: &output)
     }
 
     /// Appends the expanded template, escaped for a different context.
-    func write(_ values: TemplateValues, for context: EscapingContext, to output: inout [UInt8]) {
+    func write(using resolver: TemplateVariableResolver, for context: TemplateEscapingContext, to output: inout [UInt8])
+    {
         for part in self.parts {
             switch part {
-            case .text(let text): context.write(configured: text, to: &output)
+            case .text(let text): context.writeLiteral(text, to: &output)
             case .value(.map(let name), let fallback):
-                if values.request.maps?.write(name, values, for: context, to: &output) != true {
-                    context.write(configured: fallback, to: &output)
+                if resolver.request.mapEvaluator?.writeValue(ofMap: name, using: resolver, for: context, to: &output)
+                    != true
+                {
+                    context.writeLiteral(fallback, to: &output)
                 }
             case .value(let value, let fallback):
-                values.with(value, for: context) { bytes, kind in
+                resolver.withValue(of: value, for: context) { bytes, kind in
                     if let bytes {
                         context.write(bytes, kind, to: &output)
                     } else {
-                        context.write(configured: fallback, to: &output)
+                        context.writeLiteral(fallback, to: &output)
                     }
                 }
             }
         }
     }
 
-    package func render(_ values: TemplateValues) -> String {
+    package func render(using resolver: TemplateVariableResolver) -> String {
         var output: [UInt8] = []
-        self.write(values, to: &output)
+        self.write(using: resolver, to: &output)
         return String(decoding: output, as: UTF8.self)
     }
 
-    /// Expands the template as regex input, like ``write(_:to:)`` without escaping.
-    func normalized(_ values: TemplateValues) -> NormalizedText {
-        var text = NormalizedText()
+    /// Expands the template without escaping, into normalized text for regex matching.
+    func expandAsRegexInput(using resolver: TemplateVariableResolver) -> DecodedTextWithRawOffsets {
+        var text = DecodedTextWithRawOffsets()
         for part in self.parts {
             switch part {
-            case .text(let configured): text.append(configured)
+            case .text(let configured): text.appendVerbatim(configured)
             case .value(let value, let fallback):
-                values.with(value) { bytes, kind in
-                    guard let bytes else { return text.append(fallback) }
+                resolver.withValue(of: value) { bytes, kind in
+                    guard let bytes else { return text.appendVerbatim(fallback) }
                     switch kind {
-                    case .path: text.append(path: values.request.path, normalizedAs: bytes)
-                    case .query, .word: text.append(bytes)
-                    case .text, .reference: text.append(text: bytes)
+                    case .path: text.append(path: resolver.request.path, normalizedAs: bytes)
+                    case .query, .word: text.appendVerbatim(bytes)
+                    case .text, .reference: text.appendPlainText(bytes)
                     }
                 }
             }
@@ -87,10 +90,12 @@ package struct CompiledTemplate: Sendable {
         return text
     }
 
-    /// Hashes the expansion, with captures and the request ID left empty; nil if the expansion is empty.
+    /// Expands the template for a request and hashes the result; nil if the result is empty.
+    ///
+    /// Variables for regex captures and the request ID have no value here.
     package func hashKey(_ request: RequestView, normalizesPath: Bool = false) -> UInt64? {
         var text: [UInt8] = []
-        self.write(TemplateValues(request: request, normalizesPath: normalizesPath), to: &text)
+        self.write(using: TemplateVariableResolver(request: request, normalizesPath: normalizesPath), to: &text)
         return text.isEmpty ? nil : text.withUnsafeBytes { XXH64.hash($0) }
     }
 }

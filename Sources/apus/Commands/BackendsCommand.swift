@@ -18,7 +18,7 @@ struct BackendsCommand: ParsableCommand {
             discussion: "Adding a backend again replaces its weight and expiry."
         )
 
-        @OptionGroup var admin: AdminOption
+        @OptionGroup var admin: AdminAddressOption
 
         @Argument(help: "The pool.")
         var pool: String
@@ -40,14 +40,14 @@ struct BackendsCommand: ParsableCommand {
         }
 
         func run() throws {
-            let command = BackendListCommand(
+            let command = AddRemoveBackendCommand(
                 pool: pool,
                 backend: address,
                 change: .add(weight: weight),
-                expires: expires?.duration
+                expiresAfter: expires?.duration
             )
             let response = try admin.withClient { try $0.send(command) }
-            let state = response.addition?.weight.map { "added, weight \($0)" } ?? "in the pool as configured"
+            let state = response.backendOverride?.weight.map { "added, weight \($0)" } ?? "in the pool as configured"
             Console.print("\(response.pool)/\(response.address): \(state)")
             response.printWarnings()
             admin.warnOfUnreachableMembers()
@@ -62,7 +62,7 @@ struct BackendsCommand: ParsableCommand {
             discussion: "In-flight requests complete. A configured backend stays removed until it is added again."
         )
 
-        @OptionGroup var admin: AdminOption
+        @OptionGroup var admin: AdminAddressOption
 
         @Argument(help: "The pool.")
         var pool: String
@@ -70,19 +70,19 @@ struct BackendsCommand: ParsableCommand {
         @Argument(help: "The backend's address, or its name.")
         var backend: String
 
-        @Option(help: "Restore a configured backend after this time, such as 1h.")
+        @Option(help: "Undo the removal of a configured backend after this time, such as 1h.")
         var expires: DurationArgument?
 
         func validate() throws {
-            if pool.isEmpty || backend.isEmpty { throw ValidationError("a pool and a backend are needed") }
+            if pool.isEmpty || backend.isEmpty { throw ValidationError("the pool and backend names must not be empty") }
         }
 
         func run() throws {
-            let command = BackendListCommand(
+            let command = AddRemoveBackendCommand(
                 pool: pool,
                 backend: backend,
                 change: .remove,
-                expires: expires?.duration
+                expiresAfter: expires?.duration
             )
             let response = try admin.withClient { try $0.send(command) }
             Console.print("\(response.pool)/\(response.address): removed")
@@ -98,7 +98,7 @@ struct BackendsCommand: ParsableCommand {
             abstract: "List the backends added or removed at runtime."
         )
 
-        @OptionGroup var admin: AdminOption
+        @OptionGroup var admin: AdminAddressOption
 
         @Flag(help: "Print the response as JSON.")
         var json = false

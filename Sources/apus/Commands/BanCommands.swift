@@ -10,29 +10,29 @@ struct BanCommand: ParsableCommand {
         abstract: "Ban or rate-limit a client on every node."
     )
 
-    @OptionGroup var admin: AdminOption
+    @OptionGroup var admin: AdminAddressOption
 
-    @Argument(help: "Addresses or networks; an IPv6 address covers its /64.")
+    @Argument(help: "Client IP addresses or CIDR networks; an IPv6 address covers its /64.")
     var clients: [String]
 
-    @Option(name: .customLong("for"), help: "The duration, such as 30m. Default: 1h.")
+    @Option(name: .customLong("for"), help: "How long the ban lasts, such as 30m. Default: 1h.")
     var duration: DurationArgument?
 
     @Option(help: "Allow this many requests per minute across all nodes instead of banning.")
     var limit: Int?
 
-    @Option(help: "The reason, shown by apus bans.")
+    @Option(help: "The reason for the ban, shown by apus bans.")
     var reason = ""
 
     func run() throws {
         for client in clients {
             var request = BanRequest(client: client, duration: duration?.duration ?? .seconds(3_600))
-            (request.limit, request.reason) = (limit, reason)
+            (request.requestsPerMinute, request.reason) = (limit, reason)
             let report = try admin.withClient { try $0.send(request) }
             for ban in report.bans {
-                let change = ban.limit.map { "limited to \($0) requests a minute" } ?? "banned"
+                let change = ban.requestsPerMinute.map { "limited to \($0) requests a minute" } ?? "banned"
                 Console.print(
-                    "\(ban.client): \(change) for \(ReportFormatter.formatDuration(seconds: (ban.until - ban.since).rounded()))"
+                    "\(ban.client): \(change) for \(ReportFormatter.formatDuration(seconds: (ban.expiresAt - ban.startedAt).rounded()))"
                 )
             }
             report.printWarnings(admin)
@@ -47,15 +47,15 @@ struct UnbanCommand: ParsableCommand {
         abstract: "Remove a ban or rate limit on every node."
     )
 
-    @OptionGroup var admin: AdminOption
+    @OptionGroup var admin: AdminAddressOption
 
-    @Argument(help: "Addresses, networks or keys, as apus bans shows them.")
+    @Argument(help: "The clients to unban: IP addresses, networks or key hashes, as apus bans shows them.")
     var clients: [String]
 
     func run() throws {
         for client in clients {
             let report = try admin.withClient { try $0.send(BanRequest(client: client, duration: nil)) }
-            let others = report.bans.map(\.client) + report.lists.map(\.name)
+            let others = report.bans.map(\.client) + report.blocklists.map(\.name)
             Console.print(
                 TextSanitizer.sanitize("\(client): unbanned" + others.map { "; \($0) still applies" }.joined())
             )
@@ -71,7 +71,7 @@ struct BansCommand: ParsableCommand {
         abstract: "List active bans with their reason and expiry."
     )
 
-    @OptionGroup var admin: AdminOption
+    @OptionGroup var admin: AdminAddressOption
 
     @Argument(help: "Show only the bans that match this address, network or key.")
     var client: String?
@@ -88,17 +88,20 @@ struct BansCommand: ParsableCommand {
             return Console.write(String(decoding: try admin.withClient { try $0.get(path) }, as: UTF8.self))
         }
         let report = try admin.withClient { try $0.read(BansDocument.self, at: path) }
-        for line in ReportFormatter.bans(report, now: Double(WallClock.milliseconds) / 1_000) { Console.print(line) }
+        for line in ReportFormatter.banTableLines(report, now: Double(WallClock.unixMilliseconds) / 1_000) {
+            Console.print(line)
+        }
     }
 }
 
 extension BansDocument {
-    fileprivate func printWarnings(_ admin: AdminOption) {
+    fileprivate func printWarnings(_ admin: AdminAddressOption) {
         if let persistenceError {
             Console.printError("apus: warning: change not saved to disk: \(TextSanitizer.sanitize(persistenceError))")
         }
-        for line in delivery.warnings { Console.printError("apus: warning: \(TextSanitizer.sanitize(line))") }
-        // The response names no members if the node has never found its seeds, or runs an earlier release.
-        if delivery.unreached == nil { admin.warnOfUnreachableMembers() }
+        for line in propagation.warnings { Console.printError("apus: warning: \(TextSanitizer.sanitize(line))") }
+        // The admin API response omits the unreachable members if the node has never joined its cluster or runs an
+        // earlier release, so query them separately.
+        if propagation.unreachableMembers == nil { admin.warnOfUnreachableMembers() }
     }
 }

@@ -18,7 +18,7 @@ struct CertificatesCommand: ParsableCommand {
             abstract: "Show domain names with their issuer, expiry, next order and last error."
         )
 
-        @OptionGroup var admin: AdminOption
+        @OptionGroup var admin: AdminAddressOption
 
         @Flag(help: "Print the response as JSON.")
         var json = false
@@ -42,9 +42,9 @@ struct CertificatesCommand: ParsableCommand {
             discussion: "Every node keeps the current certificate until the new one is issued."
         )
 
-        @OptionGroup var admin: AdminOption
+        @OptionGroup var admin: AdminAddressOption
 
-        @Argument(help: "The domain name.")
+        @Argument(help: "The domain name whose certificate to renew.")
         var name: String
 
         func run() throws {

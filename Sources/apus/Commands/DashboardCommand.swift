@@ -16,9 +16,9 @@ struct DashboardCommand: AsyncParsableCommand {
         aliases: ["page"]
     )
 
-    @OptionGroup var admin: AdminOption
+    @OptionGroup var admin: AdminAddressOption
 
-    @Option(help: "The loopback port. Default: any free port.")
+    @Option(help: "The loopback port to serve the dashboard on. Default: any free port.")
     var port = 0
 
     @Flag(help: "Print the link without opening a browser.")
@@ -31,20 +31,20 @@ struct DashboardCommand: AsyncParsableCommand {
     func run() async throws {
         let client = try admin.client()
         try checkDashboardSupport()
-        Interrupt.install()
+        InterruptSignal.install()
         let group = MultiThreadedEventLoopGroup.singleton
         let relay = DashboardProxy(to: client, port: port, group: group, logger: Logger(label: "apus"))
         async let serving: Void = relay.run()
         let link: String
         do {
-            link = try await relay.link
+            link = try await relay.oneTimeLoginURL
         } catch {
             Console.printError("apus: \(error)")
             throw ExitStatus.failed
         }
         Console.print(link)
         let browser = noBrowser || !Console.isTerminal ? nil : BrowserLauncher(opening: link)
-        while !Interrupt.isRequested { try await Task.sleep(for: .milliseconds(100)) }
+        while !InterruptSignal.isRequested { try await Task.sleep(for: .milliseconds(100)) }
         withExtendedLifetime(browser) {}
         await relay.stop()
         try await serving

@@ -14,10 +14,10 @@ struct DrainCommand: ParsableCommand {
         discussion: "In-flight requests complete and connections stay open. Use apus undrain to revert."
     )
 
-    @OptionGroup var admin: AdminOption
+    @OptionGroup var admin: AdminAddressOption
 
     @Argument(help: "The backend, as POOL/BACKEND.")
-    var target: BackendTarget
+    var target: PoolAndBackendArgument
 
     @Option(help: "Undrain automatically after this time, such as 1h.")
     var expires: DurationArgument?
@@ -39,61 +39,63 @@ struct DrainCommand: ParsableCommand {
     }
 
     func run() throws {
-        let command = BackendCommand(
+        let command = BackendOverrideCommand(
             pool: target.pool,
             backend: target.backend,
             change: .drain(true),
-            expires: expires?.duration,
-            survivesRemoval: keep
+            expiresAfter: expires?.duration,
+            survivesDiscoveryRemoval: keep
         )
         let response = try admin.withClient { try $0.send(command) }
         Console.print("\(target): draining")
-        response.printLifetimeNote()
+        response.printOverrideExpiryNote()
         response.warnIfNotPersisted()
         if wait { try waitUntilIdle() } else { admin.warnOfUnreachableMembers() }
     }
 
     private func waitUntilIdle() throws {
         let start = ContinuousClock.now
-        var drain = DrainMonitor()
-        var lastPrinted: DrainProgress?
+        var drain = BackendDrainMonitor()
+        var lastPrinted: BackendDrainProgress?
         var sessions = StickySessionCounter(target: target)
         while true {
-            let unreachable = try admin.unreachableMembers(since: ContinuousClock.now - start)
+            let unreachable = try admin.unreachableMembers(timeSinceOverride: ContinuousClock.now - start)
             let pools = try admin.withClient { try $0.pools() }
             let found = pools.first { $0.name == target.pool }?.backends.named(target.backend)
             let now = ContinuousClock.now - start
-            switch drain.observe(found, unreachable: unreachable, now: now) {
+            switch drain.evaluatePoll(found, unreachable: unreachable, now: now) {
             case .idle:
                 for line in unreachable.presumedGoneWarnings { Console.printError("apus: \(line)") }
                 Console.print("\(target): nothing in flight")
                 return
             case .unreachable(let reason):
-                Console.printError("apus: \(target) has nothing in flight as far as is known, but \(reason)")
+                Console.printError("apus: \(target) has nothing in flight on the reachable nodes, but \(reason)")
                 throw ExitStatus.failed
             case .ended(let reason):
                 Console.printError("apus: \(target) \(reason)")
                 throw ExitStatus.failed
             case .waiting(let inFlight):
                 let progress = found.map { backend in
-                    DrainProgress(
+                    BackendDrainProgress(
                         backend,
-                        sessions: backend.keepsSessions ? sessions.sessionCount(admin, now: now) : nil
+                        stickySessionCount: backend.servesStickySessions ? sessions.sessionCount(admin, now: now) : nil
                     )
                 }
                 if let progress, progress.hasRemainingWork, lastPrinted == nil || Console.isTerminal,
                     progress != lastPrinted
                 {
-                    Console.print("\(target): \(progress.statusLine(now: Int(WallClock.milliseconds / 1_000)))")
+                    Console.print("\(target): \(progress.statusLine(now: Int(WallClock.unixMilliseconds / 1_000)))")
                     lastPrinted = progress
                 }
                 if let timeout, now >= timeout.duration {
-                    Console.printError("apus: \(target) has \(inFlight) in flight after \(timeout.duration.text)")
+                    Console.printError(
+                        "apus: \(target) has \(inFlight) in flight after \(timeout.duration.configurationText)"
+                    )
                     for line in unreachable.warnings { Console.printError("apus: \(line)") }
                     throw ExitStatus.failed
                 }
             }
-            usleep(DrainMonitor.pollIntervalMicroseconds)
+            usleep(BackendDrainMonitor.pollIntervalMicroseconds)
         }
     }
 }
@@ -102,19 +104,19 @@ struct DrainCommand: ParsableCommand {
 private struct StickySessionCounter {
     private static let pollInterval = Duration.seconds(5)
 
-    let target: BackendTarget
+    let target: PoolAndBackendArgument
     private var cachedCount: Int?
     private var lastPolled: Duration?
 
-    init(target: BackendTarget) { self.target = target }
+    init(target: PoolAndBackendArgument) { self.target = target }
 
-    /// Returns the number of sessions, or nil if it is unknown.
-    mutating func sessionCount(_ admin: AdminOption, now: Duration) -> Int? {
+    /// Returns the drained backend's number of sticky sessions, or nil if it is unknown.
+    mutating func sessionCount(_ admin: AdminAddressOption, now: Duration) -> Int? {
         if let lastPolled, now - lastPolled < Self.pollInterval { return cachedCount }
         lastPolled = now
         let overview = try? admin.withClient { try $0.clusterOverview() }
         let pool = overview?.report.pools.first { $0.name == target.pool }
-        cachedCount = pool?.backends.named(target.backend).map { $0.sessions?.estimate ?? 0 }
+        cachedCount = pool?.backends.named(target.backend).map { $0.recentStickySessions?.estimate ?? 0 }
         return cachedCount
     }
 }
@@ -126,13 +128,13 @@ struct UndrainCommand: ParsableCommand {
         abstract: "Resume sending traffic to a drained backend, on every node."
     )
 
-    @OptionGroup var admin: AdminOption
+    @OptionGroup var admin: AdminAddressOption
 
     @Argument(help: "The backend, as POOL/BACKEND.")
-    var target: BackendTarget
+    var target: PoolAndBackendArgument
 
     func run() throws {
-        let command = BackendCommand(pool: target.pool, backend: target.backend, change: .drain(false))
+        let command = BackendOverrideCommand(pool: target.pool, backend: target.backend, change: .drain(false))
         let response = try admin.withClient { try $0.send(command) }
         Console.print("\(target): not draining")
         response.warnIfNotPersisted()

@@ -6,7 +6,7 @@ struct DurationArgument: ExpressibleByArgument, Equatable {
     var duration: Duration
 
     init?(argument: String) {
-        guard let duration = Duration(text: argument), duration > .zero else { return nil }
+        guard let duration = Duration(configurationText: argument), duration > .zero else { return nil }
         self.duration = duration
     }
 }

@@ -17,29 +17,33 @@ struct ImportCommand: ParsableCommand {
             """
     )
 
-    @Argument(help: "The files, all in the same format; - is standard input.", completion: .file())
+    @Argument(help: "The files to convert, all in the same format; - is standard input.", completion: .file())
     var files: [String]
 
-    @Option(name: .customLong("from"), help: "The format: nginx, haproxy or envoy (default: detected).")
-    var product: SourceProduct?
+    @Option(name: .customLong("from"), help: "The input format: nginx, haproxy or envoy (default: detected).")
+    var product: ImportSourceFormat?
 
     func run() throws {
-        // For backward compatibility, an existing file named "ingress" is imported as a file.
-        if files.first == "ingress", product == nil, !IngressImport.isFile("ingress") {
-            return try IngressImport.run(Array(files.dropFirst()))
+        // Treat `ingress` as a subcommand unless a file has that name, in which case the file is imported, for backward compatibility.
+        if files.first == "ingress", product == nil, !IngressCompatibilityCheck.isFile("ingress") {
+            return try IngressCompatibilityCheck.run(manifestPaths: Array(files.dropFirst()))
         }
         // Relative paths in the files are resolved against the first file's directory.
         let paths = files.map { $0 == "-" ? "/dev/stdin" : $0 }
-        let importer = Importer(environment: HostEnvironment(), checkRegex: Node.validateRegularExpression)
+        let importer = Importer(environment: HostConfigurationEnvironment(), checkRegex: Node.regularExpressionError)
         let outcome: Importer.Outcome
         do throws(Importer.Failure) {
-            outcome = try importer.importFiles(of: paths, for: product, on: SocketUnits().packagedHost)
+            outcome = try importer.importFiles(
+                at: paths,
+                format: product,
+                targetHost: SystemdSocketUnits().deploymentMachineForImport
+            )
         } catch {
             Console.printErrors(error.lines)
             throw ExitStatus.badConfiguration
         }
-        guard Console.printChecked(String(outcome.generatedYAML.dropLast())) else { throw ExitStatus.failed }
-        Console.printErrors(outcome.remarks.reportLines + outcome.validationErrors)
+        guard Console.tryPrintUnescaped(String(outcome.generatedYAML.dropLast())) else { throw ExitStatus.failed }
+        Console.printErrors(outcome.diagnostics.reportLines + outcome.validationErrors)
         if !outcome.setupCommands.isEmpty {
             Console.printErrors(
                 ["run these commands on this host before using the configuration:"]
@@ -50,4 +54,4 @@ struct ImportCommand: ParsableCommand {
     }
 }
 
-extension SourceProduct: ExpressibleByArgument {}
+extension ImportSourceFormat: ExpressibleByArgument {}

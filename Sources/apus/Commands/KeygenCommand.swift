@@ -15,7 +15,7 @@ struct KeygenCommand: ParsableCommand {
     )
 
     func run() throws {
-        guard Console.printChecked(Self.generateClusterKey()) else {
+        guard Console.tryPrintUnescaped(Self.generateClusterKey()) else {
             let reason = String(cString: strerror(errno))
             Console.printError("error: cannot write the key: \(reason)")
             throw ExitCode.failure
@@ -27,6 +27,6 @@ struct KeygenCommand: ParsableCommand {
         // On Linux the system generator uses getrandom(2), which is cryptographically secure.
         var random = SystemRandomNumberGenerator()
         let key = (0..<4).flatMap { _ in withUnsafeBytes(of: random.next() as UInt64) { Array($0) } }
-        return Base64.text(of: key)
+        return Base64.encodedString(of: key)
     }
 }

@@ -10,10 +10,10 @@ struct MembersCommand: ParsableCommand {
         subcommands: [Forget.self]
     )
 
-    /// The connectivity check takes several seconds, because members wait for each other.
-    private static let checkTimeout = Duration.seconds(30)
+    /// The timeout for `apus members --check`, which takes several seconds because members wait for each other.
+    private static let connectivityCheckTimeout = Duration.seconds(30)
 
-    @OptionGroup var admin: AdminOption
+    @OptionGroup var admin: AdminAddressOption
 
     @Flag(help: "Check UDP and TCP connectivity between all members; exit with 1 on failure.")
     var check = false
@@ -30,23 +30,25 @@ struct MembersCommand: ParsableCommand {
                 Console.print(line)
             }
             let cluster = try admin.withClient { try $0.status() }.cluster
-            warn(of: (cluster?.missingSeeds ?? []) + (cluster?.blockedMembers ?? []))
+            warn(of: (cluster?.missingSeeds ?? []) + (cluster?.partlyUnreachableMembers ?? []))
         }
     }
 
     private func checkConnectivity() throws {
-        let (bytes, report) = try admin.withClient(timeout: Self.checkTimeout) { try $0.checkConnectivity() }
+        let (bytes, report) = try admin.withClient(timeout: Self.connectivityCheckTimeout) {
+            try $0.checkConnectivity()
+        }
         if json {
             Console.write(String(decoding: bytes, as: UTF8.self))
         } else {
             for line in ReportFormatter.connectivity(report) { Console.print(line) }
         }
         let status = try admin.withClient { try $0.status() }
-        // The check already covered blocked members, so only report missing seeds.
+        // The connectivity check has already reported unreachable members, so warn only about missing seed nodes.
         let missing = status.cluster?.missingSeeds ?? []
         warn(of: missing)
         guard report.isHealthy, missing.isEmpty else { throw ExitStatus.failed }
-        guard status.cluster?.isIsolated == true else { return }
+        guard status.cluster?.isCutOffFromRemoteSeeds == true else { return }
         Console.printError("apus: \(status.name) is alone: no member in cluster.join responds; see its log")
         throw ExitStatus.failed
     }
@@ -63,7 +65,7 @@ struct MembersCommand: ParsableCommand {
             discussion: "Nodes stop trying to reach the member. It rejoins if it restarts with the same name."
         )
 
-        @OptionGroup var admin: AdminOption
+        @OptionGroup var admin: AdminAddressOption
 
         @Argument(help: "The member's name.")
         var name: String

@@ -12,25 +12,25 @@ struct NodeCommand: ParsableCommand {
     )
 
     /// The time within which all instances of a host must have noticed a drain or an undrain.
-    private static let propagationTimeout = Duration.seconds(10)
+    private static let drainPropagationTimeout = Duration.seconds(10)
 
     /// Polls the host until it meets a condition.
     ///
-    /// Exits with 1 if the drain or undrain is reversed meanwhile, or at the timeout, after printing `failure` and
+    /// Exits with 1 if the drain or undrain is reversed meanwhile, or at the timeout, after printing `timeoutMessage` and
     /// what the host is waiting for.
-    private static func awaitHost(
-        at admin: AdminOption,
+    private static func waitForHostState(
+        at admin: AdminAddressOption,
         drained: Bool,
-        timeout: Duration? = propagationTimeout,
-        failure: String,
+        timeout: Duration? = drainPropagationTimeout,
+        timeoutMessage: String,
         until condition: (HostStatus) -> Bool
     ) throws {
         let start = ContinuousClock.now
         while let status = try admin.withClient({ try $0.status() }).host, status.drained == drained {
             if condition(status) { return }
             if let timeout, .now - start >= timeout {
-                Console.printError("apus: \(failure)")
-                for reason in status.pending ?? [] { Console.printError("  \(reason)") }
+                Console.printError("apus: \(timeoutMessage)")
+                for reason in status.pendingReasons ?? [] { Console.printError("  \(reason)") }
                 throw ExitStatus.failed
             }
             usleep(100_000)
@@ -46,7 +46,7 @@ struct NodeCommand: ParsableCommand {
             abstract: "Mark a node unready, so that the layer 4 load balancer sends it no new traffic."
         )
 
-        @OptionGroup var admin: AdminOption
+        @OptionGroup var admin: AdminAddressOption
 
         @Flag(help: "Drain all instances of the node's host; the drain survives restarts.")
         var host = false
@@ -68,30 +68,30 @@ struct NodeCommand: ParsableCommand {
             Console.print("\(status.name): draining, \(status.inFlight) in flight")
             if status.host?.ready == true {
                 Console.printError(
-                    "apus: another instance keeps the host ready; apus node drain --host drains all instances"
+                    "apus: another instance keeps the host ready; to drain all instances, run 'apus node drain --host'"
                 )
-            } else if status.instance != nil, status.host?.drained == false {
+            } else if status.instanceNumber != nil, status.host?.drained == false {
                 Console.printError(
-                    "apus: this instance is drained until it restarts; use apus node drain --host to keep the drain"
+                    "apus: this instance is drained until it restarts; for a drain that survives restarts, run 'apus node drain --host'"
                 )
             }
         }
 
         private func awaitHostDrain(of name: String) throws {
-            try NodeCommand.awaitHost(
+            try NodeCommand.waitForHostState(
                 at: admin,
                 drained: true,
-                failure:
+                timeoutMessage:
                     "another instance keeps the host ready; each instance needs this release and the same node.state_directory",
                 until: { !$0.ready }
             )
             Console.print("\(name): all instances of the host are draining")
             guard wait else { return }
-            try NodeCommand.awaitHost(
+            try NodeCommand.waitForHostState(
                 at: admin,
                 drained: true,
                 timeout: timeout?.duration,
-                failure: "the host is not idle yet; it stays drained",
+                timeoutMessage: "the host is not idle yet; it stays drained",
                 until: \.idle
             )
             Console.print("\(name): the host has no clients and is safe to power off")
@@ -105,19 +105,19 @@ struct NodeCommand: ParsableCommand {
             abstract: "Return a drained node to service."
         )
 
-        @OptionGroup var admin: AdminOption
+        @OptionGroup var admin: AdminAddressOption
 
-        @Flag(help: "End the drain of the node's host.")
+        @Flag(help: "Undrain all instances on the node's host.")
         var host = false
 
         func run() throws {
             let status = try admin.withClient { try $0.setNodeDrain(false, isHostWide: host) }
             if host {
-                try NodeCommand.awaitHost(
+                try NodeCommand.waitForHostState(
                     at: admin,
                     drained: false,
-                    failure: "not every instance has applied the undrain",
-                    until: { $0.pending == nil }
+                    timeoutMessage: "not every instance has applied the undrain",
+                    until: { $0.pendingReasons == nil }
                 )
             }
             Console.print("\(status.name): \(status.ready ? "ready" : "not ready")")

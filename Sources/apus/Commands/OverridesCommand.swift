@@ -20,7 +20,7 @@ struct OverridesCommand: ParsableCommand {
             abstract: "List active overrides with their originating node, age and expiry."
         )
 
-        @OptionGroup var admin: AdminOption
+        @OptionGroup var admin: AdminAddressOption
 
         @Flag(help: "Print the response as JSON.")
         var json = false
@@ -29,7 +29,7 @@ struct OverridesCommand: ParsableCommand {
             if json {
                 Console.write(String(decoding: try admin.withClient { try $0.get("/v1/decisions") }, as: UTF8.self))
             } else {
-                let now = Double(WallClock.milliseconds) / 1_000
+                let now = Double(WallClock.unixMilliseconds) / 1_000
                 for line in ReportFormatter.overrides(try admin.withClient { try $0.overrides() }, now: now) {
                     Console.print(line)
                 }
@@ -45,10 +45,10 @@ struct OverridesCommand: ParsableCommand {
             aliases: ["take-back"]
         )
 
-        @OptionGroup var admin: AdminOption
+        @OptionGroup var admin: AdminAddressOption
 
         @Argument(help: "The backends, each as POOL/BACKEND.")
-        var targets: [BackendTarget]
+        var targets: [PoolAndBackendArgument]
 
         func run() throws {
             for target in targets {

@@ -36,18 +36,18 @@ struct PasswdCommand: ParsableCommand {
     }
 
     func run() throws {
-        do throws(PasswdFailure) {
+        do throws(PasswdCommandError) {
             guard !delete else {
                 try write(hash: nil)
                 return
             }
             let random = (0..<PasswordHash.saltSize).map { _ in UInt8.random(in: .min ... .max) }
-            guard let hash = PasswordHash.make(try PasswordPrompt.read(), cost: cost, random: random) else {
-                throw PasswdFailure("the system's libcrypt does not support bcrypt")
+            guard let hash = PasswordHash.makeBcrypt(try PasswordPrompt.read(), cost: cost, salt: random) else {
+                throw PasswdCommandError("the system's libcrypt does not support bcrypt")
             }
             if file == nil {
-                guard Console.printChecked("\(user):\(hash.text)") else {
-                    throw PasswdFailure("cannot write: \(String(cString: strerror(errno)))")
+                guard Console.tryPrintUnescaped("\(user):\(hash.encodedHash)") else {
+                    throw PasswdCommandError("cannot write: \(String(cString: strerror(errno)))")
                 }
             } else {
                 try write(hash: hash)
@@ -58,18 +58,18 @@ struct PasswdCommand: ParsableCommand {
         }
     }
 
-    private func write(hash: PasswordHash?) throws(PasswdFailure) {
+    private func write(hash: PasswordHash?) throws(PasswdCommandError) {
         guard let file else { return }
-        let users = try UsersFile(file)
+        let users = try EditablePasswordFile(file)
         guard let changed = PasswordFileEditor.updating(users.bytes, user: user, hash: hash) else {
-            throw PasswdFailure("\(file): has no user \(user)")
+            throw PasswdCommandError("\(file): has no user \(user)")
         }
         try users.replace(with: changed)
     }
 }
 
 /// An error of `apus passwd`.
-struct PasswdFailure: Error {
+struct PasswdCommandError: Error {
     let message: String
 
     init(_ message: String) { self.message = message }
@@ -78,18 +78,18 @@ struct PasswdFailure: Error {
 /// Asks for a new password.
 enum PasswordPrompt {
     /// Prompts twice without echo on a terminal, and otherwise reads one line.
-    static func read() throws(PasswdFailure) -> [UInt8] {
+    static func read() throws(PasswdCommandError) -> [UInt8] {
         guard isatty(STDIN_FILENO) == 1 else { return try validatedPassword(readLine(strippingNewline: true)) }
         let first = try prompt("New password: ")
         guard try prompt("Retype password: ") == first else {
-            throw PasswdFailure("passwords differ; nothing was changed")
+            throw PasswdCommandError("passwords differ; nothing was changed")
         }
         return first
     }
 
-    private static func prompt(_ label: String) throws(PasswdFailure) -> [UInt8] {
+    private static func prompt(_ label: String) throws(PasswdCommandError) -> [UInt8] {
         var before = termios()
-        guard tcgetattr(STDIN_FILENO, &before) == 0 else { throw PasswdFailure("cannot read terminal settings") }
+        guard tcgetattr(STDIN_FILENO, &before) == 0 else { throw PasswdCommandError("cannot read terminal settings") }
         var noEcho = before
         noEcho.c_lflag &= ~tcflag_t(ECHO)
         tcsetattr(STDIN_FILENO, TCSAFLUSH, &noEcho)
@@ -100,55 +100,55 @@ enum PasswordPrompt {
         return try validatedPassword(line)
     }
 
-    private static func validatedPassword(_ line: String?) throws(PasswdFailure) -> [UInt8] {
+    private static func validatedPassword(_ line: String?) throws(PasswdCommandError) -> [UInt8] {
         let password = Array((line ?? "").utf8)
-        guard !password.isEmpty else { throw PasswdFailure("a password cannot be empty") }
+        guard !password.isEmpty else { throw PasswdCommandError("a password cannot be empty") }
         guard password.count <= 72 else {
-            throw PasswdFailure("the password exceeds bcrypt's limit of 72 bytes")
+            throw PasswdCommandError("the password exceeds bcrypt's limit of 72 bytes")
         }
         return password
     }
 }
 
 /// A password file, which is replaced atomically so that readers never see a partial write.
-struct UsersFile {
+struct EditablePasswordFile {
     private static let maxFileSize = 1 << 20
-    /// The group that the packaged node runs as, which has to read the file.
+    /// The Unix group of the Apus systemd service, which must be able to read the password file.
     private static let serviceGroup = "apus"
 
     let bytes: [UInt8]
     private let path: String
     /// The file's `stat` result, or nil if it does not exist yet.
-    private let status: stat?
+    private let fileStatus: stat?
 
-    init(_ path: String) throws(PasswdFailure) {
-        let real = HostEnvironment().identity(of: path)
+    init(_ path: String) throws(PasswdCommandError) {
+        let real = HostConfigurationEnvironment().canonicalPath(of: path)
         self.path = real
         do throws(FileReadError) {
-            let file = try FileContents(path: real, maxSize: Self.maxFileSize, isRegular: true)
+            let file = try FileContents(path: real, maxSize: Self.maxFileSize, requiresRegularFile: true)
             bytes = file.bytes
-            status = file.status
+            fileStatus = file.fileStatus
         } catch {
-            guard error.isMissing else { throw PasswdFailure("\(path): cannot be read: \(error.text)") }
+            guard error.isMissing else { throw PasswdCommandError("\(path): cannot be read: \(error.reason)") }
             bytes = []
-            status = nil
+            fileStatus = nil
         }
         guard bytes.count <= Self.maxFileSize else {
-            throw PasswdFailure("\(path): exceeds the 1 MiB limit for password files")
+            throw PasswdCommandError("\(path): exceeds the 1 MiB limit for password files")
         }
     }
 
     /// Replaces the file's content, preserving its owner and mode.
-    func replace(with content: [UInt8]) throws(PasswdFailure) {
+    func replace(with content: [UInt8]) throws(PasswdCommandError) {
         let other = "\(path).new"
         unlink(other)
         let descriptor = open(other, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-        guard descriptor >= 0 else { throw Self.writeError(other) }
+        guard descriptor >= 0 else { throw Self.cannotWriteError(forFile: other) }
         defer { close(descriptor) }
-        if let status {
+        if let fileStatus {
             // Preserve the file's owner. This may fail for a non-root user, which is harmless.
-            _ = fchown(descriptor, status.st_uid, status.st_gid)
-            _ = fchmod(descriptor, status.st_mode & 0o7777)
+            _ = fchown(descriptor, fileStatus.st_uid, fileStatus.st_gid)
+            _ = fchmod(descriptor, fileStatus.st_mode & 0o7777)
         } else {
             if geteuid() == 0, let group = getgrnam(Self.serviceGroup) {
                 _ = fchown(descriptor, 0, group.pointee.gr_gid)
@@ -158,13 +158,13 @@ struct UsersFile {
         guard write(descriptor, content, content.count) == content.count, fsync(descriptor) == 0,
             rename(other, path) == 0
         else {
-            let failure = Self.writeError(path)
+            let failure = Self.cannotWriteError(forFile: path)
             unlink(other)
             throw failure
         }
     }
 
-    private static func writeError(_ path: String) -> PasswdFailure {
-        PasswdFailure("\(path): cannot be written: \(String(cString: strerror(errno)))")
+    private static func cannotWriteError(forFile path: String) -> PasswdCommandError {
+        PasswdCommandError("\(path): cannot be written: \(String(cString: strerror(errno)))")
     }
 }

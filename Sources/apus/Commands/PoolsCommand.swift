@@ -9,7 +9,7 @@ struct PoolsCommand: ParsableCommand {
         abstract: "Show a running node's pools and backends."
     )
 
-    @OptionGroup var admin: AdminOption
+    @OptionGroup var admin: AdminAddressOption
 
     @Flag(help: "Print the response as JSON.")
     var json = false
@@ -18,7 +18,7 @@ struct PoolsCommand: ParsableCommand {
         if json {
             Console.write(String(decoding: try admin.withClient { try $0.get("/v1/pools") }, as: UTF8.self))
         } else {
-            let (pools, failures) = try admin.withClient { try $0.poolsWithErrors() }
+            let (pools, failures) = try admin.withClient { try $0.poolsAndSourceErrors() }
             for line in ReportFormatter.pools(pools, sourceErrors: failures) { Console.print(line) }
         }
     }

@@ -16,18 +16,18 @@ struct PreparePodCommand: AsyncParsableCommand {
             """
     )
 
-    @Option(help: "The Secret, in the pod's namespace, that has the cluster's key.")
+    @Option(help: "The Secret, in the pod's namespace, that stores the cluster key.")
     var secret: String
 
     @Option(help: "The Kubernetes Node that the pod runs on.")
     var node: String
 
-    @Argument(help: "The output directory.", completion: .directory)
+    @Argument(help: "The directory to write cluster.key and pod.yaml to.", completion: .directory)
     var folder: String
 
     func run() async throws {
-        let server = Node.kubernetesClient(of: KubernetesSource(listeners: []))
-        let path = KubernetesSource.serviceAccountDirectory + "/namespace"
+        let server = Node.kubernetesClient(of: KubernetesSourceSettings(listenerNames: []))
+        let path = KubernetesSourceSettings.serviceAccountDirectory + "/namespace"
         guard let file = try? FileContents(path: path, maxSize: 256) else {
             Console.printError("error: \(path) cannot be read; run this in a pod that has a service account")
             throw ExitStatus.failed
@@ -36,14 +36,14 @@ struct PreparePodCommand: AsyncParsableCommand {
             let namespace = String(decoding: file.bytes, as: UTF8.self).trimmed
             let keys = try await server.clusterKeys(
                 inSecret: secret,
-                of: namespace,
-                newKey: KeygenCommand.generateClusterKey()
+                namespace: namespace,
+                keyIfMissing: KeygenCommand.generateClusterKey()
             )
             let settings = try await server.zone(ofNode: node).map { "node: {zone: \"\($0)\"}\n" } ?? "{}\n"
-            try FileOperations.replace("\(folder)/cluster.key", with: keys, isPrivate: true)
-            try FileOperations.replace("\(folder)/pod.yaml", with: Array(settings.utf8))
+            try FileOperations.replaceAtomically("\(folder)/cluster.key", with: keys, isPrivate: true)
+            try FileOperations.replaceAtomically("\(folder)/pod.yaml", with: Array(settings.utf8))
         } catch {
-            let reason = (error as? APIFailure).map { "the API server \($0.message)" } ?? "\(folder): \(error)"
+            let reason = (error as? KubernetesAPIError).map { "the API server \($0.message)" } ?? "\(folder): \(error)"
             Console.printError("error: \(reason)")
             throw ExitStatus.failed
         }

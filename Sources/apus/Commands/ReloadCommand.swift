@@ -10,12 +10,12 @@ struct ReloadCommand: ParsableCommand {
         abstract: "Reload a running node's configuration file atomically."
     )
 
-    /// A reload looks up the host names of new backends, and name servers may be slow.
+    /// The timeout for a reload, which is long because the node resolves the hostnames of new backends.
     private static let timeout = Duration.seconds(60)
 
-    @OptionGroup var admin: AdminOption
+    @OptionGroup var admin: AdminAddressOption
 
-    @Option(help: "The instance number of a packaged node, from 1; replaces --admin.")
+    @Option(help: "The number N of the systemd instance apus@N to reload; an alternative to --admin.")
     var instance: Int?
 
     @Option(help: "Send SIGHUP to this process ID if the admin API is unreachable; errors then go to its log.")

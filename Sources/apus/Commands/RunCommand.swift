@@ -7,79 +7,90 @@ import Node
 struct RunCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(commandName: "run", abstract: "Run one node.")
 
-    @OptionGroup var file: ConfigurationFile
+    @OptionGroup var file: ConfigurationFileArguments
 
     @Option(help: "The node's instance number on this host, from 1.")
     var instance: Int?
 
-    func validate() throws { try Self.checkInstance(instance) }
+    func validate() throws { try Self.validateInstanceNumber(instance) }
 
     /// Throws if the instance number is out of range.
-    static func checkInstance(_ instance: Int?) throws {
+    static func validateInstanceNumber(_ instance: Int?) throws {
         if let instance, !(1...1_000).contains(instance) {
             throw ValidationError("--instance must be 1 to 1000, got \(instance)")
         }
     }
 
     func run() async throws {
-        let clients = BacklogRejector()
+        let backlogRejector = ListenBacklogRejector()
         do {
-            try await start(clients)
+            try await startNode(backlogRejector)
         } catch {
-            clients.rejectAll()
+            backlogRejector.rejectQueuedClients()
             throw error
         }
     }
 
-    private func start(_ clients: BacklogRejector) async throws {
+    private func startNode(_ backlogRejector: ListenBacklogRejector) async throws {
         let configuration = try file.load()
-        if let instance, let max = configuration.maxAdminInstance, instance > max {
-            throw ValidationError("--instance \(instance) would move the port of admin or metrics beyond 65535")
+        if let instance, let max = configuration.maxInstanceNumberWithValidPorts, instance > max {
+            throw ValidationError("--instance \(instance) would move the admin or metrics port beyond 65535")
         }
         if let instance, let max = configuration.cluster?.maxInstanceNumber, instance > max {
             throw ValidationError("--instance \(instance) would move the cluster's port beyond 65535")
         }
-        try await Self.run(configuration, instance: instance, file: file, started: { clients.releaseSockets() })
+        try await Self.runNode(
+            configuration,
+            instance: instance,
+            file: file,
+            onStarted: { backlogRejector.releaseSockets() }
+        )
     }
 
     /// Runs a node until it stops.
     ///
     /// On failure, prints the error and exits with 1.
     ///
-    /// `prepared` is called just before the node runs, and `started` once startup completes.
-    static func run(
+    /// `onPrepared` is called just before the node runs, and `onStarted` once startup completes.
+    static func runNode(
         _ configuration: Configuration,
         instance: Int?,
-        file: ConfigurationFile,
-        prepared: (Node) -> Void = { _ in },
-        started: @escaping @Sendable () -> Void = {}
+        file: ConfigurationFileArguments,
+        onPrepared: (Node) -> Void = { _ in },
+        onStarted: @escaping @Sendable () -> Void = {}
     ) async throws {
         LoggingSystem.bootstrap { Node.logHandler(label: $0) }
-        Node.apply(configuration.log)
+        Node.applyLogSettings(configuration.log)
         let logger = Logger(label: "apus")
-        let shared = SharedConfiguration(configuration, instance: instance) {
+        let shared = RolloutConfigurationLoader(configuration, instance: instance) {
             [path = file.path, logger] part, host throws(InvalidConfigurationError) in
-            try ConfigurationFile.load(path: path, on: host, adding: part) { logger.warning("\($0)") }
+            try ConfigurationFileArguments.load(path: path, hostContext: host, adding: part) { logger.warning("\($0)") }
         }
         for error in shared.restoreErrors { logger.error("\(error)") }
-        let containers = await Node.initialContainers(for: shared.initialConfiguration, of: Node.containers)
+        let containers = await Node.initialContainers(for: shared.initialConfiguration, of: Node.containerUpdates)
+        if containers == nil, shared.initialConfiguration.docker != nil {
+            logger.warning(
+                "timed out waiting for the Docker engine; starting without container routes",
+                metadata: ["remedy": "check the engine at docker.socket or docker.url"]
+            )
+        }
         do {
             let node = try Node(
                 configuration: shared.initialConfiguration,
                 instance: instance,
                 logger: logger,
                 adding: containers,
-                watching: Node.containers,
+                watching: Node.containerUpdates,
                 sharing: shared,
-                reading: shared.read
+                reading: shared.configurationForReload
             )
-            prepared(node)
-            let start = Task { if (try? await node.waitUntilStarted()) != nil { started() } }
+            onPrepared(node)
+            let start = Task { if (try? await node.waitUntilStarted()) != nil { onStarted() } }
             defer { start.cancel() }
             try await node.run()
             await Node.flushLog()
         } catch {
-            await Node.flushLog("apus: \(error)")
+            await Node.flushLog(finalMessage: "apus: \(error)")
             throw ExitStatus.failed
         }
     }

@@ -12,9 +12,9 @@ struct TailCommand: ParsableCommand {
         abstract: "Stream completed requests from all nodes."
     )
 
-    private static let pollInterval: useconds_t = 500_000
+    private static let pollIntervalMicroseconds: useconds_t = 500_000
 
-    @OptionGroup var admin: AdminOption
+    @OptionGroup var admin: AdminAddressOption
 
     @Option(help: "Filter by pool.")
     var pool: String?
@@ -28,7 +28,7 @@ struct TailCommand: ParsableCommand {
     @Option(help: "Filter by client address or network.")
     var client: String?
 
-    @Option(help: "Filter by minimum duration, such as 250ms.")
+    @Option(help: "Show only requests that took at least this long, such as 250ms.")
     var slower: String?
 
     @Option(help: "Exit after this many seconds.")
@@ -44,31 +44,33 @@ struct TailCommand: ParsableCommand {
     }
 
     func run() throws {
-        let requestPath = AdminClient.requestsPath([
+        let requestPath = AdminClient.requestsEndpointPath(query: [
             "watch": "\(UInt64.random(in: 1 ... .max))", "pool": pool, "status": status, "path": path, "client": client,
             "slower": slower,
         ])
         let end = seconds.map { ContinuousClock.now + .seconds($0) }
         var missing: [String] = []
         while true {
-            let sample = try admin.withClient { try $0.read(RequestSample.self, at: requestPath) }
+            let sample = try admin.withClient { try $0.read(SampledRequestBatch.self, at: requestPath) }
             for request in sample.requests {
                 let line =
-                    json ? String(ReportFormatter.json(of: request).dropLast()) : ReportFormatter.line(of: request)
-                guard Console.printChecked(line) else { return }
+                    json
+                    ? String(ReportFormatter.tailJSONLine(of: request).dropLast())
+                    : ReportFormatter.tailLine(of: request)
+                guard Console.tryPrintUnescaped(line) else { return }
             }
-            if sample.matched > sample.requests.count {
-                Console.printError("apus: sampled: \(sample.requests.count) of \(sample.matched) requests shown")
+            if sample.matchedCount > sample.requests.count {
+                Console.printError("apus: sampled: \(sample.requests.count) of \(sample.matchedCount) requests shown")
             }
-            if sample.missing != missing, !sample.missing.isEmpty {
-                let names = TextSanitizer.sanitize(sample.missing.joined(separator: ", "))
+            if sample.missingMembers != missing, !sample.missingMembers.isEmpty {
+                let names = TextSanitizer.sanitize(sample.missingMembers.joined(separator: ", "))
                 Console.printError(
-                    "apus: missing requests from \(names): unresponsive, on an earlier release, or no cluster key"
+                    "apus: missing requests from \(names): these nodes are unresponsive, run an earlier release, or have no cluster key"
                 )
             }
-            missing = sample.missing
+            missing = sample.missingMembers
             guard end.map({ .now < $0 }) ?? true else { return }
-            usleep(Self.pollInterval)
+            usleep(Self.pollIntervalMicroseconds)
         }
     }
 }

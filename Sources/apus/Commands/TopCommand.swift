@@ -14,9 +14,9 @@ struct TopCommand: ParsableCommand {
             """
     )
 
-    private static let interval = Duration.seconds(1)
+    private static let refreshInterval = Duration.seconds(1)
 
-    @OptionGroup var admin: AdminOption
+    @OptionGroup var admin: AdminAddressOption
 
     @Option(help: "Exit after this many seconds.")
     var seconds: Int?
@@ -32,44 +32,50 @@ struct TopCommand: ParsableCommand {
     }
 
     func run() throws {
-        var source = TopDataSource()
+        var source = TopCommandDataSource()
         // The first request must succeed, or there is nothing to show.
-        let first = try admin.withClient { try source.read($0) }
+        let first = try admin.withClient { try source.fetchOverview($0) }
         if once || !Console.isTerminal {
-            try printSnapshots(first, source)
+            try printSnapshots(startingWith: first, from: source)
         } else {
-            Interrupt.install()
-            Screen.enterFullScreen()
-            defer { Screen.leaveFullScreen() }
-            try runLiveView(first, source)
+            InterruptSignal.install()
+            TerminalScreen.enterFullScreen()
+            defer { TerminalScreen.leaveFullScreen() }
+            try runLiveView(startingWith: first, from: source)
         }
     }
 
     /// Prints a plain text snapshot every second.
-    private func printSnapshots(_ first: ClusterOverview, _ source: TopDataSource) throws {
-        var (now, source) = (first, source)
+    private func printSnapshots(startingWith overview: ClusterOverview, from source: TopCommandDataSource) throws {
+        var (now, source) = (overview, source)
         let end = seconds.map { ContinuousClock.now + .seconds($0) }
         while true {
-            for line in TopView(now, top: source.top).lines { Console.print(line.text) }
+            for line in TopCommandView(now, topTraffic: source.topTraffic).lines { Console.print(line.text) }
             guard !once, end.map({ .now < $0 }) ?? true else { return }
-            _ = Self.sleep(until: .now + Self.interval)
+            _ = Self.sleepUnlessInterrupted(until: .now + Self.refreshInterval)
             Console.print("")
-            now = try admin.withClient { try source.read($0) }
+            now = try admin.withClient { try source.fetchOverview($0) }
         }
     }
 
     /// Redraws the screen every second, and keeps going while the node is unreachable.
-    private func runLiveView(_ first: ClusterOverview, _ source: TopDataSource) throws {
+    private func runLiveView(startingWith initialOverview: ClusterOverview, from source: TopCommandDataSource) throws {
         let client = try admin.client(timeout: .seconds(2))
         let end = seconds.map { ContinuousClock.now + .seconds($0) }
-        var (now, source) = (first, source)
+        var (now, source) = (initialOverview, source)
         var failure: AdminClientError?
         while end.map({ .now < $0 }) ?? true {
             let trouble = failure.map { [ScreenLine(text: "\($0)", style: .alarm)] } ?? []
-            Screen.draw { trouble + TopView(now, top: source.top, columns: $0).lines }
-            guard Self.sleep(until: min(.now + Self.interval, end ?? .now + Self.interval)) else { return }
+            TerminalScreen.draw {
+                trouble + TopCommandView(now, topTraffic: source.topTraffic, terminalWidth: $0).lines
+            }
+            guard
+                Self.sleepUnlessInterrupted(until: min(.now + Self.refreshInterval, end ?? .now + Self.refreshInterval))
+            else {
+                return
+            }
             do throws(AdminClientError) {
-                now = try source.read(client)
+                now = try source.fetchOverview(client)
                 failure = nil
             } catch {
                 failure = error
@@ -80,9 +86,9 @@ struct TopCommand: ParsableCommand {
     /// Sleeps in short steps so that a signal or key press interrupts promptly.
     ///
     /// Returns false if interrupted.
-    private static func sleep(until end: ContinuousClock.Instant) -> Bool {
-        while !Interrupt.isRequested, !Screen.isQuitRequested {
-            let rest = end - .now
+    private static func sleepUnlessInterrupted(until deadline: ContinuousClock.Instant) -> Bool {
+        while !InterruptSignal.isRequested, !TerminalScreen.isQuitRequested {
+            let rest = deadline - .now
             guard rest > .zero else { return true }
             usleep(UInt32(min(rest / .microseconds(1), 50_000)) + 1)
         }

@@ -1,35 +1,38 @@
 import Control
 import Terminal
 
-/// The members that an override cannot currently reach, according to the queried node.
+/// The cluster members that a backend override, such as a drain, cannot currently reach, according to the queried node.
 struct UnreachableMembers: Equatable {
-    /// An unreachable member, or a single entry that represents all unreachable seeds.
+    /// An unreachable cluster member, or a placeholder for the rest of the cluster if the node has never reached a seed node.
     struct Member: Equatable {
-        /// The member's name, or nil for all the seeds that the node cannot find.
+        /// The member's name, or nil if this entry stands for all the seed nodes that the queried node cannot reach.
         var name: String?
         /// How long the member has been unreachable, if known.
         var unreachableSeconds: Double?
     }
 
-    /// Seconds after which an unreachable member is presumed gone.
+    /// Seconds after which an unreachable member is presumed to be permanently down.
     ///
-    /// Dead members are remembered for a day, and scripts must not fail for that long.
-    static let presumedGoneSeconds = 600.0
-    /// The largest cluster in which every member sends its load to every other several times a second.
+    /// Gossip lists dead members for a day, and `apus drain --wait` must not keep failing because of them for that
+    /// long.
+    static let secondsUntilPresumedGone = 600.0
+    /// The maximum cluster size at which all members exchange load reports several times a second.
+    ///
+    /// In larger clusters, a short silence does not suggest that a member is unreachable.
     private static let maxFullMeshSize = 64
-    /// Seconds to wait for a message from a member after a backend override.
+    /// For how many seconds after a drain or weight change a member that has been silent since counts as possibly unreachable.
     ///
-    /// Failure detection identifies an unreachable member within this time.
+    /// After that time, gossip failure detection has identified any unreachable member.
     private static let silenceTimeoutSeconds = 10.0
     /// The maximum number of members named in one message.
     private static let maxListedMembers = 5
 
     /// Recently lost members, which may still be serving with stale state.
     private(set) var recentlyLost: [Member] = []
-    /// Long-lost members, which have most likely stopped serving.
+    /// Members that have been unreachable for so long that they have most likely stopped serving.
     private(set) var presumedGone: [Member] = []
     /// Members suspected to be unreachable, which failure detection confirms or clears within seconds.
-    private(set) var suspected: [String] = []
+    private(set) var suspectedMemberNames: [String] = []
     /// The reason the queried node is itself isolated, if it is.
     private(set) var isolationReason: String?
 
@@ -54,43 +57,51 @@ struct UnreachableMembers: Equatable {
         for member in members {
             switch member.state {
             case .dead:
-                // A member's last report precedes its being declared dead, so use the longer of the two durations.
+                // Measure the outage from the member's last report or from when it was declared dead, whichever was earlier.
                 let one = Member(
                     name: member.name,
-                    unreachableSeconds: [member.secondsSinceDeparture, member.ageSeconds].compactMap { $0 }.max()
+                    unreachableSeconds: [member.secondsSinceDeparture, member.secondsSinceLastReport].compactMap { $0 }
+                        .max()
                 )
-                // The time is unknown if the queried node started after the member died, or runs an older release.
-                if let seconds = one.unreachableSeconds, seconds < Self.presumedGoneSeconds {
+                // Also presume a member gone if the length of its outage is unknown, as when the queried node started
+                // after it died or runs an older release.
+                if let seconds = one.unreachableSeconds, seconds < Self.secondsUntilPresumedGone {
                     recentlyLost.append(one)
                 } else {
                     presumedGone.append(one)
                 }
-            case .suspect: suspected.append(member.name)
+            case .suspect: suspectedMemberNames.append(member.name)
             case .alive:
-                if Self.isPossiblyUnreachable(member, of: members.count, since: seconds) {
-                    suspected.append(member.name)
+                if Self.isPossiblyUnreachable(member, clusterSize: members.count, secondsSinceOverride: seconds) {
+                    suspectedMemberNames.append(member.name)
                 }
             case .left: break
             }
         }
-        // If all other members have left, there is no one to notify.
-        guard cluster.isIsolated == true, members.count == 1 else { return }
+        // Report unreachable seed nodes only if the node knows no other member. Members that left gracefully are still
+        // listed, and need no notification.
+        guard cluster.isCutOffFromRemoteSeeds == true, members.count == 1 else { return }
         // The node has reached no other member since it started.
         let others = Member(name: nil, unreachableSeconds: status.uptimeSeconds)
-        if status.uptimeSeconds < Self.presumedGoneSeconds {
+        if status.uptimeSeconds < Self.secondsUntilPresumedGone {
             recentlyLost.append(others)
         } else {
             presumedGone.append(others)
         }
     }
 
-    /// Whether a member still considered alive may have just been cut off.
-    private static func isPossiblyUnreachable(_ member: MemberReport, of count: Int, since seconds: Double?) -> Bool {
-        guard let seconds, seconds < silenceTimeoutSeconds, count <= maxFullMeshSize, !member.isLocal, !member.tcpOnly
+    /// Whether a member that gossip still considers alive may have just become unreachable.
+    private static func isPossiblyUnreachable(
+        _ member: MemberReport,
+        clusterSize: Int,
+        secondsSinceOverride seconds: Double?
+    ) -> Bool {
+        guard let seconds, seconds < silenceTimeoutSeconds, clusterSize <= maxFullMeshSize, !member.isLocal,
+            !member.isReachableOnlyOverTCP
         else {
             return false
         }
-        return member.ageSeconds.map { $0 > seconds } ?? true
+        return member.secondsSinceLastReport.map { $0 > seconds } ?? true
     }
 
     /// Warnings about members that an override did not reach, for commands run without `--wait`.
@@ -98,19 +109,20 @@ struct UnreachableMembers: Equatable {
         if let isolationReason { return ["\(isolationReason); no other node was notified"] }
         var lines: [String] = []
         if !recentlyLost.isEmpty {
-            lines.append("not notified: \(Self.describe(recentlyLost)). \(Self.remedy(recentlyLost))")
+            lines.append("not notified: \(Self.describe(recentlyLost)). \(Self.recoveryAdvice(for: recentlyLost))")
         }
-        if !suspected.isEmpty {
-            let names = suspected.prefix(Self.maxListedMembers).joined(separator: ", ")
+        if !suspectedMemberNames.isEmpty {
+            let names = suspectedMemberNames.prefix(Self.maxListedMembers).joined(separator: ", ")
             lines.append("possibly not notified: \(names). No recent response; check apus members")
         }
         return lines + presumedGoneWarnings
     }
 
-    /// The warning about members that are presumed gone.
+    /// The warning that lists members which were not notified and are presumed to be permanently down.
     var presumedGoneWarnings: [String] {
         presumedGone.isEmpty
-            ? [] : ["not notified, presumed gone: \(Self.describe(presumedGone)). \(Self.remedy(presumedGone))"]
+            ? []
+            : ["not notified, presumed gone: \(Self.describe(presumedGone)). \(Self.recoveryAdvice(for: presumedGone))"]
     }
 
     /// The reason a drain cannot be confirmed cluster-wide, if any.
@@ -118,7 +130,7 @@ struct UnreachableMembers: Equatable {
         if let isolationReason { return "\(isolationReason); no other node could be reached" }
         guard !recentlyLost.isEmpty else { return nil }
         return
-            "could not reach \(Self.describe(recentlyLost)), which may still be sending requests. \(Self.remedy(recentlyLost))"
+            "could not reach \(Self.describe(recentlyLost)), which may still be sending requests. \(Self.recoveryAdvice(for: recentlyLost))"
     }
 
     private static func describe(_ members: [Member]) -> String {
@@ -132,7 +144,7 @@ struct UnreachableMembers: Equatable {
         return (shown + more).joined(separator: "; ")
     }
 
-    private static func remedy(_ members: [Member]) -> String {
+    private static func recoveryAdvice(for members: [Member]) -> String {
         guard let name = members.first?.name else { return "They will sync once one of them responds" }
         return members.count == 1
             ? "It will sync when it returns; if it is gone for good: apus members forget \(name)"
@@ -140,10 +152,10 @@ struct UnreachableMembers: Equatable {
     }
 }
 
-extension AdminOption {
-    /// Queries the node for the members that an override made `time` ago has not reached.
-    func unreachableMembers(since time: Duration) throws -> UnreachableMembers {
-        try withClient { UnreachableMembers(try $0.members(), try $0.status(), since: time / .seconds(1)) }
+extension AdminAddressOption {
+    /// Queries the node for the members that have not received a backend override set `timeSinceOverride` ago.
+    func unreachableMembers(timeSinceOverride: Duration) throws -> UnreachableMembers {
+        try withClient { UnreachableMembers(try $0.members(), try $0.status(), since: timeSinceOverride / .seconds(1)) }
     }
 
     /// Warns on stderr about members that the latest override has not reached, without failing the command.

@@ -10,10 +10,10 @@ struct WeightCommand: ParsableCommand {
         abstract: "Set a backend's weight, on every node."
     )
 
-    @OptionGroup var admin: AdminOption
+    @OptionGroup var admin: AdminAddressOption
 
     @Argument(help: "The backend, as POOL/BACKEND.")
-    var target: BackendTarget
+    var target: PoolAndBackendArgument
 
     @Argument(help: "The weight, 0 to 256; 0 receives no traffic.")
     var weight: Int?
@@ -40,16 +40,16 @@ struct WeightCommand: ParsableCommand {
     }
 
     func run() throws {
-        let command = BackendCommand(
+        let command = BackendOverrideCommand(
             pool: target.pool,
             backend: target.backend,
             change: .weight(weight),
-            expires: expires?.duration,
-            survivesRemoval: keep
+            expiresAfter: expires?.duration,
+            survivesDiscoveryRemoval: keep
         )
         let response = try admin.withClient { try $0.send(command) }
         Console.print("\(target): \(response.backend.map { "weight \($0.weight)" } ?? "the backend no longer exists")")
-        response.printLifetimeNote()
+        response.printOverrideExpiryNote()
         response.warnIfNotPersisted()
         admin.warnOfUnreachableMembers()
     }

@@ -7,7 +7,7 @@ struct DemoBackendCommand: AsyncParsableCommand {
 
     @Option var kind: DemoBackendKind
 
-    func run() async throws { try await BackendProcess.run(kind) }
+    func run() async throws { try await DemoBackendProcess.run(kind) }
 }
 
 extension DemoBackendKind: ExpressibleByArgument {}

@@ -5,8 +5,8 @@ import Demo
 struct DemoLoadCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(commandName: "demo-load", shouldDisplay: false)
 
-    @Option(help: "Each node's share of the clients.") var shares: [Int] = []
-    @Option(help: "The demo's directory.") var directory: String
+    @Option(help: "Each node's relative share of the generated requests.") var shares: [Int] = []
+    @Option(help: "The demo's temporary directory.") var directory: String
 
-    func run() async throws { try await LoadProcess.run(shares: shares, directory: directory) }
+    func run() async throws { try await LoadGeneratorProcess.run(clientSharesByNode: shares, directory: directory) }
 }

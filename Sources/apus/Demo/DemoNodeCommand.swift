@@ -9,12 +9,12 @@ import Terminal
 struct DemoNodeCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(commandName: "demo-node", shouldDisplay: false)
 
-    @OptionGroup var file: ConfigurationFile
+    @OptionGroup var file: ConfigurationFileArguments
 
     func run() async throws {
-        ParentWatch.start(end: { kill(getpid(), SIGTERM) })
-        try await RunCommand.run(try file.load(), instance: nil, file: file) { node in
-            // Not awaited, because a node that fails to start never gets an address.
+        ParentProcessMonitor.start(onEOF: { kill(getpid(), SIGTERM) })
+        try await RunCommand.runNode(try file.load(), instance: nil, file: file) { node in
+            // Print the admin port from a separate task, since the wait for the address never ends if the node fails to start.
             Task {
                 if case .ip(_, let port)? = try await node.adminAddress { Console.print("\(port)") }
             }

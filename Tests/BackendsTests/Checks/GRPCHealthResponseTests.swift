@@ -42,14 +42,14 @@ import Testing
         let fields = "grpc-status: 12\r\ngrpc-message: unknown method\r\n"
         #expect(outcome([], fields) == .failed("gRPC: status 12 (unknown method)"))
         #expect(outcome([0, 0, 0, 0, 2, 8, 1], fields) == .failed("gRPC: status 12 (unknown method)"))
-        #expect(outcome([0, 0, 0, 0, 2, 8, 1], "") == .failed("gRPC: no status"))
+        #expect(outcome([0, 0, 0, 0, 2, 8, 1], "") == .failed("gRPC: response has no grpc-status"))
         // A trailers-only response has the status in its head.
         var response = GRPCHealthCodec()
         let head = ByteBuffer(string: "HTTP/1.1 200 OK\r\ngrpc-status: 5\r\nContent-Length: 0\r\n\r\n")
         #expect(response.read(head) == .failed("gRPC: status 5"))
         var other = GRPCHealthCodec()
         let rejection = ByteBuffer(string: "HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n")
-        #expect(other.read(rejection) == .failed("status 404 for a gRPC call"))
+        #expect(other.read(rejection) == .failed("gRPC: unexpected HTTP status 404"))
     }
 
     @Test func anOversizedResponseFails() {
@@ -71,20 +71,20 @@ import Testing
     }
 
     /// Surrounds the status with unknown fields, as a later protocol version might.
-    @Test func theLastStatusFieldWinsTrials() async throws {
-        try await checkProperty(1_000) { maker in
+    @Test func theLastStatusFieldWinsFuzz() async throws {
+        try await checkProperty(1_000) { generator in
             var (message, state) = ([UInt8](), UInt64(0))
-            for _ in 0..<maker.below(5) {
-                let field = UInt64(2 + maker.below(3_000))
-                switch maker.below(5) {
-                case 0: message += Self.varint(field << 3) + Self.varint(maker.next())
+            for _ in 0..<generator.below(5) {
+                let field = UInt64(2 + generator.below(3_000))
+                switch generator.below(5) {
+                case 0: message += Self.varint(field << 3) + Self.varint(generator.next())
                 case 1: message += Self.varint(field << 3 | 1) + [UInt8](repeating: 8, count: 8)
                 case 2:
-                    let bytes = maker.bytes(below: 200)
+                    let bytes = generator.bytes(below: 200)
                     message += Self.varint(field << 3 | 2) + Self.varint(UInt64(bytes.count)) + bytes
                 case 3: message += Self.varint(field << 3 | 5) + [8, 1, 8, 1]
                 default:
-                    state = UInt64(maker.below(5))
+                    state = UInt64(generator.below(5))
                     message += [8] + Self.varint(state)
                 }
             }
@@ -96,7 +96,7 @@ import Testing
             try #require(outcome(whole) == expected[Int(state)], "\(whole)")
             // A truncated message is invalid, and mutated ones must not crash.
             if !message.isEmpty { try #require(outcome(Array(whole.dropLast())) == .failed("gRPC: invalid response")) }
-            _ = outcome(maker.mutated(whole, pieces: ["\0", "\u{8}\u{1}"]))
+            _ = outcome(generator.mutated(whole, pieces: ["\0", "\u{8}\u{1}"]))
         }
     }
 }

@@ -11,7 +11,7 @@ import Testing
         var ends: [Int?] = []
     }
 
-    private func outcome(of pieces: [String], expecting text: String? = nil, closing: Bool = true) throws -> [Int?] {
+    private func outcome(of chunks: [String], expecting text: String? = nil, closing: Bool = true) throws -> [Int?] {
         let outcome = Outcome()
         let response =
             text.map { HealthCheckProbe.ExpectedResponse.text(Array($0.utf8)) }
@@ -20,7 +20,7 @@ import Testing
             outcome.ends.append(status)
         }
         let channel = EmbeddedChannel(handler: handler)
-        for piece in pieces { try channel.writeInbound(ByteBuffer(string: piece)) }
+        for chunk in chunks { try channel.writeInbound(ByteBuffer(string: chunk)) }
         if closing { _ = try channel.finish(acceptAlreadyClosed: true) }
         return outcome.ends
     }
@@ -35,8 +35,8 @@ import Testing
     @Test func a_head_may_be_split_anywhere() throws {
         let response = "HTTP/1.1 200 OK\r\nServer: x\r\n\r\nhello"
         for split in 0...response.count {
-            let pieces = [String(response.prefix(split)), String(response.dropFirst(split))].filter { !$0.isEmpty }
-            #expect(try self.outcome(of: pieces) == [200])
+            let chunks = [String(response.prefix(split)), String(response.dropFirst(split))].filter { !$0.isEmpty }
+            #expect(try self.outcome(of: chunks) == [200])
         }
         #expect(try self.outcome(of: response.map(String.init)) == [200])
     }
@@ -83,9 +83,11 @@ import Testing
 
     @Test(arguments: ["+PONG\r\n", "# Replication\r\nrole:master\r\n+PONG", "++PO+PONG"])
     func expected_text_matches_at_any_offset_and_split(response: String) throws {
-        for pieces in [[response], response.unicodeScalars.map(String.init)] {
+        for chunks in [[response], response.unicodeScalars.map(String.init)] {
             #expect(
-                try self.outcome(of: pieces, expecting: "+PONG", closing: false) == [HealthCheckHandler.textMatchStatus]
+                try self.outcome(of: chunks, expecting: "+PONG", closing: false) == [
+                    HealthCheckHandler.syntheticSuccessStatus
+                ]
             )
         }
     }
@@ -110,17 +112,17 @@ import Testing
         for (error, words) in [
             (NIOSSLExtraError.failedToValidateHostname, "TLS: backend certificate does not match"),
             (NIOSSLError.uncleanShutdown, nil),
-            (NIOSSLError.handshakeFailed(.sslError([])), "TLS: not supported by the backend"),
+            (NIOSSLError.handshakeFailed(.sslError([])), "TLS: backend does not support TLS"),
             (ChannelError.ioOnClosedChannel, nil),
         ] as [(any Error, String?)] {
-            var told: [String?] = []
-            let channel = EmbeddedChannel(handler: HealthCheckHandler { told.append($1) })
+            var reported: [String?] = []
+            let channel = EmbeddedChannel(handler: HealthCheckHandler { reported.append($1) })
             try channel.connect(to: SocketAddress(ipAddress: "127.0.0.1", port: 80)).wait()
             channel.pipeline.fireErrorCaught(error)
             channel.pipeline.fireErrorCaught(ChannelError.ioOnClosedChannel)
             channel.embeddedEventLoop.run()
-            let isAsExpected = words.map { told.first??.hasPrefix($0) == true } ?? (told == [nil])
-            #expect(isAsExpected && told.count == 1, "\(error): \(told)")
+            let isAsExpected = words.map { reported.first??.hasPrefix($0) == true } ?? (reported == [nil])
+            #expect(isAsExpected && reported.count == 1, "\(error): \(reported)")
         }
     }
 }

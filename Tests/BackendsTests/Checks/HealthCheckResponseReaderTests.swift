@@ -9,18 +9,18 @@ import Testing
 @Suite struct HealthCheckResponseReaderTests {
     /// Returns the outcome of a response that arrives in these chunks, optionally followed by a close.
     private func outcome(
-        of pieces: [String],
+        of chunks: [String],
         expecting content: HealthCheck.Content = .bytes(Array("fine".utf8)),
         closing: Bool = false
     ) throws -> HealthCheckResponseReader.Outcome {
         var request = HealthCheck.Request()
-        request.expected = content
+        request.expectedBody = content
         var check = HealthCheck.defaults
         check.kind = .http(request)
-        let body = try #require(try ExpectedBody(check))
+        let body = try #require(try HealthCheckBodyMatcher(check))
         var response = HealthCheckResponseReader(body: (body, statuses: request.expectedStatuses))
-        for piece in pieces {
-            let outcome = response.read(ByteBuffer(string: piece))
+        for chunk in chunks {
+            let outcome = response.read(ByteBuffer(string: chunk))
             if outcome != .incomplete { return outcome }
         }
         return closing ? response.outcomeAtEndOfInput() : .incomplete
@@ -60,9 +60,9 @@ import Testing
         for (expression, isFound) in [
             ("\"(ready|busy)\"", true), ("^\\{.*\\}$", true), ("busy$", false), ("idle", false),
         ] {
-            for pieces in [[response], response.unicodeScalars.map(String.init)] {
+            for chunks in [[response], response.unicodeScalars.map(String.init)] {
                 let expected: HealthCheckResponseReader.Outcome = isFound ? .status(200) : Self.missing
-                #expect(try self.outcome(of: pieces, expecting: .regex(expression)) == expected, "\(expression)")
+                #expect(try self.outcome(of: chunks, expecting: .regex(expression)) == expected, "\(expression)")
             }
         }
     }
@@ -72,14 +72,14 @@ import Testing
     }
 
     @Test func only_the_start_of_a_long_body_is_searched() throws {
-        let filler = String(repeating: "x", count: ExpectedBody.maxSize - 4)
+        let filler = String(repeating: "x", count: HealthCheckBodyMatcher.maxSearchedBytes - 4)
         let head = "HTTP/1.1 200 OK\r\nContent-Length: 1000000\r\n\r\n"
         #expect(try self.outcome(of: [head, filler, "fine"]) == .status(200))
         #expect(try self.outcome(of: [head, filler, "xfine"]) == Self.missing)
         #expect(try self.outcome(of: [head, filler, "xxxx"], expecting: .regex("y")) == Self.missing)
     }
 
-    @Test func the_outcome_is_independent_of_how_a_response_is_split_trials() async throws {
+    @Test func the_outcome_is_independent_of_how_a_response_is_split_fuzz() async throws {
         let samples = [
             "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nall fine!", "HTTP/1.1 200 OK\r\n\r\nfine",
             "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n6\r\nall fi\r\n3\r\nne!\r\n0\r\n\r\n",
@@ -87,13 +87,13 @@ import Testing
         let changes = [
             "\r\n", "\n", " ", "0", "5", "fine", "fi", "200", "503", "100", ":", "chunked", "Content-Length: 2\r\n",
         ]
-        try await checkProperty(1_000) { maker in
-            let response = maker.mutated(maker.element(samples), changes: 3, pieces: changes)
+        try await checkProperty(1_000) { generator in
+            let response = generator.mutated(generator.element(samples), changes: 3, pieces: changes)
             guard response.utf8.allSatisfy({ $0 < 0x80 }) else { return }
-            let pieces = maker.randomChunks(of: Array(response.utf8)).map { String(decoding: $0, as: UTF8.self) }
-            let isClosing = maker.chance(50)
+            let chunks = generator.randomChunks(of: Array(response.utf8)).map { String(decoding: $0, as: UTF8.self) }
+            let isClosing = generator.chance(50)
             let whole = try self.outcome(of: [response], closing: isClosing)
-            let found = try self.outcome(of: pieces, closing: isClosing)
+            let found = try self.outcome(of: chunks, closing: isClosing)
             // A malformed head may be known before its end.
             if Set([found, whole].map { "\($0)" }) == ["incomplete", "invalid(nil)"] { return }
             try #require(found == whole, "\(response.debugDescription)")

@@ -22,14 +22,14 @@ import Testing
         check.kind = kind
         check.interval = .seconds(3_600)
         check.timeout = .seconds(600)
-        let backend = SharedBackend(Sample.backend("a", endpoint))
+        let backend = SharedBackendState(Sample.backend("a", endpoint))
         return HealthChecker(
             eventLoop: self.eventLoop,
             scheduler: pace,
             backend: backend,
             check: check,
             seed: 1,
-            report: report
+            reportOutcome: report
         )
     }
 
@@ -66,28 +66,50 @@ import Testing
         try await eventLoop.submit { for checker in checkers { checker.stop() } }.get()
     }
 
-    @Test("a process stall does not fail a backend's check", arguments: [false, true])
-    func pause(isOver: Bool) async throws {
+    /// Runs `body` on the event loop with the checker of a hung backend and a function that returns the results so far.
+    private func withHungBackend(
+        _ body: @escaping @Sendable (HealthChecker, () -> [HealthCheckStateMachine.Failure?]) -> Void
+    ) async throws {
         let backend = try await ScriptedBackend(.hang)
         defer { withExtendedLifetime(backend) {} }
         let eventLoop = self.eventLoop
         let endpoint = backend.endpoint
         try await eventLoop.submit {
             var failures: [HealthCheckStateMachine.Failure?] = []
-            let pace = HealthCheckScheduler(eventLoop: eventLoop)
-            let checker = self.checker(endpoint, pace) { failures.append($0.failure) }
+            let scheduler = HealthCheckScheduler(eventLoop: eventLoop)
+            let checker = self.checker(endpoint, scheduler) { failures.append($0.failure) }
             checker.start()
-            checker.checkNow()
-            // Another check's deadline is missed, and then this one fires on time.
-            pace.detectProcessStall(due: 0, now: .max)
-            checker.deadlineReached(now: 0)
-            #expect(failures.isEmpty)
-            if isOver {
-                checker.deadlineReached(now: 0)
-                #expect(failures == [.timeout])
-            }
+            body(checker) { failures }
             checker.stop()
         }.get()
+    }
+
+    @Test("a process stall does not fail a backend's check", arguments: [false, true])
+    func pause(isOver: Bool) async throws {
+        try await self.withHungBackend { checker, failures in
+            checker.checkNow()
+            // Another check's deadline is missed, and then this one fires on time.
+            checker.scheduler.detectProcessStall(timerDeadline: 0, now: .max)
+            checker.deadlineReached(now: 0)
+            #expect(failures().isEmpty)
+            if isOver {
+                checker.deadlineReached(now: 0)
+                #expect(failures() == [.timeout])
+            }
+        }
+    }
+
+    @Test("a hung backend fails every check even if the process keeps stalling")
+    func repeatedStalls() async throws {
+        try await self.withHungBackend { checker, failures in
+            for earlierChecks in 0...1 {
+                checker.perform(checker.stateMachine.startDueCheck())
+                for _ in 1...2 { checker.deadlineReached(now: .max) }
+                #expect(failures().count == earlierChecks)
+                checker.deadlineReached(now: .max)
+                #expect(failures().dropFirst(earlierChecks) == [.timeout])
+            }
+        }
     }
 
     @Test func a_timely_response_counts_even_if_read_after_the_deadline() async throws {
@@ -107,7 +129,7 @@ import Testing
             let peer = accept(listener.descriptor, nil, nil)
             defer { close(peer) }
             try #require(peer >= 0)
-            pace.sockets.poll()
+            pace.sockets.pollSocketEvents()
             var request = [UInt8](repeating: 0, count: 1_000)
             try #require(recv(peer, &request, request.count, 0) > 0)
             #expect(request.starts(with: "GET / HTTP/1.1\r\n".utf8))
@@ -135,10 +157,12 @@ import Testing
             checker.start()
             checker.checkNow()
             defer { checker.stop() }
+            var waiting = pollfd(fd: listener.descriptor, events: Int16(POLLIN), revents: 0)
+            try #require(poll(&waiting, 1, 60_000) == 1)
             let peer = try #require(try StreamSocket.accept(from: listener.descriptor))
             StreamSocket.resetOnClose(peer.socket)
             close(peer.socket)
-            while failures.isEmpty { pace.sockets.poll() }
+            while failures.isEmpty { pace.sockets.pollSocketEvents() }
             #expect(failures == [isRequest ? .invalidResponse : nil])
         }.get()
     }
@@ -149,9 +173,9 @@ import Testing
     func steps() {
         let now: UInt64 = 123_456_789_000
         let delays = [2_000, 2_003, 2_009].map { Duration.milliseconds($0) }
-        let times = Set(delays.map { $0 + HealthCheckScheduler.batchingDelay(after: $0, now: now) })
+        let times = Set(delays.map { $0 + HealthCheckScheduler.extraDelayUntilNextBatch(after: $0, now: now) })
         #expect(times.count == 1)
-        #expect(delays.allSatisfy { HealthCheckScheduler.batchingDelay(after: $0, now: now) > .zero })
-        #expect(HealthCheckScheduler.batchingDelay(after: .milliseconds(999), now: now) == .zero)
+        #expect(delays.allSatisfy { HealthCheckScheduler.extraDelayUntilNextBatch(after: $0, now: now) > .zero })
+        #expect(HealthCheckScheduler.extraDelayUntilNextBatch(after: .milliseconds(999), now: now) == .zero)
     }
 }

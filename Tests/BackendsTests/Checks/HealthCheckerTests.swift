@@ -139,13 +139,13 @@ import Testing
     }
 
     @Test func a_check_can_use_a_different_port() async throws {
-        let asked = try await ScriptedBackend(.respond("HTTP/1.1 200 OK\r\n\r\n"))
-        guard case .ip(_, let port) = asked.endpoint else { return }
+        let checkedBackend = try await ScriptedBackend(.respond("HTTP/1.1 200 OK\r\n\r\n"))
+        guard case .ip(_, let port) = checkedBackend.endpoint else { return }
         // Nothing listens on the backend's regular port.
         let kind = HealthCheck.Kind.http(.init())
         let results = try await self.conclusions(of: .ip("127.0.0.1", port: 1), kind: kind, port: port)
         #expect(results.map(\.failure) == [nil])
-        #expect(asked.received.contains("\r\nHost: 127.0.0.1:\(port)\r\n"))
+        #expect(checkedBackend.received.contains("\r\nHost: 127.0.0.1:\(port)\r\n"))
     }
 
     @Test func a_check_can_run_before_its_interval_ends() async throws {
@@ -165,7 +165,7 @@ import Testing
         for await report in reports {
             numbers.append(report.checkID)
             if numbers.count == 3 { break }
-            try await eventLoop.submit { checker.checkSoon() }.get()
+            try await eventLoop.submit { checker.scheduleFastRecheck() }.get()
         }
         #expect(numbers == [1, 2, 3])
         try await eventLoop.submit { checker.stop() }.get()
@@ -204,7 +204,7 @@ import Testing
             let checker = self.checker(backend.endpoint, check, eventLoop) { continuation.yield($0) }
             checker.start()
             checker.checkNow()
-            for _ in 0..<9 { checker.deadlineReached(now: .max) }
+            checker.deadlineReached(now: .max)
             if isPunctualAtLast { checker.deadlineReached(now: 0) }
             return checker
         }.get()
@@ -223,14 +223,14 @@ import Testing
         _ eventLoop: any EventLoop,
         report: @escaping (HealthCheckStateMachine.CheckOutcome) -> Void
     ) -> HealthChecker {
-        let backend = SharedBackend(Sample.backend("a", endpoint))
+        let backend = SharedBackendState(Sample.backend("a", endpoint))
         return HealthChecker(
             eventLoop: eventLoop,
             scheduler: HealthCheckScheduler(eventLoop: eventLoop),
             backend: backend,
             check: check,
             seed: 1,
-            report: report
+            reportOutcome: report
         )
     }
 

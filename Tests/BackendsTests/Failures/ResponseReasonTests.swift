@@ -33,7 +33,7 @@ import Testing
 
     @Test(arguments: LocalResponseReason.allCases)
     func each_reason_has_a_registered_error_type_and_reason_phrase(reason: LocalResponseReason) {
-        #expect(Self.registered.contains("\(reason.errorType)"))
+        #expect(Self.registered.contains("\(reason.proxyStatusErrorType)"))
         if reason.status != 0 { #expect(Self.phrases[reason.status] == "\(reason.reasonPhrase)") }
     }
 

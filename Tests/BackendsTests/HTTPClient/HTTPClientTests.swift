@@ -87,11 +87,11 @@ import Testing
         }
         let head = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
         let backend = try await ScriptedBackend(.sendAndHang(head + "4\r\none\n\r\n"), socket: path)
-        let (pieces, told) = AsyncStream.makeStream(of: [UInt8].self)
-        let request = HTTPClient.Request(HTTPURL("/a?b", at: backend.endpoint)) { told.yield($0) }
+        let (chunks, continuation) = AsyncStream.makeStream(of: [UInt8].self)
+        let request = HTTPClient.Request(HTTPURL("/a?b", at: backend.endpoint)) { continuation.yield($0) }
         let client = self.client
         Task { try await client.send(request) }
-        var next = pieces.makeAsyncIterator()
+        var next = chunks.makeAsyncIterator()
         #expect(await next.next() == Array("one\n".utf8))
         #expect(backend.received == "GET /a?b HTTP/1.1\r\nHost: localhost\r\nUser-Agent: apus\r\n\r\n")
     }

@@ -11,10 +11,10 @@ import Testing
 
     private func address(_ port: Int) throws -> SocketAddress { try SocketAddress(ipAddress: "127.0.0.1", port: port) }
 
-    private func backend(_ ports: [Int]) throws -> SharedBackend {
+    private func backend(_ ports: [Int]) throws -> SharedBackendState {
         var backend = Sample.backend("a", .host("a.test", port: 80))
-        backend.resolved = ports.map { .ip("127.0.0.1", port: $0) }
-        return SharedBackend(backend)
+        backend.resolvedAddresses = ports.map { .ip("127.0.0.1", port: $0) }
+        return SharedBackendState(backend)
     }
 
     // MARK: The order
@@ -29,7 +29,7 @@ import Testing
         // Several connections to one address fail together.
         addresses.recordFailure(all[1])
         #expect(addresses.addressesByPreference == [all[2], all[0], all[1]])
-        #expect(addresses.replaceAddresses(to: all) == false)
+        #expect(addresses.replaceAddresses(with: all) == false)
         #expect(addresses.addressesByPreference == [all[2], all[0], all[1]])
     }
 
@@ -44,14 +44,14 @@ import Testing
         let all = try self.ports.map(self.address)
         var addresses = BackendAddresses(all + all)
         #expect(addresses.addressesByPreference == all)
-        _ = addresses.replaceAddresses(to: all.reversed())
+        _ = addresses.replaceAddresses(with: all.reversed())
         #expect(addresses.addressesByPreference == all.reversed())
     }
 
     @Test func a_host_may_lose_its_last_address() throws {
         var addresses = BackendAddresses([try self.address(1)])
         addresses.markUsed(try self.address(1))
-        #expect(addresses.replaceAddresses(to: []) == true)
+        #expect(addresses.replaceAddresses(with: []) == true)
         #expect(addresses.addressesByPreference == [])
     }
 
@@ -59,16 +59,16 @@ import Testing
         let all = try self.ports.map(self.address)
         var addresses = BackendAddresses(all)
         addresses.markUsed(all[0])
-        #expect(addresses.replaceAddresses(to: [all[0], all[2]]) == false)
-        #expect(addresses.replaceAddresses(to: [all[2]]) == true)
-        #expect(addresses.replaceAddresses(to: all) == false)
+        #expect(addresses.replaceAddresses(with: [all[0], all[2]]) == false)
+        #expect(addresses.replaceAddresses(with: [all[2]]) == true)
+        #expect(addresses.replaceAddresses(with: all) == false)
     }
 
     // MARK: Failover
 
     /// Fails each attempt with the next errno, and returns the ports tried and the outcome.
-    private func round(_ backend: SharedBackend, _ codes: [CInt], port: Int? = nil) -> String {
-        var round = AddressFailover(backend, portOverride: port, timeout: 1_000, now: 0)
+    private func round(_ backend: SharedBackendState, _ codes: [CInt], port: Int? = nil) -> String {
+        var round = BackendAddressFailover(backend, portOverride: port, timeout: 1_000, now: 0)
         var ports = ""
         for code in codes {
             guard let present = round else { break }
@@ -120,18 +120,18 @@ import Testing
 
     @Test func addresses_share_the_connect_timeout() throws {
         let backend = try self.backend(self.ports)
-        let first = try #require(AddressFailover(backend, timeout: 900, now: 100))
+        let first = try #require(BackendAddressFailover(backend, timeout: 900, now: 100))
         #expect(first.timeout == 300 && first.deadline == 1_000)
         let second = try #require(self.next(first, now: 400))
         #expect(second.timeout == 300)
         let third = try #require(self.next(second, now: 410))
         #expect(third.timeout == 590)
-        let late = try #require(AddressFailover(backend, timeout: 900, now: 100))
+        let late = try #require(BackendAddressFailover(backend, timeout: 900, now: 100))
         #expect(self.next(late, now: 1_000)?.address == nil)
     }
 
     /// Fails the current address at `now` and returns the next attempt.
-    private func next(_ round: AddressFailover, now: UInt64) -> AddressFailover? {
+    private func next(_ round: BackendAddressFailover, now: UInt64) -> BackendAddressFailover? {
         if case .next(let next) = round.recordFailure(ChannelError.eof, now: now) { next } else { nil }
     }
 }

@@ -20,14 +20,14 @@ import Testing
     }
 
     /// Returns the first member's cluster bridge with this one pool.
-    private func bridge(of supervisor: PoolSupervisor, among members: [ClusterView.Member]) -> ClusterBridge {
-        let bridge = ClusterBridge(
+    private func bridge(of supervisor: PoolSupervisor, among members: [ClusterView.Member]) -> DataPlaneClusterBridge {
+        let bridge = DataPlaneClusterBridge(
             gossipInterval: .milliseconds(100),
             rateLimitBuckets: TokenBucketTable(setCount: 16),
             logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() })
         )
         bridge.setPools(ListPatch(all: [supervisor]))
-        bridge.apply(ClusterView(local: members[0].identity, members: members, overrides: []))
+        bridge.apply(ClusterView(localIdentity: members[0].identity, members: members, overrides: []))
         return bridge
     }
 
@@ -45,15 +45,17 @@ import Testing
     }
 
     private func sendReport(_ supervisor: PoolSupervisor, _ counts: [Int], from member: String) {
-        let counts = counts.enumerated().map { ClusterLoadEstimator.Report.Count(backend: $0, inFlight: $1) }
-        supervisor.receive(.init(counts: counts, arrivalRate: 100), from: member, at: supervisor.now())
+        let counts = counts.enumerated().map {
+            ClusterLoadEstimator.Report.BackendInFlight(backendIndex: $0, inFlight: $1)
+        }
+        supervisor.receive(.init(counts: counts, picksPerSecond: 100), from: member, at: supervisor.now())
     }
 
     private func picks(_ supervisor: PoolSupervisor, _ count: Int) -> [Int] {
-        var random = FastGenerator(seed: 3)
+        var random = FastRandomGenerator(seed: 3)
         var counts = supervisor.backendList.backends.map { _ in 0 }
         for _ in 0..<count {
-            if case .backend(let index) = supervisor.snapshot.table.acquire(key: 0, random: &random) {
+            if case .backend(let index) = supervisor.snapshot.selectionTable.acquire(key: 0, random: &random) {
                 counts[index] += 1
             }
         }
@@ -66,7 +68,7 @@ import Testing
         supervisor.apply(try self.members("own", "b"))
         self.sendReport(supervisor, [0, 0], from: "b")
         _ = supervisor.refreshTrafficShares(at: supervisor.now())
-        #expect(supervisor.coordinator?.loadEstimator.isCoordinated == true)
+        #expect(supervisor.loadCoordinator?.loadEstimator.usesClusterWideLoad == true)
         supervisor.removeMemberReports(MemberIdentity(name: "b", epoch: 1).name)
         supervisor.apply(try self.members("own"))
         // Shares are no longer refreshed, and stale ones would send everything to the heavy backend.
@@ -76,24 +78,26 @@ import Testing
     @Test func an_idle_pool_is_sampled_rarely_but_still_reported() throws {
         let supervisor = try self.supervisor(#""127.0.0.1:1", "127.0.0.1:2""#, "keepalive: 1")
         var pools = PoolLoadTable()
-        pools.set(ListPatch(all: [supervisor]))
+        pools.updatePools(ListPatch(all: [supervisor]))
         var time = supervisor.now()
         /// Returns how often the pool is sampled in this many gossip intervals.
         func reads(in intervals: Int) -> Int {
             (0..<intervals).count { _ in
                 time += .milliseconds(100)
-                defer { pools.sample([supervisor], at: time) }
+                defer { pools.sampleDuePools([supervisor], at: time) }
                 return pools.isSampleDue(0, at: time)
             }
         }
-        #expect(reads(in: 100) == 100 && !pools.isIdle(0))
-        #expect(reads(in: 100) < 10 && pools.isIdle(0) && pools.counts.map(\.inFlight) == [0, 0])
-        supervisor.update()
+        #expect(reads(in: 100) == 100 && !pools.isIdle(poolAt: 0))
+        #expect(
+            reads(in: 100) < 10 && pools.isIdle(poolAt: 0) && pools.backendInFlightCounts.map(\.inFlight) == [0, 0]
+        )
+        supervisor.publishSnapshot()
         #expect(reads(in: 100) == 100)
         // The next sample finds unannounced traffic and keeps the pool active.
         _ = reads(in: 10)
         _ = self.picks(supervisor, 2)
-        #expect(pools.isIdle(0) && reads(in: 20) > 0 && pools.counts.map(\.inFlight) == [1, 1])
+        #expect(pools.isIdle(poolAt: 0) && reads(in: 20) > 0 && pools.backendInFlightCounts.map(\.inFlight) == [1, 1])
         #expect(reads(in: 200) == 200)
     }
 
@@ -101,26 +105,28 @@ import Testing
         let keys = #"algorithm: least_connections, backends: ["127.0.0.1:1", "127.0.0.1:2"]"#
         let supervisor = try Sample.supervisor(keys, origin: "ingress shop/web")
         var (pools, time) = (PoolLoadTable(), supervisor.now())
-        pools.set(ListPatch(all: [supervisor]))
+        pools.updatePools(ListPatch(all: [supervisor]))
         func isShared(after seconds: Int) -> Bool {
             for _ in 0..<10 * seconds {
                 time += .milliseconds(100)
-                pools.sample([supervisor], at: time)
+                pools.sampleDuePools([supervisor], at: time)
             }
-            #expect(pools.counts.isEmpty == (supervisor.snapshot.table.loadTargets == nil))
-            return !pools.counts.isEmpty
+            #expect(
+                pools.backendInFlightCounts.isEmpty == (supervisor.snapshot.selectionTable.targetTrafficShares == nil)
+            )
+            return !pools.backendInFlightCounts.isEmpty
         }
         #expect(!isShared(after: 1))
         for _ in 0..<2 {
             let load = supervisor.backendList.backends[0].load
-            load.increment()
+            load.incrementInFlight()
             #expect(isShared(after: 30))
             load.recordCompletion(nanoseconds: 1)
             #expect(isShared(after: 5) && !isShared(after: 30))
             // A request that starts and finishes between two samples.
-            load.increment()
+            load.incrementInFlight()
             load.recordCompletion(nanoseconds: 1)
-            supervisor.shared.activity.markActive()
+            supervisor.sharedPool.idleFlag.markActive()
             #expect(isShared(after: 1) && !isShared(after: 30))
             self.sendReport(supervisor, [1, 0], from: "b")
             #expect(isShared(after: 30))
@@ -134,16 +140,19 @@ import Testing
             try self.supervisor($0, "keepalive: 1")
         }
         var pools = PoolLoadTable()
-        pools.set(ListPatch(all: all))
+        pools.updatePools(ListPatch(all: all))
         func counts() -> [UInt32] {
-            pools.sample(all, at: all[0].now())
-            #expect(pools.counts.map(\.key) == all.flatMap(\.backendList.gossipIDs) && pools.rates.count == 2)
-            return pools.counts.map(\.inFlight)
+            pools.sampleDuePools(all, at: all[0].now())
+            #expect(
+                pools.backendInFlightCounts.map(\.key) == all.flatMap(\.backendList.gossipIDs)
+                    && pools.poolRequestRates.count == 2
+            )
+            return pools.backendInFlightCounts.map(\.inFlight)
         }
         #expect(counts() == [0, 0, 0])
         _ = self.picks(all[1], 4)
         #expect(counts() == [0, 2, 2])
-        all[0].replaceBackends(to: ["a", "b"].map { Sample.backend($0, .ip("127.0.0.1", port: 4)) }) { _ in nil }
+        all[0].replaceBackends(with: ["a", "b"].map { Sample.backend($0, .ip("127.0.0.1", port: 4)) }) { _ in nil }
         _ = self.picks(all[1], 2)
         #expect(counts() == [0, 0, 3, 3])
     }
@@ -159,11 +168,11 @@ import Testing
                 time += .seconds(1)
                 _ = bridge.makeLoadReport(at: time)
             }
-            #expect(supervisor.shared.activity.isIdle == (inFlight == 5))
+            #expect(supervisor.sharedPool.idleFlag.isIdle == (inFlight == 5))
             var report = LoadReport(inFlight: 0)
-            report.counts = [.init(key: supervisor.backendList.gossipIDs[0], inFlight: UInt32(inFlight))]
+            report.backendCounts = [.init(key: supervisor.backendList.gossipIDs[0], inFlight: UInt32(inFlight))]
             bridge.receive(report, from: members[1].identity, at: time)
-            #expect(supervisor.remoteInFlightCount(0) == inFlight)
+            #expect(supervisor.remoteInFlightCount(ofBackend: 0) == inFlight)
         }
     }
 
@@ -181,20 +190,20 @@ import Testing
         let supervisor = try self.supervisor(#""127.0.0.1:1""#, "max_connections: 100")
         var members = try self.members("own", "b")
         // Only approximate limits depend on load reports.
-        members[1].protocolNumber = GossipProtocol.queryTopics
+        members[1].protocolNumber = GossipProtocolVersion.firstWithQueryTopics
         let bridge = self.bridge(of: supervisor, among: members)
-        let slots = try #require(supervisor.shared.requestSlots)
+        let slots = try #require(supervisor.sharedPool.requestSlots)
         func free() -> Int {
-            let taken = (0..<200).prefix { _ in slots.acquire() }.count
+            let taken = (0..<200).prefix { _ in slots.tryAcquire() }.count
             for _ in 0..<taken { slots.release() }
             return taken
         }
-        _ = supervisor.publishLoad(at: .seconds(1))
+        _ = supervisor.makeLoadReport(at: .seconds(1))
         bridge.receive(LoadReport(inFlight: 7), from: members[1].identity, at: .seconds(1))
         #expect(free() == 50)
         bridge.receive(LoadReport(inFlight: 7), from: members[1].identity, at: .seconds(4))
-        for _ in 0..<40 { _ = slots.acquire() }
-        for second in 4...5 { _ = supervisor.publishLoad(at: .seconds(second)) }
+        for _ in 0..<40 { _ = slots.tryAcquire() }
+        for second in 4...5 { _ = supervisor.makeLoadReport(at: .seconds(second)) }
         // The node's current slots plus half of the rest.
         #expect(free() == 30)
     }
@@ -204,16 +213,16 @@ import Testing
         let before = try self.supervisor(one, "max_connections: 100")
         before.apply(try self.members("own", "b"))
         self.sendReport(before, [9, 40], from: "b")
-        _ = before.publishLoad(at: before.now())
+        _ = before.makeLoadReport(at: before.now())
         // The first backend is removed and another is added.
         let after = try self.supervisor(#""127.0.0.1:2", "127.0.0.1:3""#, "max_connections: 101", previous: before)
         after.apply(try self.members("own", "b"))
-        after.copyLoadReports(to: before)
-        #expect(after.remoteInFlightCount(0) == 40)
-        #expect(after.remoteInFlightCount(1) == 0)
-        let slots = try #require(after.shared.requestSlots)
+        after.copyLoadReports(from: before)
+        #expect(after.remoteInFlightCount(ofBackend: 0) == 40)
+        #expect(after.remoteInFlightCount(ofBackend: 1) == 0)
+        let slots = try #require(after.sharedPool.requestSlots)
         // Half of what is left.
-        #expect((0..<200).prefix { _ in slots.acquire() }.count == 31)
+        #expect((0..<200).prefix { _ in slots.tryAcquire() }.count == 31)
     }
 
     private func poolOfIngress(_ keys: String = "", previous: PoolSupervisor? = nil) throws -> PoolSupervisor {
@@ -225,12 +234,12 @@ import Testing
         let supervisor = try self.poolOfIngress()
         let bridge = self.bridge(of: supervisor, among: try self.members("own", "other"))
         supervisor.receive(.init(counts: []), from: "other", at: supervisor.now())
-        #expect(bridge.makeLoadReport(at: supervisor.now()).counts.isEmpty && supervisor.coordinator == nil)
+        #expect(bridge.makeLoadReport(at: supervisor.now()).backendCounts.isEmpty && supervisor.loadCoordinator == nil)
         _ = self.picks(supervisor, 3)
         #expect(bridge.makeLoadReport(at: supervisor.now()).inFlight == 3)
         // The other member's last report counts at once, and a reload does not make the pool an unused one again.
-        #expect(supervisor.coordinator?.loadEstimator.isCoordinated == true)
-        #expect(try self.poolOfIngress("keepalive: 1", previous: supervisor).coordinator != nil)
+        #expect(supervisor.loadCoordinator?.loadEstimator.usesClusterWideLoad == true)
+        #expect(try self.poolOfIngress("keepalive: 1", previous: supervisor).loadCoordinator != nil)
     }
 
     @Test func an_ingress_pool_uses_remote_load_from_the_first_report() throws {
@@ -239,7 +248,7 @@ import Testing
         self.sendReport(supervisor, [50, 0], from: "other")
         _ = supervisor.refreshTrafficShares(at: supervisor.now())
         #expect(self.picks(supervisor, 5) == [0, 5])
-        #expect(try self.poolOfIngress("max_connections: 5").coordinator != nil)
+        #expect(try self.poolOfIngress("max_connections: 5").loadCoordinator != nil)
     }
 
     @Test("a refresh rotates the members' ranks")
@@ -249,18 +258,18 @@ import Testing
             "keepalive: 1"
         )
         _ = self.bridge(of: supervisor, among: try self.members("own", "a", "b"))
-        let before = try #require(supervisor.coordinator?.loadEstimator.tieBreakRanks)
+        let before = try #require(supervisor.loadCoordinator?.loadEstimator.tieBreakRanks)
         _ = supervisor.refreshTrafficShares(at: supervisor.now())
-        #expect(supervisor.coordinator?.loadEstimator.tieBreakRanks != before)
+        #expect(supervisor.loadCoordinator?.loadEstimator.tieBreakRanks != before)
     }
 
     @Test func failures_on_one_node_lower_the_weight_on_another() throws {
         let pools = try (0..<2).map { _ in try self.supervisor(#""127.0.0.1:1", "127.0.0.1:2""#, "keepalive: 1") }
         for _ in 0..<100 { pools[0].backendList.backends[0].load.recordFailure() }
-        let payload = BalancingMessage.outcomes(pools[0].updateSuccessRates()).payload
+        let payload = DataPlanePeerMessage.outcomes(pools[0].updateSuccessRates()).payload
         let members = try self.members("own", "b")
         self.bridge(of: pools[1], among: members).receive(
-            try #require(BalancingMessage(payload: payload)),
+            try #require(DataPlanePeerMessage(payload: payload)),
             from: members[1].identity
         )
         #expect(pools[1].updateSuccessRates().isEmpty)
@@ -271,27 +280,30 @@ import Testing
         let supervisor = try self.supervisor(#""127.0.0.1:1", "127.0.0.1:2""#, "keepalive: 1")
         let members = try self.members("own", "b")
         let (bridge, loop) = (self.bridge(of: supervisor, among: members), EmbeddedEventLoop())
-        var sent: [BalancingMessage] = []
-        bridge.connect(on: loop) { message, _ in sent.append(message) }
+        var sent: [DataPlanePeerMessage] = []
+        bridge.configureTransport(on: loop) { message, _ in sent.append(message) }
         bridge.receive(bridge.makeLoadReport(at: supervisor.now()), from: members[1].identity, at: supervisor.now())
         for _ in 0..<2 {
-            supervisor.backendList.backends[1].load.quota.forceAcquire()
-            supervisor.shared.countsChanged.raise()
+            supervisor.backendList.backends[1].load.connectionQuota.forceAcquire()
+            supervisor.sharedPool.inFlightChangeSignal.raise()
             loop.run()
         }
         #expect(sent.count == 2)
         for message in sent.reversed() {
-            bridge.receive(try #require(BalancingMessage(payload: message.payload)), from: members[1].identity)
+            bridge.receive(try #require(DataPlanePeerMessage(payload: message.payload)), from: members[1].identity)
         }
-        #expect(supervisor.remoteInFlightCount(1) == 2)
+        #expect(supervisor.remoteInFlightCount(ofBackend: 1) == 2)
     }
 
     @Test func limits_are_approximate_beside_an_older_release() throws {
         let supervisor = try self.supervisor(#""127.0.0.1:1""#, "max_connections: 10")
         var members = try self.members("own", "b")
-        members[1].protocolNumber = GossipProtocol.queryTopics
+        members[1].protocolNumber = GossipProtocolVersion.firstWithQueryTopics
         let bridge = self.bridge(of: supervisor, among: members)
-        #expect(bridge.limitFallbackReason(ofPool: supervisor.shared.settings.name) == "older_member")
-        #expect(supervisor.shared.quota?.admits(arrival: 0) == true && supervisor.shared.requestSlots?.capacity == 5)
+        #expect(bridge.approximateLimitReason(ofPool: supervisor.sharedPool.settings.name) == "older_member")
+        #expect(
+            supervisor.sharedPool.connectionQuota?.admits(requestArrivedAt: 0) == true
+                && supervisor.sharedPool.requestSlots?.capacity == 5
+        )
     }
 }

@@ -22,10 +22,10 @@ import Testing
     /// Applies these health check results to the first backend.
     private func check(_ supervisor: PoolSupervisor, _ results: Bool...) {
         let state = supervisor.backends[0].healthState?.state ?? .unchecked
-        var history = CheckHistory(state: state, healthyThreshold: 1, unhealthyThreshold: 3)
+        var history = HealthCheckHistory(state: state, healthyThreshold: 1, unhealthyThreshold: 3)
         for isSuccess in results {
             _ = history.record(isSuccess: isSuccess)
-            supervisor.applyCheckHistory(history, of: 0, reason: "no connection")
+            supervisor.applyCheckHistory(history, ofBackend: 0, reason: "no connection")
             supervisor.runPendingTasks()
         }
     }
@@ -35,7 +35,10 @@ import Testing
         let supervisor = try self.supervisor()
         defer { supervisor.stop() }
         self.check(supervisor, true)
-        supervisor.failureThresholdReached(backend: supervisor.backendList.backends[0], .connection(.connectionRefused))
+        supervisor.failureThresholdReached(
+            backend: supervisor.backendList.backends[0],
+            lastFailure: .connection(.connectionRefused)
+        )
         supervisor.runPendingTasks()
         #expect(supervisor.backends[0].state == .ejected)
         self.check(supervisor, false, false, false)
@@ -46,7 +49,7 @@ import Testing
 
     /// Makes the first backend reach the failure threshold with this failure.
     private func fail(_ supervisor: PoolSupervisor, _ failure: BackendFailure) {
-        supervisor.failureThresholdReached(backend: supervisor.backendList.backends[0], failure)
+        supervisor.failureThresholdReached(backend: supervisor.backendList.backends[0], lastFailure: failure)
         supervisor.runPendingTasks()
         #expect(supervisor.backends[0].state == .ejected)
     }
@@ -65,7 +68,7 @@ import Testing
         self.check(supervisor, false)
         #expect(supervisor.backends[0].state == .ejected)
         self.check(supervisor, true)
-        #expect(supervisor.backends[0].state == .up && supervisor.snapshot.isUsable[0])
+        #expect(supervisor.backends[0].state == .up && supervisor.snapshot.isUsableByBackend[0])
     }
 
     @Test("a repeated ejection is not ended by a check unless a request succeeded in between")
@@ -79,7 +82,7 @@ import Testing
         self.check(supervisor, true, true)
         #expect(supervisor.backends[0].state == .ejected)
         self.check(supervisor, false, false, false, true)
-        supervisor.backends[0].shared.failureStreak.recordSuccess()
+        supervisor.backends[0].sharedState.failureStreak.recordSuccess()
         self.fail(supervisor, .connection(.connectionRefused))
         self.check(supervisor, true)
         #expect(supervisor.backends[0].state == .up)

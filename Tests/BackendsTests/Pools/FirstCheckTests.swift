@@ -23,18 +23,18 @@ struct FirstCheckTests {
         let supervisor = try self.supervisor()
         defer { supervisor.stop() }
         func unchecked() -> Int {
-            supervisor.update()
-            return supervisor.shared.uncheckedBackendCount.withLockedValue { $0 }
+            supervisor.publishSnapshot()
+            return supervisor.sharedPool.uncheckedBackendCount.withLockedValue { $0 }
         }
         #expect(unchecked() == 2)
         for (backend, member) in [(0, "a"), (0, "b"), (1, "a"), (1, "b")] {
-            let isUp = ClusterHealthState.Observation(isUp: true, streak: 1, age: .zero)
-            _ = supervisor.receive(isUp, about: backend, from: member)
+            let isUp = BackendHealthConsensus.Observation(isUp: true, consecutiveResults: 1, age: .zero)
+            _ = supervisor.receive(isUp, aboutBackend: backend, from: member)
         }
         #expect(unchecked() == 2)
         #expect(supervisor.backends.map(\.isUsable) == [true, true])
         for (backend, isSuccess) in [true, false].enumerated() {
-            var history = CheckHistory(healthyThreshold: 1, unhealthyThreshold: 1)
+            var history = HealthCheckHistory(healthyThreshold: 1, unhealthyThreshold: 1)
             _ = history.record(isSuccess: isSuccess)
             _ = supervisor.backends[backend].healthState?.recordCheck(history, now: supervisor.now())
             #expect(unchecked() == 1 - backend)

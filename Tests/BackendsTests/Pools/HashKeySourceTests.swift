@@ -17,8 +17,10 @@ import Testing
         client: String = "192.0.2.1",
         port: Int = 1_000
     ) throws -> UInt64 {
-        let client = RequestClient(try SocketAddress(ipAddress: client, port: port), isSecure: false)
-        let key = Sample.withRequest(line: line, headers: fields) { source.key(RequestView($0, $1, client: client)) }
+        let client = EffectiveClientInfo(try SocketAddress(ipAddress: client, port: port), isSecure: false)
+        let key = Sample.withRequest(line: line, headers: fields) {
+            source.hashKey(for: RequestView($0, $1, client: client))
+        }
         return try #require(key)
     }
 
@@ -61,8 +63,8 @@ import Testing
 
     @Test func a_client_without_an_address_has_one_key() {
         let source = HashKeySource.clientAddress
-        let unix = RequestClient(try? SocketAddress(unixDomainSocketPath: "/run/a"), isSecure: false)
-        #expect(Sample.withRequest { source.key(RequestView($0, $1, client: unix)) } == 0)
+        let unix = EffectiveClientInfo(try? SocketAddress(unixDomainSocketPath: "/run/a"), isSecure: false)
+        #expect(Sample.withRequest { source.hashKey(for: RequestView($0, $1, client: unix)) } == 0)
     }
 
     @Test func the_algorithm_decides_what_is_hashed() {

@@ -24,8 +24,13 @@ struct SharedRampTests {
     }
 
     private func hear(_ supervisor: PoolSupervisor, upFor: Duration?) -> Bool {
-        let observation = ClusterHealthState.Observation(isUp: true, streak: 9, age: .zero, upFor: upFor)
-        return ["a", "b", "c"].map { supervisor.receive(observation, about: 0, from: $0) }.contains(true)
+        let observation = BackendHealthConsensus.Observation(
+            isUp: true,
+            consecutiveResults: 9,
+            age: .zero,
+            upFor: upFor
+        )
+        return ["a", "b", "c"].map { supervisor.receive(observation, aboutBackend: 0, from: $0) }.contains(true)
     }
 
     @Test("a report can end a ramp without a state change")
@@ -34,8 +39,8 @@ struct SharedRampTests {
         let supervisor = try self.supervisor(published)
         defer { supervisor.stop() }
         #expect(self.hear(supervisor, upFor: .zero))
-        supervisor.update()
-        #expect(supervisor.slowStartFactor(0, now: supervisor.now()) < 0.2)
+        supervisor.publishSnapshot()
+        #expect(supervisor.slowStartFactor(ofBackend: 0, now: supervisor.now()) < 0.2)
         #expect(!supervisor.hasSlowStartChanged)
         #expect(!self.hear(supervisor, upFor: nil))
         #expect(supervisor.hasSlowStartChanged)
@@ -50,7 +55,7 @@ struct SharedRampTests {
         let supervisor = try self.supervisor(Published())
         defer { supervisor.stop() }
         #expect(self.hear(supervisor, upFor: .seconds(10)))
-        supervisor.update()
+        supervisor.publishSnapshot()
         #expect(!self.hear(supervisor, upFor: .milliseconds(10_050)))
         #expect(!supervisor.hasSlowStartChanged)
         #expect(!self.hear(supervisor, upFor: .seconds(20)))

@@ -26,9 +26,9 @@ struct SnapshotTests {
     }
 
     private func found(_ isUp: Bool, _ backend: Int, _ supervisor: PoolSupervisor) {
-        var history = CheckHistory(healthyThreshold: 1, unhealthyThreshold: 1)
+        var history = HealthCheckHistory(healthyThreshold: 1, unhealthyThreshold: 1)
         _ = history.record(isSuccess: isUp)
-        supervisor.applyCheckHistory(history, of: backend, reason: "status 503")
+        supervisor.applyCheckHistory(history, ofBackend: backend, reason: "status 503")
     }
 
     @Test("changes in one event loop iteration share a snapshot")
@@ -38,7 +38,7 @@ struct SnapshotTests {
         for backend in 0..<9 { self.found(backend != 4, backend, supervisor) }
         #expect(self.published.snapshots.isEmpty)
         supervisor.runPendingTasks()
-        #expect(self.published.snapshots.map(\.isUsable) == [(0..<9).map { $0 != 4 }])
+        #expect(self.published.snapshots.map(\.isUsableByBackend) == [(0..<9).map { $0 != 4 }])
         supervisor.advanceTime(by: .seconds(1))
         #expect(self.published.snapshots.count == 1)
     }
@@ -50,7 +50,7 @@ struct SnapshotTests {
         // The first backend is urgent, since requests are waiting for it.
         self.found(true, 0, supervisor)
         supervisor.runPendingTasks()
-        #expect(self.published.snapshots.last?.isUsable.count(where: \.self) == 1)
+        #expect(self.published.snapshots.last?.isUsableByBackend.count(where: \.self) == 1)
         for backend in 1..<500 {
             self.found(true, backend, supervisor)
             supervisor.runPendingTasks()
@@ -58,10 +58,10 @@ struct SnapshotTests {
         #expect(self.published.snapshots.count == 1)
         self.found(false, 0, supervisor)
         supervisor.runPendingTasks()
-        #expect(self.published.snapshots.count == 2 && self.published.snapshots[1].isUsable.first == false)
-        #expect(self.published.snapshots[1].isUsable.count(where: \.self) == 499)
+        #expect(self.published.snapshots.count == 2 && self.published.snapshots[1].isUsableByBackend.first == false)
+        #expect(self.published.snapshots[1].isUsableByBackend.count(where: \.self) == 499)
         self.found(true, 500, supervisor)
         supervisor.advanceTime(by: .seconds(10))
-        #expect(self.published.snapshots.count == 3 && self.published.snapshots[2].isUsable[500])
+        #expect(self.published.snapshots.count == 3 && self.published.snapshots[2].isUsableByBackend[500])
     }
 }

@@ -14,7 +14,7 @@ struct SupervisedBackendTests {
         subject: .init(pool: "main", backend: "127.0.0.1:3", property: .drain),
         value: 1,
         time: HybridTime(milliseconds: 1),
-        origin: "own"
+        originNodeName: "own"
     )
 
     private static let list = (1...4).map { Sample.backend("127.0.0.1:\($0)", .ip("127.0.0.1", port: $0)) }
@@ -26,11 +26,14 @@ struct SupervisedBackendTests {
         )
         supervisor.start()
         for (index, isSuccess) in [false, true, true, true].enumerated() {
-            var history = CheckHistory(healthyThreshold: 1, unhealthyThreshold: 1)
+            var history = HealthCheckHistory(healthyThreshold: 1, unhealthyThreshold: 1)
             _ = history.record(isSuccess: isSuccess)
-            supervisor.applyCheckHistory(history, of: index, reason: "status 503")
+            supervisor.applyCheckHistory(history, ofBackend: index, reason: "status 503")
         }
-        supervisor.failureThresholdReached(backend: supervisor.backends[1].shared, .connection(.connectionRefused))
+        supervisor.failureThresholdReached(
+            backend: supervisor.backends[1].sharedState,
+            lastFailure: .connection(.connectionRefused)
+        )
         supervisor.runPendingTasks()
         let none = BackendOverrides()
         supervisor.apply([none, none, BackendOverrides(drain: Self.drain), none])
@@ -66,11 +69,11 @@ struct SupervisedBackendTests {
         var list = Array(Self.list.reversed())
         list.insert(Sample.backend("new", .ip("127.0.0.1", port: 9)), at: 1)
         let none = BackendOverrides()
-        supervisor.replaceBackends(to: list) { _ in [none, none, BackendOverrides(drain: Self.drain), none, none] }
+        supervisor.replaceBackends(with: list) { _ in [none, none, BackendOverrides(drain: Self.drain), none, none] }
         self.expectKept(supervisor)
         let kept = supervisor.backends.map { $0.checker.map { ObjectIdentifier($0) } }
         #expect([kept[4], kept[3], kept[2], kept[0]] == checkers)
-        supervisor.replaceBackends(to: Array(list.prefix(3))) { _ in nil }
+        supervisor.replaceBackends(with: Array(list.prefix(3))) { _ in nil }
         #expect(supervisor.removedBackendCheckCounts.ejections == 1)
     }
 

@@ -18,7 +18,7 @@ import Testing
     }
 
     private func receiveReports(_ supervisor: PoolSupervisor, of backend: Int, isUp: Bool) {
-        let observation = ClusterHealthState.Observation(isUp: isUp, streak: 1, age: .zero)
+        let observation = BackendHealthConsensus.Observation(isUp: isUp, consecutiveResults: 1, age: .zero)
         for member in ["a", "b"] {
             _ = supervisor.backends[backend].healthState?.receiveReport(
                 from: member,
@@ -26,10 +26,10 @@ import Testing
                 now: supervisor.now()
             )
         }
-        supervisor.update()
+        supervisor.publishSnapshot()
     }
 
-    private func states(_ supervisor: PoolSupervisor) -> [CheckHistory.State?] {
+    private func states(_ supervisor: PoolSupervisor) -> [HealthCheckHistory.State?] {
         supervisor.backends.map(\.healthState?.state)
     }
 
@@ -38,7 +38,7 @@ import Testing
     /// Fails this many local checks, then has the other members report the backend as down.
     private func markDown(_ backend: Int, failures: Int, _ supervisor: PoolSupervisor) {
         self.receiveReports(supervisor, of: backend, isUp: true)
-        var history = CheckHistory(healthyThreshold: 1, unhealthyThreshold: 3)
+        var history = HealthCheckHistory(healthyThreshold: 1, unhealthyThreshold: 3)
         for isSuccess in [true] + Array(repeating: false, count: failures) {
             _ = history.record(isSuccess: isSuccess)
             _ = supervisor.backends[backend].healthState?.recordCheck(history, now: supervisor.now())
@@ -50,16 +50,19 @@ import Testing
     func served() throws {
         let supervisor = try self.supervisor(backends: 2)
         defer { supervisor.stop() }
-        var history = CheckHistory(state: .up, healthyThreshold: 1, unhealthyThreshold: 3)
+        var history = HealthCheckHistory(state: .up, healthyThreshold: 1, unhealthyThreshold: 3)
         _ = history.record(isSuccess: false)
-        let down = ClusterHealthState.Observation(isUp: false, streak: 1, age: .zero)
+        let down = BackendHealthConsensus.Observation(isUp: false, consecutiveResults: 1, age: .zero)
         for backend in 0..<2 {
             self.receiveReports(supervisor, of: backend, isUp: true)
             _ = supervisor.backends[backend].healthState?.recordCheck(history, now: supervisor.now())
-            _ = supervisor.receive(down, about: backend, from: "a")
+            _ = supervisor.receive(down, aboutBackend: backend, from: "a")
         }
-        supervisor.shared.backends[0].failureStreak.recordSuccess()
-        #expect(!supervisor.receive(down, about: 0, from: "b") && supervisor.receive(down, about: 1, from: "b"))
+        supervisor.sharedPool.backends[0].failureStreak.recordSuccess()
+        #expect(
+            !supervisor.receive(down, aboutBackend: 0, from: "b")
+                && supervisor.receive(down, aboutBackend: 1, from: "b")
+        )
         #expect(self.states(supervisor) == [.up, .down])
     }
 
@@ -80,9 +83,11 @@ import Testing
     }
 
     /// Lets a health check of the only backend time out; returns whether the backend is in use afterwards.
-    private func isUsable(after timeout: OverloadDetector.Timeout, _ supervisor: PoolSupervisor) -> Bool {
-        supervisor.backends[0].checkEnded(timeout: timeout, now: .zero)
-        supervisor.update()
+    private func isUsable(after timeout: BackendOverloadDetector.CheckTimeoutPhase, _ supervisor: PoolSupervisor)
+        -> Bool
+    {
+        supervisor.backends[0].healthCheckEnded(timeoutPhase: timeout, now: .zero)
+        supervisor.publishSnapshot()
         return supervisor.backends[0].isUsable
     }
 
@@ -95,12 +100,12 @@ import Testing
         defer { supervisor.stop() }
         self.markDown(0, failures: 3, supervisor)
         #expect(!self.isUsable(after: .response, supervisor))
-        let backend = supervisor.shared.backends[0]
+        let backend = supervisor.sharedPool.backends[0]
         backend.failureStreak.recordSuccess()
         for _ in 0..<5 {
             #expect(self.isUsable(after: .response, supervisor))
-            if hasPassiveHealth { _ = backend.failureStreak.recordFailure(threshold: 5) }
-            backend.requestFailed(hasPassiveHealth ? .status(503) : .timeout)
+            if hasPassiveHealth { _ = backend.failureStreak.recordFailureAndCheckThreshold(5) }
+            backend.recordRequestFailure(hasPassiveHealth ? .status(503) : .timeout)
         }
         #expect(!self.isUsable(after: .response, supervisor))
         backend.failureStreak.recordSuccess()
@@ -113,7 +118,7 @@ import Testing
         defer { supervisor.stop() }
         self.markDown(0, failures: 3, supervisor)
         for _ in 0..<3 {
-            supervisor.shared.backends[0].failureStreak.recordSuccess()
+            supervisor.sharedPool.backends[0].failureStreak.recordSuccess()
             #expect(self.isUsable(after: .connect, supervisor))
         }
         #expect(!self.isUsable(after: .connect, supervisor))
@@ -125,9 +130,9 @@ import Testing
         defer { supervisor.stop() }
         self.markDown(0, failures: 2, supervisor)
         #expect(supervisor.backends[0].healthState?.state == .down && self.usable(supervisor) == [true])
-        var history = CheckHistory(state: .up, healthyThreshold: 1, unhealthyThreshold: 3)
+        var history = HealthCheckHistory(state: .up, healthyThreshold: 1, unhealthyThreshold: 3)
         for _ in 1...3 { _ = history.record(isSuccess: false) }
-        supervisor.applyCheckHistory(history, of: 0, reason: "status 503")
+        supervisor.applyCheckHistory(history, ofBackend: 0, reason: "status 503")
         supervisor.runPendingTasks()
         #expect(self.usable(supervisor) == [false])
     }

@@ -4,8 +4,24 @@ import Testing
 
 @Suite struct ClusterConnectionLimitTests {
     @Test func sole_active_node_leaves_room_for_draining_peers() {
-        #expect(ClusterConnectionLimit().limit(max: 100, others: 30, nodes: 1, isKnown: true) == 70)
-        #expect(ClusterConnectionLimit().limit(max: 100, others: 130, nodes: 1, isKnown: true) == 0)
+        #expect(
+            ClusterConnectionLimitShare().localLimit(
+                clusterLimit: 100,
+                peersInFlight: 30,
+                nodeCount: 1,
+                arePeerCountsKnown: true
+            )
+                == 70
+        )
+        #expect(
+            ClusterConnectionLimitShare().localLimit(
+                clusterLimit: 100,
+                peersInFlight: 130,
+                nodeCount: 1,
+                arePeerCountsKnown: true
+            )
+                == 0
+        )
     }
 
     /// A run's combined overshoot of the limit, in exchanges, and its utilization.
@@ -20,8 +36,8 @@ import Testing
     /// Each node reports every 100 ms at its own phase, and packets take 1 to 3 ms.
     static func run(nodes count: Int, max: Int, hold: Int, seed: UInt64, lossPercent: Int = 0) -> Outcome {
         let nodes = SimulatedNode.cluster(count, .leastConnections, [backend("only", maxConnections: max)], seed: seed)
-        var random = FastGenerator(seed: seed)
-        let offsets = nodes.map { _ in random.below(100) }
+        var random = FastRandomGenerator(seed: seed)
+        let offsets = nodes.map { _ in random.nextIntBelow(100) }
         var packets: [(at: Int, from: Int, to: Int, report: ClusterLoadEstimator.Report)] = []
         var ends: [(at: Int, node: Int)] = []
         var outcome = Outcome()
@@ -37,13 +53,13 @@ import Testing
             for (number, node) in nodes.enumerated() {
                 if now % 100 == offsets[number] {
                     let report = node.publish(at: now)
-                    for other in nodes.indices where other != number && random.below(100) >= lossPercent {
-                        packets.append((now + 1 + random.below(3), number, other, report))
+                    for other in nodes.indices where other != number && random.nextIntBelow(100) >= lossPercent {
+                        packets.append((now + 1 + random.nextIntBelow(3), number, other, report))
                     }
                 }
                 if now % 20 == 0 { node.refresh(at: now) }
                 guard now / 500 % 2 == 0 else { continue }
-                while node.pick() != nil { ends.append((now + 1 + random.below(2 * hold), number)) }
+                while node.pick() != nil { ends.append((now + 1 + random.nextIntBelow(2 * hold), number)) }
             }
             let total = nodes.reduce(0) { $0 + $1.inFlight[0] }
             outcome.most = Swift.max(outcome.most, total - max)

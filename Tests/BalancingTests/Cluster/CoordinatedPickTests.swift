@@ -5,43 +5,52 @@ import Testing
 
 @Suite struct CoordinatedPickTests {
     private func report(_ counts: [Int], rate: Double = 0) -> ClusterLoadEstimator.Report {
-        let counts = counts.enumerated().map { ClusterLoadEstimator.Report.Count(backend: $0, inFlight: $1) }
-        return ClusterLoadEstimator.Report(counts: counts, arrivalRate: rate)
+        let counts = counts.enumerated().map {
+            ClusterLoadEstimator.Report.BackendInFlight(backendIndex: $0, inFlight: $1)
+        }
+        return ClusterLoadEstimator.Report(counts: counts, picksPerSecond: rate)
     }
 
-    private func backends(_ weights: [Int], maxConnections: Int? = nil) -> [PickTable.Backend] {
+    private func backends(_ weights: [Int], maxConnections: Int? = nil) -> [BackendSelectionTable.Backend] {
         weights.enumerated().map { backend("backend-\($0)", weight: $1, maxConnections: maxConnections) }
     }
 
-    private func node(_ backends: [PickTable.Backend], nodes: Int = 2, seed: UInt64 = 1) -> SimulatedNode {
+    private func node(_ backends: [BackendSelectionTable.Backend], nodes: Int = 2, seed: UInt64 = 1) -> SimulatedNode {
         SimulatedNode.cluster(nodes, .leastConnections, backends, seed: seed)[0]
     }
 
     @Test(arguments: 0..<60) func pick_has_the_lowest_load_relative_to_its_target(seed: UInt64) {
-        var random = FastGenerator(seed: seed)
-        let weights = randomWeights(count: 1 + random.below(150), max: 10, seed: seed)
+        var random = FastRandomGenerator(seed: seed)
+        let weights = randomWeights(count: 1 + random.nextIntBelow(150), max: 10, seed: seed)
         let node = node(backends(weights, maxConnections: 24), nodes: 3, seed: seed)
         node.update { backends in
             for index in backends.indices {
-                backends[index].isUsable = random.below(8) != 0
-                for _ in 0..<random.below(14) { backends[index].load.increment() }
+                backends[index].isUsable = random.nextIntBelow(8) != 0
+                for _ in 0..<random.nextIntBelow(14) { backends[index].load.incrementInFlight() }
             }
         }
-        let report = report(weights.map { _ in random.below(14) })
+        let report = report(weights.map { _ in random.nextIntBelow(14) })
         node.receive(report, from: "node-1", at: 0)
         node.refresh(at: 0)
         _ = node.publish(at: 0)
-        let (targets, ranks) = (node.coordinator.loadEstimator.targets, node.coordinator.loadEstimator.tieBreakRanks)
+        let (targets, ranks) = (
+            node.coordinator.loadEstimator.targetSharesByBackend, node.coordinator.loadEstimator.tieBreakRanks
+        )
         for _ in 0..<20 {
-            let tried = (0..<random.below(TriedIndices.capacity + 1)).map { _ in random.below(weights.count) }
+            let tried = (0..<random.nextIntBelow(TriedBackendIndices.capacity + 1)).map { _ in
+                random.nextIntBelow(weights.count)
+            }
             let inFlight = node.inFlight
             let open = weights.indices.filter { index in
                 node.backends[index].isUsable && !tried.contains(index)
-                    && inFlight[index] < Int(node.coordinator.loadTargets.reader.limit(index))
+                    && inFlight[index]
+                        < Int(node.coordinator.targetTrafficShares.readOnlyView.inFlightLimit(ofBackend: index))
             }
             // The score for a tie-breaking draw from 0 to 1.
             func score(_ index: Int, draw: Float) -> Float {
-                (Float(inFlight[index]) + TieBreaker.tieBreakValue((Float(ranks[index]) + draw) / 3)) / targets[index]
+                (Float(inFlight[index])
+                    + LeastLoadTieBreaker.tieBreakValue(uniformRandomValue: (Float(ranks[index]) + draw) / 3))
+                    / targets[index]
             }
             let best = open.filter { targets[$0] > 0 }.map { score($0, draw: 1) }.min()
             switch node.acquire(tried: tried) {
@@ -69,7 +78,7 @@ import Testing
         for now in 0..<400 {
             if now % 5 == 0 { alone.refresh(at: now) }
             let tried = now % 3 == 0 ? [now % weights.count] : []
-            let picked = alone.table.acquire(key: 0, random: &alone.random, tried: TriedIndices(tried))
+            let picked = alone.table.acquire(key: 0, random: &alone.random, tried: TriedBackendIndices(tried))
             #expect(picked == plain.acquire(tried: tried))
         }
     }
@@ -121,7 +130,7 @@ import Testing
         let node = node(backends([1, 1, 1, 1], maxConnections: 8))
         node.receive(report([7, 0, 5, 0]), from: "node-1", at: 0)
         node.refresh(at: 0)
-        #expect(node.coordinator.loadEstimator.targets.map { $0 > 0 } == [false, true, false, true])
+        #expect(node.coordinator.loadEstimator.targetSharesByBackend.map { $0 > 0 } == [false, true, false, true])
         #expect(node.acquire(tried: [1, 3]) != .full)
         while node.acquire(tried: [0, 2]) != .full {}
         // This node gets four of the eight slots at each backend that the peer does not use, and half of the free slots
@@ -214,9 +223,9 @@ import Testing
     }
 }
 
-extension TriedIndices {
+extension TriedBackendIndices {
     fileprivate init(_ indices: [Int]) {
         self.init()
-        for index in indices { insert(index) }
+        for index in indices { insertIfNotFull(index) }
     }
 }

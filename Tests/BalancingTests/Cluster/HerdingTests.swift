@@ -24,8 +24,8 @@ import Testing
         let backends = (0..<backendCount).map { backend("backend-\($0)") }
         let nodes = SimulatedNode.cluster(count, .leastConnections, backends, seed: seed)
         if strategy == .own { for node in nodes { node.setMembers([node.name]) } }
-        var random = FastGenerator(seed: seed)
-        var told = nodes.map { _ in backends.map { _ in 0 } }
+        var random = FastRandomGenerator(seed: seed)
+        var reported = nodes.map { _ in backends.map { _ in 0 } }
         var ends: [Int: [(node: Int, backend: Int, hold: Int)]] = [:]
         var (sum, steps) = (0.0, 0)
         for now in 0..<900 {
@@ -33,25 +33,25 @@ import Testing
                 nodes[node].end(backend, milliseconds: hold)
             }
             for (number, node) in nodes.enumerated() where (now + spacing * number) % 100 == 0 {
-                told[number] = node.inFlight
+                reported[number] = node.inFlight
                 let report = node.publish(at: now)
                 for other in nodes where other !== node { other.receive(report, from: node.name, at: now) }
             }
             if now % 5 == 0 {
                 for node in nodes { node.refresh(at: now) }
             }
-            for _ in 0..<7 + random.below(7) {
-                let number = random.below(count)
-                let hold = 1 + random.below(80)
+            for _ in 0..<7 + random.nextIntBelow(7) {
+                let number = random.nextIntBelow(count)
+                let hold = 1 + random.nextIntBelow(80)
                 var chosen = nodes[number].pick() ?? 0
                 if strategy == .sum {
-                    nodes[number].table.release(chosen)
+                    nodes[number].table.release(backendAt: chosen)
                     let own = nodes[number].inFlight
                     chosen = backends.indices.min { load($0) < load($1) } ?? 0
                     func load(_ backend: Int) -> Int {
-                        told.indices.reduce(own[backend]) { $1 == number ? $0 : $0 + told[$1][backend] }
+                        reported.indices.reduce(own[backend]) { $1 == number ? $0 : $0 + reported[$1][backend] }
                     }
-                    nodes[number].backends[chosen].load.increment()
+                    nodes[number].backends[chosen].load.incrementInFlight()
                 }
                 ends[now + hold, default: []].append((number, chosen, hold))
             }

@@ -19,10 +19,10 @@ import Testing
         let backends = weights.enumerated().map { backend("backend-\($0)", weight: $1) }
         let nodes = SimulatedNode.cluster(count, .leastConnections, backends, seed: seed)
         for node in nodes {
-            node.update { backends in for (index, part) in parts { backends[index].share = part } }
+            node.update { backends in for (index, part) in parts { backends[index].weightFactor = part } }
         }
-        var random = FastGenerator(seed: seed)
-        var next = (0..<count * clients).map { _ in random.below(2 * hold) }
+        var random = FastRandomGenerator(seed: seed)
+        var next = (0..<count * clients).map { _ in random.nextIntBelow(2 * hold) }
         var busy = [Int?](repeating: nil, count: count * clients)
         var counts = [Int](repeating: 0, count: weights.count)
         for now in 0..<20_000 {
@@ -31,7 +31,7 @@ import Testing
                 let node = nodes[client % count]
                 if let backend = busy[client] {
                     node.end(backend, milliseconds: hold)
-                    (busy[client], next[client]) = (nil, now + random.below(2 * hold))
+                    (busy[client], next[client]) = (nil, now + random.nextIntBelow(2 * hold))
                 } else if let backend = node.pick() {
                     counts[backend] += 1
                     (busy[client], next[client]) = (backend, now + hold)

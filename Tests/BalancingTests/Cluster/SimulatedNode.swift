@@ -6,15 +6,15 @@ import Base
 /// Time advances in whole milliseconds.
 final class SimulatedNode {
     let name: String
-    private(set) var backends: [PickTable.Backend]
-    private(set) var coordinator: PoolCoordinator
-    private(set) var table: PickTable
-    var random: FastGenerator
+    private(set) var backends: [BackendSelectionTable.Backend]
+    private(set) var coordinator: PoolLoadCoordinator
+    private(set) var table: BackendSelectionTable
+    var random: FastRandomGenerator
 
     init(
         _ name: String,
         _ algorithm: BalancingAlgorithm,
-        _ backends: [PickTable.Backend],
+        _ backends: [BackendSelectionTable.Backend],
         seed: UInt64 = 1
     ) {
         // Each node has separate counters.
@@ -25,16 +25,20 @@ final class SimulatedNode {
         }
         self.name = name
         self.backends = backends
-        coordinator = PoolCoordinator(node: name, backends: backends)
-        table = PickTable(algorithm: algorithm, backends: backends, loadTargets: coordinator.loadTargets)
-        random = FastGenerator(seed: seed)
+        coordinator = PoolLoadCoordinator(node: name, backends: backends)
+        table = BackendSelectionTable(
+            algorithm: algorithm,
+            backends: backends,
+            targetTrafficShares: coordinator.targetTrafficShares
+        )
+        random = FastRandomGenerator(seed: seed)
     }
 
     /// Creates nodes that share the same backends and know each other as live.
     static func cluster(
         _ count: Int,
         _ algorithm: BalancingAlgorithm,
-        _ backends: [PickTable.Backend],
+        _ backends: [BackendSelectionTable.Backend],
         seed: UInt64 = 1
     ) -> [SimulatedNode] {
         let nodes = (0..<count).map { number in
@@ -47,9 +51,9 @@ final class SimulatedNode {
     /// The requests of this node that are in flight at each backend.
     var inFlight: [Int] { backends.map(\.load.inFlight) }
 
-    func acquire(tried: [Int] = []) -> PickResult {
-        var set = TriedIndices()
-        for index in tried { set.insert(index) }
+    func acquire(tried: [Int] = []) -> BalancingAlgorithmResult {
+        var set = TriedBackendIndices()
+        for index in tried { set.insertIfNotFull(index) }
         return table.acquire(key: random.next(), random: &random, tried: set)
     }
 
@@ -66,7 +70,7 @@ final class SimulatedNode {
         for _ in 0..<picks {
             guard let index = pick() else { continue }
             counts[index] += 1
-            table.release(index)
+            table.release(backendAt: index)
         }
         return counts
     }
@@ -80,25 +84,32 @@ final class SimulatedNode {
     }
 
     func publish(at milliseconds: Int) -> ClusterLoadEstimator.Report {
-        coordinator.publish(now: .milliseconds(milliseconds)).report
+        coordinator.makeLoadReport(now: .milliseconds(milliseconds)).report
     }
 
     func receive(_ report: ClusterLoadEstimator.Report, from member: String, at milliseconds: Int) {
         coordinator.receive(report, from: member, now: .milliseconds(milliseconds))
     }
 
-    func rotateRanks(at milliseconds: Int) { coordinator.rotateRanks(wallClockMilliseconds: UInt64(milliseconds)) }
+    func rotateRanks(at milliseconds: Int) {
+        coordinator.reshuffleTieBreakRanks(wallClockMilliseconds: UInt64(milliseconds))
+    }
 
     func refresh(at milliseconds: Int) {
-        coordinator.refresh(now: .milliseconds(milliseconds))
+        coordinator.refreshTargetShares(now: .milliseconds(milliseconds))
     }
 
     /// Publishes a new table after a change to the backends.
-    func update(_ change: (inout [PickTable.Backend]) -> Void) {
+    func update(_ change: (inout [BackendSelectionTable.Backend]) -> Void) {
         change(&backends)
         coordinator.setBackends(backends)
-        let board = coordinator.loadTargets
-        table = PickTable(algorithm: table.algorithm, backends: backends, reusing: table, loadTargets: board)
+        let board = coordinator.targetTrafficShares
+        table = BackendSelectionTable(
+            algorithm: table.algorithm,
+            backends: backends,
+            reusing: table,
+            targetTrafficShares: board
+        )
     }
 }
 

@@ -8,7 +8,7 @@ import Testing
     /// The fraction of requests that are sent to a busy backend.
     static func collisionRate(seed: UInt64) -> Double {
         let nodes = SimulatedNode.cluster(6, .leastConnections, (0..<24).map { backend("w\($0)") }, seed: seed)
-        var random = FastGenerator(seed: seed)
+        var random = FastRandomGenerator(seed: seed)
         var busyUntil = [Int](repeating: 0, count: 24)
         var endings: [Int: [(node: SimulatedNode, backend: Int, start: Int)]] = [:]
         var (requests, collisions) = (0, 0)
@@ -17,12 +17,12 @@ import Testing
             for ending in endings.removeValue(forKey: now) ?? [] {
                 ending.node.end(ending.backend, milliseconds: now - ending.start)
             }
-            guard random.below(1_000) < 72 else { continue }
-            let node = nodes[random.below(10) < 8 ? random.below(2) : 2 + random.below(4)]
+            guard random.nextIntBelow(1_000) < 72 else { continue }
+            let node = nodes[random.nextIntBelow(10) < 8 ? random.nextIntBelow(2) : 2 + random.nextIntBelow(4)]
             guard let backend = node.pick() else { return 1 }
             requests += 1
             if busyUntil[backend] > now { collisions += 1 }
-            busyUntil[backend] = max(now, busyUntil[backend]) + 150 + random.below(100)
+            busyUntil[backend] = max(now, busyUntil[backend]) + 150 + random.nextIntBelow(100)
             endings[busyUntil[backend], default: []].append((node, backend, now))
         }
         return Double(collisions) / Double(requests)

@@ -6,7 +6,9 @@ import Testing
     private static let nonHashAlgorithms: [BalancingAlgorithm] = [.roundRobin, .leastConnections, .random]
 
     /// Near and far backends, interleaved as far as possible.
-    private func backends(near: Int, far: Int, usableNear: Int? = nil, max: Int? = nil) -> [PickTable.Backend] {
+    private func backends(near: Int, far: Int, usableNear: Int? = nil, max: Int? = nil) -> [BackendSelectionTable
+        .Backend]
+    {
         let near = (0..<near).map { number in
             var near = backend("near-\(number)", maxConnections: max)
             near.isUsable = number < usableNear ?? .max
@@ -69,7 +71,7 @@ import Testing
     @Test func reduced_weight_reduces_zone_capacity() {
         let pool = TestPool(.roundRobin, backends(near: 4, far: 4))
         pool.update { backends in
-            for index in backends.indices where backends[index].isInLocalZone { backends[index].share = 0.5 }
+            for index in backends.indices where backends[index].isInLocalZone { backends[index].weightFactor = 0.5 }
         }
         #expect(nearPart(pool, picks: 1000) == 700)
     }
@@ -113,14 +115,14 @@ import Testing
         let far = node.backends.indices.filter { !node.backends[$0].isInLocalZone }
         // The peer has high load at one far backend and at all near ones.
         let counts = node.backends.indices.map { index in
-            ClusterLoadEstimator.Report.Count(
-                backend: index,
+            ClusterLoadEstimator.Report.BackendInFlight(
+                backendIndex: index,
                 inFlight: index == far[0] || node.backends[index].isInLocalZone ? 40 : 0
             )
         }
-        node.receive(ClusterLoadEstimator.Report(counts: counts, arrivalRate: 0), from: "node-1", at: 0)
+        node.receive(ClusterLoadEstimator.Report(counts: counts, picksPerSecond: 0), from: "node-1", at: 0)
         node.refresh(at: 0)
-        let targets = node.coordinator.loadEstimator.targets
+        let targets = node.coordinator.loadEstimator.targetSharesByBackend
         for isNear in [true, false] {
             let tier = node.backends.indices.filter { node.backends[$0].isInLocalZone == isNear }
             #expect(abs(tier.reduce(0) { $0 + targets[$1] } - 1) < 1e-4)

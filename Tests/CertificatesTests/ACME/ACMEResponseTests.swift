@@ -12,14 +12,14 @@ import Testing
         var text: String
 
         var testDescription: String { "\(path): \(status) \(text.prefix(200))" }
-        var response: ACMEOrderMachine.Response {
+        var response: ACMEOrderStateMachine.Response {
             .init(status: status, body: Array(text.utf8), location: "https://ca.test/\(path)")
         }
     }
 
     /// The result of an attempt.
     private struct Attempt {
-        var end: ACMEOrderMachine.Step
+        var end: ACMEOrderStateMachine.Step
         var order: String?
         /// The most requests sent without a delay.
         var longestBurst = 0
@@ -30,23 +30,23 @@ import Testing
     /// Shorter than in production, which is enough to detect a loop.
     private static let timeout = Duration.seconds(20)
 
-    private let key: SigningKey
-    private var authority: MockACMEServer
+    private let key: P256SigningKey
+    private var server: MockACMEServer
     /// The account's URL; nil where it has yet to be made.
     private var account: String? = "https://ca.test/account/7"
 
     init() throws {
-        key = try #require(SigningKey.generate())
-        authority = MockACMEServer(key: key)
-        authority.hasAccount = true
+        key = try #require(P256SigningKey.generate())
+        server = MockACMEServer(key: key)
+        server.hasAccount = true
     }
 
     /// Lets an attempt run until it ends, or has taken too long.
     private mutating func attempt(order: String?) -> Attempt {
-        var machine = ACMEOrderMachine(
+        var machine = ACMEOrderStateMachine(
             directory: MockACMEServer.directory,
             account: ACMEAccountKey(key: key, url: account),
-            orderRequest: .init(names: ["a.test"], request: [1], order: order, challenge: .http)
+            orderRequest: .init(names: ["a.test"], csrDER: [1], resumedOrderURL: order, challenge: .http)
         )
         var (attempt, time, inRow) = (Attempt(end: .registered), Duration.zero, 0)
         var step = machine.resume()
@@ -57,13 +57,13 @@ import Testing
                 attempt.requests += 1
                 attempt.longestBurst = max(attempt.longestBurst, inRow)
                 guard inRow < 100 else { return attempt }
-                step = machine.received(authority.respond(request))
+                step = machine.received(server.respond(request))
             case .wait(let pause):
                 time += pause
                 inRow = 0
                 step = machine.resume()
-            case .provision(let proofs):
-                authority.challengeResponses += proofs
+            case .provision(let challengeResponses):
+                server.challengeResponses += challengeResponses
                 step = machine.resume()
             case .registered, .issued, .failed:
                 (attempt.end, attempt.order) = (step, machine.order)
@@ -74,15 +74,16 @@ import Testing
         return attempt
     }
 
-    /// Orders as ``CertificateStateMachine`` does, attempt by attempt, until there is a certificate; nil when there is none.
+    /// Orders as ``CertificateIssuanceStateMachine`` does, attempt by attempt, until there is a certificate; nil when there is none.
     private mutating func allAttempts() -> [Attempt]? {
         var (attempts, order) = ([Attempt](), String?.none)
-        for number in 1...CertificateStateMachine.maxFailuresPerOrder + 1 {
+        for number in 1...CertificateIssuanceStateMachine.maxFailuresPerOrder + 1 {
             let next = attempt(order: order)
             attempts.append(next)
             if case .issued = next.end { return attempts }
             guard case .failed(let failure) = next.end else { return nil }
-            let isOver = !failure.isTemporary || number.isMultiple(of: CertificateStateMachine.maxFailuresPerOrder)
+            let isOver =
+                !failure.isTemporary || number.isMultiple(of: CertificateIssuanceStateMachine.maxFailuresPerOrder)
             order = isOver ? nil : next.order
         }
         return nil
@@ -124,7 +125,7 @@ import Testing
     }()
 
     @Test(arguments: directories) mutating func a_directory_needs_three_URLs_only(canned: CannedResponse) {
-        authority.fixedResponses = [(canned.path, canned.response)]
+        server.fixedResponses = [(canned.path, canned.response)]
         #expect(attempt(order: nil).end == .issued(MockACMEServer.certificate(0)))
     }
 
@@ -136,7 +137,7 @@ import Testing
     }
 
     @Test(arguments: accounts) mutating func any_account_status_is_handled(canned: CannedResponse) {
-        authority.fixedResponses = [(canned.path, canned.response)]
+        server.fixedResponses = [(canned.path, canned.response)]
         account = nil
         let end = attempt(order: nil).end
         if canned.text.contains("deactivated") || canned.text.contains("revoked") {
@@ -161,10 +162,10 @@ import Testing
     }
 
     @Test(arguments: orders) mutating func any_order_status_is_handled(canned: CannedResponse) throws {
-        authority.fixedResponses = [(canned.path, canned.response)]
+        server.fixedResponses = [(canned.path, canned.response)]
         let attempts = try #require(allAttempts())
         #expect(attempts.allSatisfy { $0.longestBurst <= 10 && $0.requests <= 30 })
-        #expect(authority.violations == [])
+        #expect(server.violations == [])
     }
 
     // MARK: RFC 8555, 7.1.4
@@ -189,10 +190,10 @@ import Testing
     }()
 
     @Test(arguments: authorizations) mutating func any_authorization_status_is_handled(canned: CannedResponse) throws {
-        authority.fixedResponses = [(canned.path, canned.response)]
+        server.fixedResponses = [(canned.path, canned.response)]
         let attempts = try #require(allAttempts())
         #expect(attempts.allSatisfy { $0.longestBurst <= 10 && $0.requests <= 30 })
-        #expect(authority.violations == [])
+        #expect(server.violations == [])
     }
 
     // MARK: Intermediate proxies
@@ -206,19 +207,19 @@ import Testing
     }
 
     @Test(arguments: pages) mutating func an_order_recovers_after_a_proxy_error_page(canned: CannedResponse) {
-        authority.fixedResponses = [(canned.path, canned.response)]
+        server.fixedResponses = [(canned.path, canned.response)]
         // Only the header of a nonce response matters.
-        authority.givesNonces = canned.path != "nonce"
+        server.givesNonces = canned.path != "nonce"
         let first = attempt(order: nil)
         #expect(first.longestBurst <= 10)
-        authority.fixedResponses = []
-        authority.givesNonces = true
+        server.fixedResponses = []
+        server.givesNonces = true
         let second = attempt(order: first.order)
         if case .issued = second.end {} else { Issue.record("\(second.end)") }
     }
 
     @Test mutating func the_error_includes_the_text_of_a_proxy_page() {
-        authority.fixedResponses = [("new-order", .init(status: 403, body: Array("<b>Blocked</b>\nby policy".utf8)))]
+        server.fixedResponses = [("new-order", .init(status: 403, body: Array("<b>Blocked</b>\nby policy".utf8)))]
         #expect(reason(attempt(order: nil)) == "status 403, Blocked by policy")
     }
 
@@ -228,29 +229,29 @@ import Testing
         let over =
             #"{"status":"invalid","expires":"2026-12-24T00:00:00Z","#
             + #""authorizations":["\#(Self.start)/authorization/0"]}"#
-        authority.fixedResponses = [("order/0", CannedResponse(path: "order/0", text: over).response)]
+        server.fixedResponses = [("order/0", CannedResponse(path: "order/0", text: over).response)]
         let attempt = attempt(order: nil)
         #expect(reason(attempt).hasPrefix("order is invalid") && reason(attempt).hasSuffix("2026-12-24T00:00:00Z"))
         #expect(attempt.order == nil)
     }
 
     @Test mutating func a_missing_nonce_is_reported() {
-        authority.givesNonces = false
+        server.givesNonces = false
         #expect(reason(attempt(order: nil)) == "ACME server sent no nonce")
-        #expect(authority.log.filter { $0 == "nonce" }.count == ACMEOrderMachine.maxConsecutiveFailures)
+        #expect(server.log.filter { $0 == "nonce" }.count == ACMEOrderStateMachine.maxConsecutiveFailures)
     }
 
     @Test mutating func a_closed_account_is_reported_with_its_URL() {
-        authority.fixedResponses = [
-            ("new-order", authority.rejection("unauthorized", status: 403)),
-            ("new-account", authority.rejection("unauthorized", status: 403)),
+        server.fixedResponses = [
+            ("new-order", server.rejection("unauthorized", status: 403)),
+            ("new-account", server.rejection("unauthorized", status: 403)),
         ]
-        let closed = ACMEOrderMachine.Failure(
+        let closed = ACMEOrderStateMachine.Failure(
             text: "unauthorized: so it is",
             closedAccountURL: "https://ca.test/account/7"
         )
         #expect(attempt(order: nil).end == .failed(closed))
-        authority.fixedResponses[1].answer =
+        server.fixedResponses[1].response =
             CannedResponse(path: "account/7", text: #"{"status":"deactivated"}"#).response
         #expect(reason(attempt(order: nil)) == "ACME account is deactivated")
     }
@@ -261,6 +262,6 @@ import Testing
             "subproblems":[{"type":"x","detail":"forbidden","identifier":{"type":"dns","value":"a.test"}}]}
             """#
         let problem = ACMEProblem.parse(Array(text.utf8))
-        #expect(problem?.text == "compound: two names: a.test: forbidden: https://ca.test/terms")
+        #expect(problem?.summary == "compound: two names: a.test: forbidden: https://ca.test/terms")
     }
 }

@@ -8,13 +8,13 @@ import Testing
     @Test func a_failure_is_seen_though_the_parent_process_had_SIGCHLD_ignored() throws {
         var template = Array("/tmp/apus-hook-XXXXXX".utf8CString)
         let directory = String(cString: try #require(mkdtemp(&template)))
-        defer { _ = PrivateDirectory.remove(directory) }
+        defer { _ = PrivateTemporaryDirectory.remove(directory) }
         let hook = "\(directory)/hook"
-        try FileOperations.replace(hook, with: Array("#!/bin/sh\necho no zone for $3\nexit 7\n".utf8))
+        try FileOperations.replaceAtomically(hook, with: Array("#!/bin/sh\necho no zone for $3\nexit 7\n".utf8))
         chmod(hook, 0o755)
-        let proof = ACMEOrderMachine.ChallengeResponse(name: "a.test", token: "t", keyAuthorization: "t.x")
+        let challenge = ACMEOrderStateMachine.ChallengeResponse(name: "a.test", token: "t", keyAuthorization: "t.x")
         signal(SIGCHLD, SIG_IGN)
-        let trouble = DNSHook.run(hook, "present", proof)
-        #expect(trouble == "\(hook) present: status 7: no zone for \(proof.txtRecordValue)")
+        let trouble = DNSChallengeHook.run(program: hook, action: "present", challenge: challenge)
+        #expect(trouble == "\(hook) present: status 7: no zone for \(challenge.txtRecordValue)")
     }
 }

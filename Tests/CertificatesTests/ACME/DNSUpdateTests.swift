@@ -7,7 +7,11 @@ import Testing
     private func message(isRemoval: Bool) throws -> String {
         let secret = Array("MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n".utf8)
         let key = try #require(DNSUpdate.Key(name: "apus-key.", text: secret))
-        let update = DNSUpdate(name: "_acme-challenge.www.example.com", text: "some-text", isRemoval: isRemoval)
+        let update = DNSUpdate(
+            recordName: "_acme-challenge.www.example.com",
+            txtValue: "some-text",
+            isRemoval: isRemoval
+        )
         return update.signedMessage(zone: "example.com", key: key, id: 0x1234, now: 1_797_968_583)
             .map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
     }
@@ -25,15 +29,15 @@ import Testing
     }
 
     @Test func zones_go_from_the_longest_to_two_labels() {
-        let update = DNSUpdate(name: "_acme-challenge.a.b.example.com.", text: "", isRemoval: false)
-        #expect(update.zones.first == "_acme-challenge.a.b.example.com")
-        #expect(update.zones.dropFirst() == ["a.b.example.com", "b.example.com", "example.com"])
+        let update = DNSUpdate(recordName: "_acme-challenge.a.b.example.com.", txtValue: "", isRemoval: false)
+        #expect(update.candidateZones.first == "_acme-challenge.a.b.example.com")
+        #expect(update.candidateZones.dropFirst() == ["a.b.example.com", "b.example.com", "example.com"])
     }
 
     /// This happens when the challenge name is delegated with NS records.
     @Test func the_record_name_can_be_the_zone() throws {
         let key = try #require(DNSUpdate.Key(name: "k", text: Array("MDEy".utf8)))
-        let update = DNSUpdate(name: "_acme-challenge.a.test", text: "t", isRemoval: false)
+        let update = DNSUpdate(recordName: "_acme-challenge.a.test", txtValue: "t", isRemoval: false)
         let message = update.signedMessage(zone: "_acme-challenge.a.test", key: key, id: 1, now: 1)
         // The header, the name with three labels, the type and the class; then the record, whose name points to the zone.
         let record = 12 + 24 + 4
@@ -59,17 +63,18 @@ import Testing
     }
 
     @Test func records_are_created_at_the_cname_target() async {
-        let proof = ACMEOrderMachine.ChallengeResponse(name: "a.test", token: "t", keyAuthorization: "t.x")
-        let server = ACMESettings.DNS.Server(address: .ip("127.0.0.1", port: 53), keyName: "k", keyFile: "/k")
-        func place(_ aliases: [String: String]) async -> String {
-            await DNSChallengeProvider(dns: .init(provider: .server(server)), resolveCNAME: { aliases[$0] }).recordName(
-                of: proof
-            )
+        let challenge = ACMEOrderStateMachine.ChallengeResponse(name: "a.test", token: "t", keyAuthorization: "t.x")
+        let server = ACMESettings.DNS.Server(address: .ip("127.0.0.1", port: 53), tsigKeyName: "k", tsigKeyFile: "/k")
+        func recordName(_ aliases: [String: String]) async -> String {
+            await DNSChallengeProvider(dnsSettings: .init(provider: .server(server)), resolveCNAME: { aliases[$0] })
+                .recordName(
+                    of: challenge
+                )
         }
-        #expect(await place([:]) == "_acme-challenge.a.test")
-        #expect(await place(["_acme-challenge.a.test": "x.b.test", "x.b.test": "y.c.test"]) == "y.c.test")
+        #expect(await recordName([:]) == "_acme-challenge.a.test")
+        #expect(await recordName(["_acme-challenge.a.test": "x.b.test", "x.b.test": "y.c.test"]) == "y.c.test")
         // A CNAME loop.
-        #expect(await place(["_acme-challenge.a.test": "_acme-challenge.a.test"]) == "_acme-challenge.a.test")
+        #expect(await recordName(["_acme-challenge.a.test": "_acme-challenge.a.test"]) == "_acme-challenge.a.test")
     }
 
     @Test func response_codes_are_classified() {

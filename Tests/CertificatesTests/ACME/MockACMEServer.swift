@@ -32,7 +32,7 @@ struct MockACMEServer {
 
     static let directory = "https://ca.test/dir"
     /// The key of the only account.
-    let key: SigningKey
+    let key: P256SigningKey
     /// The nonces that are valid.
     private var nonces: Set<String> = []
     private var noncesEver = 0
@@ -41,23 +41,23 @@ struct MockACMEServer {
     var contacts: [[String]] = []
     var orders: [Order] = []
     /// Responses to return once each, in order, for URLs with this path suffix.
-    var oneShotResponses: [(path: String, answer: ACMEOrderMachine.Response)] = []
+    var oneShotResponses: [(path: String, response: ACMEOrderStateMachine.Response)] = []
     /// Responses that always replace the normal one.
-    var fixedResponses: [(path: String, answer: ACMEOrderMachine.Response)] = []
+    var fixedResponses: [(path: String, response: ACMEOrderStateMachine.Response)] = []
     /// Whether responses include a nonce.
     var givesNonces = true
     /// The challenge types that the server offers.
     var challenges = ["dns-01", "http-01", "tls-alpn-01"]
     /// The challenge responses that validation can find.
-    var challengeResponses: [ACMEOrderMachine.ChallengeResponse] = []
+    var challengeResponses: [ACMEOrderStateMachine.ChallengeResponse] = []
     /// The requests, in their order.
     var log: [String] = []
     /// The protocol violations found in requests.
     var violations: [String] = []
 
-    init(key: SigningKey) { self.key = key }
+    init(key: P256SigningKey) { self.key = key }
 
-    mutating func respond(_ request: ACMEOrderMachine.Request) -> ACMEOrderMachine.Response {
+    mutating func respond(_ request: ACMEOrderStateMachine.Request) -> ACMEOrderStateMachine.Response {
         let path = String(request.url.dropFirst("https://ca.test/".count))
         log.append(path)
         var payload: [UInt8] = []
@@ -67,9 +67,9 @@ struct MockACMEServer {
         }
         var response =
             if let index = oneShotResponses.firstIndex(where: { path.hasPrefix($0.path) }) {
-                oneShotResponses.remove(at: index).answer
+                oneShotResponses.remove(at: index).response
             } else if let habit = fixedResponses.first(where: { path.hasPrefix($0.path) }) {
-                habit.answer
+                habit.response
             } else {
                 self.respond(path, payload)
             }
@@ -81,7 +81,7 @@ struct MockACMEServer {
     static func certificate(_ number: Int) -> [UInt8] { Array("-----BEGIN CERTIFICATE-----\n\(number)\n".utf8) }
 
     /// The payload of a valid message; nil for any other.
-    private mutating func check(_ request: ACMEOrderMachine.Request) -> [UInt8]? {
+    private mutating func check(_ request: ACMEOrderStateMachine.Request) -> [UInt8]? {
         guard let message = CanonicalJSON.decode(Message.self, from: request.body),
             let protected = Base64.decode(Array(message.protected.utf8), as: .url),
             let payload = Base64.decode(Array(message.payload.utf8), as: .url),
@@ -109,12 +109,12 @@ struct MockACMEServer {
         return "n\(noncesEver)"
     }
 
-    func rejection(_ kind: String, status: Int = 400, retryAfter: Duration? = nil) -> ACMEOrderMachine.Response {
+    func rejection(_ kind: String, status: Int = 400, retryAfter: Duration? = nil) -> ACMEOrderStateMachine.Response {
         let text = #"{"type":"urn:ietf:params:acme:error:\#(kind)","detail":"so it is"}"#
-        return ACMEOrderMachine.Response(status: status, body: Array(text.utf8), retryAfter: retryAfter)
+        return ACMEOrderStateMachine.Response(status: status, body: Array(text.utf8), retryAfter: retryAfter)
     }
 
-    private mutating func respond(_ path: String, _ payload: [UInt8]) -> ACMEOrderMachine.Response {
+    private mutating func respond(_ path: String, _ payload: [UInt8]) -> ACMEOrderStateMachine.Response {
         let parts = path.split(separator: "/").map(String.init)
         let number = parts.last.flatMap { Int($0) } ?? 0
         switch parts.first {
@@ -124,7 +124,7 @@ struct MockACMEServer {
                     + #""newOrder":"https://ca.test/new-order","renewalInfo":"https://ca.test/renewal","#
                     + #""meta":{"externalAccountRequired":false,"profiles":{"short":"six days"}}}"#
             )
-        case "nonce": return ACMEOrderMachine.Response(status: 200)
+        case "nonce": return ACMEOrderStateMachine.Response(status: 200)
         case "new-account":
             let isNew = !hasAccount
             hasAccount = true
@@ -149,7 +149,7 @@ struct MockACMEServer {
             guard orders[number].isValidated == true else { return rejection("orderNotReady", status: 403) }
             orders[number].isFinalized = true
             return json(text(number))
-        case "certificate": return ACMEOrderMachine.Response(status: 200, body: Self.certificate(number))
+        case "certificate": return ACMEOrderStateMachine.Response(status: 200, body: Self.certificate(number))
         default: return rejection("malformed", status: 404)
         }
     }
@@ -159,7 +159,7 @@ struct MockACMEServer {
         if let contact = CanonicalJSON.decode(Content.self, from: payload)?.contact { contacts.append(contact) }
     }
 
-    private mutating func placeOrder(_ payload: [UInt8]) -> ACMEOrderMachine.Response {
+    private mutating func placeOrder(_ payload: [UInt8]) -> ACMEOrderStateMachine.Response {
         struct Content: Decodable {
             struct Identifier: Decodable { var value: String }
             var identifiers: [Identifier]
@@ -197,7 +197,7 @@ struct MockACMEServer {
             + #""challenges":[\#(challenges.map(challenge).joined(separator: ","))]}"#
     }
 
-    private func json(_ text: String, status: Int = 200, location: String? = nil) -> ACMEOrderMachine.Response {
-        ACMEOrderMachine.Response(status: status, body: Array(text.utf8), location: location)
+    private func json(_ text: String, status: Int = 200, location: String? = nil) -> ACMEOrderStateMachine.Response {
+        ACMEOrderStateMachine.Response(status: status, body: Array(text.utf8), location: location)
     }
 }

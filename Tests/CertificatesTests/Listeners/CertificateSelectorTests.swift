@@ -15,7 +15,7 @@ struct CertificateSelectorTests {
 
     private static func hello(_ name: String?, _ kinds: CertificateKeyTypes, isOld: Bool = false) -> ClientHello {
         var hello = ClientHello(serverName: name)
-        hello.keyTypes = kinds
+        hello.supportedKeyTypes = kinds
         hello.supportsTLS13 = !isOld
         return hello
     }
@@ -23,7 +23,7 @@ struct CertificateSelectorTests {
     @Test("prefers the first matching certificate with a supported key type")
     func kinds() {
         let choice = Self.choice()
-        #expect(choice.alternatives == [1, 3])
+        #expect(choice.certificateIndicesWithOtherKeyType == [1, 3])
         #expect(choice.certificateIndex(for: Self.hello("shop.example", .all)) == 0)
         #expect(choice.certificateIndex(for: Self.hello("shop.example", .rsa)) == 1)
         #expect(choice.certificateIndex(for: Self.hello("a.b.example", .rsa)) == 3)
@@ -46,11 +46,11 @@ struct CertificateSelectorTests {
     @Test("a request is misdirected if only another certificate covers its host")
     func elsewhere() {
         let choice = Self.choice()
-        #expect(choice.isMisdirected("c.example", than: 0))
-        #expect(!choice.isMisdirected("shop.example", than: 1))
-        #expect(!choice.isMisdirected("a.b.example", than: 3))
-        #expect(!choice.isMisdirected("unknown.example", than: 0))
-        var shown = PresentedCertificate(choice, index: 0)
+        #expect(choice.isMisdirected("c.example", presentedIndex: 0))
+        #expect(!choice.isMisdirected("shop.example", presentedIndex: 1))
+        #expect(!choice.isMisdirected("a.b.example", presentedIndex: 3))
+        #expect(!choice.isMisdirected("unknown.example", presentedIndex: 0))
+        var shown = SNISelectedCertificate(choice, index: 0)
         let verdicts = ["shop.example", "c.example", "c.example", "shop.example"].map { host in
             Array(host.utf8).withUnsafeBytes { shown.isMisdirected($0) }
         }

@@ -27,9 +27,9 @@ struct ServerNameIndexTests {
     }
 
     @Test func addresses_have_reverse_dns_names_for_acme_validation() {
-        #expect(IPAddress("203.0.113.7")?.reverseName == "7.113.0.203.in-addr.arpa")
+        #expect(IPAddress("203.0.113.7")?.reverseDNSName == "7.113.0.203.in-addr.arpa")
         let zeros = String(repeating: "0.", count: 23)
-        #expect(IPAddress("2001:db8::7")?.reverseName == "7.\(zeros)8.b.d.0.1.0.0.2.ip6.arpa")
+        #expect(IPAddress("2001:db8::7")?.reverseDNSName == "7.\(zeros)8.b.d.0.1.0.0.2.ip6.arpa")
     }
 
     @Test(
@@ -61,7 +61,7 @@ struct ServerNameIndexTests {
 
     @Test("dates are formatted in UTC")
     func days() {
-        #expect(UTCDateFormat.format(0) == "1970-01-01 00:00 UTC")
-        #expect(UTCDateFormat.format(1_709_251_199) == "2024-02-29 23:59 UTC")
+        #expect(UTCDateFormat.format(unixSeconds: 0) == "1970-01-01 00:00 UTC")
+        #expect(UTCDateFormat.format(unixSeconds: 1_709_251_199) == "2024-02-29 23:59 UTC")
     }
 }

@@ -18,8 +18,8 @@ import Testing
         return cluster
     }
 
-    private func adopt(_ settings: String) -> CertificateStateMachine.Event {
-        .configured(.init(authority: SimulatedCluster.authority, names: names, settings: settings))
+    private func adopt(_ settings: String) -> CertificateIssuanceStateMachine.Event {
+        .configured(.init(acmeDirectoryURL: SimulatedCluster.authority, names: names, settingsHash: settings))
     }
 
     @Test func new_settings_end_the_backoff_once_per_cluster() {
@@ -85,7 +85,11 @@ import Testing
         let certificate = try #require(IssuedCertificate(record: Array(text.utf8)))
         func pauses(_ time: Int?) -> [Int] {
             (1...7).map {
-                CertificateStateMachine.retryDelay(after: $0, with: time.map { _ in certificate }, at: time ?? 0)
+                CertificateIssuanceStateMachine.retryDelaySeconds(
+                    failureCount: $0,
+                    currentCertificate: time.map { _ in certificate },
+                    at: time ?? 0
+                )
             }
         }
         #expect(pauses(nil) == [60, 240, 960, 3_840, 15_360, 43_200, 43_200])
@@ -98,7 +102,7 @@ import Testing
         var cluster = SimulatedCluster(count: 1, seed: 14)
         cluster.stuck = ["a.test"]
         cluster.start(0, names: ["a.test"])
-        while cluster.attempts["a.test", default: []].count < CertificateStateMachine.maxFailuresPerOrder {
+        while cluster.attempts["a.test", default: []].count < CertificateIssuanceStateMachine.maxFailuresPerOrder {
             cluster.run(.seconds(60))
         }
         #expect(cluster.orders["a.test"] == 1)
@@ -111,7 +115,7 @@ import Testing
         var cluster = SimulatedCluster(count: 1, seed: 17)
         cluster.start(0, names: ["a.test"])
         cluster.run(.seconds(60))
-        let job = CertificateJob(authority: SimulatedCluster.authority, name: "a.test")
+        let job = ACMEOrderOrAccountJob(acmeDirectoryURL: SimulatedCluster.authority, name: "a.test")
         var machine = cluster.nodes[0].machine
         machine.desired?.challenges = [.http, .tls]
         #expect(machine.challengeTypes(for: job) == [.http, .tls])
@@ -131,42 +135,44 @@ import Testing
         var cluster = SimulatedCluster(count: 1, seed: 15)
         cluster.start(0, names: ["a.test"])
         cluster.run(.seconds(60))
-        let job = CertificateJob(authority: SimulatedCluster.authority, name: "a.test")
-        let url = cluster.nodes[0].machine.accounts[job.authority]?.url
+        let job = ACMEOrderOrAccountJob(acmeDirectoryURL: SimulatedCluster.authority, name: "a.test")
+        let url = cluster.nodes[0].machine.accountsByDirectoryURL[job.acmeDirectoryURL]?.url
         cluster.deliver(0, .ended(job, .failed(.init(text: "closed", closedAccountURL: "another"))))
-        #expect(cluster.nodes[0].machine.accounts[job.authority] != nil)
+        #expect(cluster.nodes[0].machine.accountsByDirectoryURL[job.acmeDirectoryURL] != nil)
         cluster.deliver(0, .ended(job, .failed(.init(text: "closed", closedAccountURL: url))))
-        #expect(cluster.nodes[0].machine.accounts[job.authority] == nil)
+        #expect(cluster.nodes[0].machine.accountsByDirectoryURL[job.acmeDirectoryURL] == nil)
         // Earlier releases treat any record with a key and a URL as an account.
-        #expect(cluster.nodes[0].machine.store.records[SharedAccount.recordKey(job.authority)]?.text == "{}")
+        #expect(
+            cluster.nodes[0].machine.store.records[ClusterACMEAccount.recordKey(job.acmeDirectoryURL)]?.text == "{}"
+        )
         cluster.run(.seconds(60))
         #expect(cluster.orders[""] == 2)
-        #expect(cluster.nodes[0].machine.accounts[job.authority] != nil)
+        #expect(cluster.nodes[0].machine.accountsByDirectoryURL[job.acmeDirectoryURL] != nil)
     }
 }
 
-@Suite struct OrderSettingsTests {
+@Suite struct ACMEOrderSettingsTests {
     @Test func the_fingerprint_covers_file_content_and_permissions() throws {
         var template = Array("/tmp/apus-settings-XXXXXX".utf8CString)
         let directory = String(cString: try #require(mkdtemp(&template)))
-        defer { _ = PrivateDirectory.remove(directory) }
+        defer { _ = PrivateTemporaryDirectory.remove(directory) }
         let hook = "\(directory)/hook"
         var section = ACMESettings()
-        section.dns = .init(provider: .programs(present: hook, cleanup: hook))
-        let missing = OrderSettings(section)
-        try FileOperations.replace(hook, with: Array("exit 1".utf8))
-        #expect(!missing.isCurrent(section))
-        let wrong = OrderSettings(section)
-        #expect(wrong.isCurrent(section))
+        section.dnsChallenge = .init(provider: .programs(present: hook, cleanup: hook))
+        let missing = ACMEOrderSettings(section)
+        try FileOperations.replaceAtomically(hook, with: Array("exit 1".utf8))
+        #expect(!missing.isUpToDate(with: section))
+        let wrong = ACMEOrderSettings(section)
+        #expect(wrong.isUpToDate(with: section))
         chmod(hook, 0o755)
-        #expect(!wrong.isCurrent(section))
-        let runnable = OrderSettings(section)
-        try FileOperations.replace(hook, with: Array("exit 0".utf8))
+        #expect(!wrong.isUpToDate(with: section))
+        let runnable = ACMEOrderSettings(section)
+        try FileOperations.replaceAtomically(hook, with: Array("exit 0".utf8))
         chmod(hook, 0o755)
-        let right = OrderSettings(section)
+        let right = ACMEOrderSettings(section)
         #expect(Set([missing, wrong, runnable, right].map(\.fingerprint)).count == 4)
-        section.email = "ops@a.test"
-        #expect(!right.isCurrent(section) && OrderSettings(section).fingerprint != right.fingerprint)
+        section.contactEmail = "ops@a.test"
+        #expect(!right.isUpToDate(with: section) && ACMEOrderSettings(section).fingerprint != right.fingerprint)
         #expect(right.fingerprint(for: ["a.test"]) != right.fingerprint(for: ["a.test", "b.test"]))
     }
 }

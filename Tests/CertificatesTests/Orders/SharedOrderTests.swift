@@ -47,7 +47,7 @@ import Testing
         #expect(agrees(cluster))
         // Orders that the dead node placed but had not yet replicated may be placed again.
         let orders = cluster.orders.values.reduce(0, +)
-        #expect(orders <= Self.names.count + 1 + CertificateStateMachine.maxConcurrentJobs, "\(orders)")
+        #expect(orders <= Self.names.count + 1 + CertificateIssuanceStateMachine.maxConcurrentJobs, "\(orders)")
     }
 
     @Test(arguments: seeds) func partitions_order_once_each_and_converge_after_healing(seed: UInt64) {
@@ -154,7 +154,7 @@ import Testing
         for node in 0..<3 {
             cluster.deliver(
                 node,
-                .configured(.init(authority: SimulatedCluster.authority, names: ["a.test"], email: "new@a.test"))
+                .configured(.init(acmeDirectoryURL: SimulatedCluster.authority, names: ["a.test"], email: "new@a.test"))
             )
             cluster.run(.seconds(10))
         }
@@ -179,7 +179,7 @@ import Testing
         cluster.run(.seconds(60))
         cluster.broken = ["a.test b.test"]
         let together = ["a.test b.test"]
-        cluster.deliver(0, .configured(.init(authority: SimulatedCluster.authority, names: together)))
+        cluster.deliver(0, .configured(.init(acmeDirectoryURL: SimulatedCluster.authority, names: together)))
         #expect(cluster.nodes[0].published.certificates.keys.sorted() == ["a.test", "b.test"])
         #expect(cluster.nodes[0].machine.domainsWithoutCertificate == together)
         cluster.run(.seconds(20))
@@ -187,13 +187,16 @@ import Testing
         cluster.deliver(0, .renewalRequested("b.test"))
         cluster.run(.seconds(60))
         #expect(cluster.nodes[0].published.certificates.keys.sorted() == together)
-        cluster.deliver(0, .configured(.init(authority: SimulatedCluster.authority, names: ["b.test", "c.test"])))
+        cluster.deliver(
+            0,
+            .configured(.init(acmeDirectoryURL: SimulatedCluster.authority, names: ["b.test", "c.test"]))
+        )
         #expect(cluster.nodes[0].published.certificates["b.test"] != nil)
     }
 
     @Test func a_duration_splits_into_intervals_and_a_remainder() {
-        #expect(Duration.seconds(7).split(of: .seconds(3)) == [.seconds(3), .seconds(3), .seconds(1)])
-        #expect(Duration.zero.split(of: .seconds(3)) == [])
+        #expect(Duration.seconds(7).split(intoIntervalsOf: .seconds(3)) == [.seconds(3), .seconds(3), .seconds(1)])
+        #expect(Duration.zero.split(intoIntervalsOf: .seconds(3)) == [])
     }
 
     @Test func a_node_that_joins_has_all_certificates_before_it_is_ready() {
@@ -201,7 +204,7 @@ import Testing
         cluster.start(0, names: Self.names)
         cluster.run(.seconds(90))
         cluster.start(1, names: Self.names)
-        while !cluster.nodes[1].machine.isSynchronized { cluster.run(.milliseconds(1)) }
+        while !cluster.nodes[1].machine.hasCompletedInitialSync { cluster.run(.milliseconds(1)) }
         #expect(cluster.nodes[1].published == cluster.nodes[0].published)
     }
 
@@ -214,7 +217,7 @@ import Testing
 
     /// Records come from files and other members, so any number may be in them.
     @Test(arguments: [Int.min, -1, .max - 1, .max]) func records_with_extreme_numbers_do_not_crash(number: Int) {
-        let job = CertificateJob(authority: SimulatedCluster.authority, name: "a.test")
+        let job = ACMEOrderOrAccountJob(acmeDirectoryURL: SimulatedCluster.authority, name: "a.test")
         let certificate = { (notBefore: Int, notAfter: Int) in
             """
             {"name":"a.test","chain":"","key":"","notBefore":\(notBefore),"notAfter":\(notAfter),"issuer":"",\
@@ -253,9 +256,9 @@ import Testing
 
 @Suite struct RecordTests {
     private func record(_ subject: String, _ generation: UInt64, rank: UInt64 = 0, _ text: String = "{}")
-        -> SharedRecord
+        -> ReplicatedACMERecord
     {
-        SharedRecord(subject: subject, generation: generation, tieBreaker: rank, text: text)
+        ReplicatedACMERecord(subject: subject, generation: generation, tieBreaker: rank, text: text)
     }
 
     @Test func records_converge_in_any_arrival_order() {
@@ -265,7 +268,7 @@ import Testing
         var digests: Set<UInt64> = []
         for turn in records.indices {
             var store = CertificateRecordStore()
-            for record in records[turn...] + records[..<turn] { _ = store.store(record) }
+            for record in records[turn...] + records[..<turn] { _ = store.storeIfNewer(record) }
             #expect(store.records["a"] == records[3])
             digests.insert(store.digest)
         }
@@ -274,28 +277,28 @@ import Testing
 
     @Test func a_pull_returns_missing_records_up_to_the_size_limit() {
         var store = CertificateRecordStore()
-        for number in 0..<5 { _ = store.store(record("s\(number)", 1, String(repeating: "x", count: 1_000))) }
-        let question = CertificateSyncCodec.encodeRequest(having: [store.recordHashes[0]])
-        let known = CertificateSyncCodec.decodeRequest(of: question)
+        for number in 0..<5 { _ = store.storeIfNewer(record("s\(number)", 1, String(repeating: "x", count: 1_000))) }
+        let request = CertificateSyncCodec.encodeRequest(knownHashes: [store.recordHashes[0]])
+        let known = CertificateSyncCodec.decodeRequest(request)
         #expect(known == [store.recordHashes[0]])
-        #expect(store.missingRecords(from: known, maxSize: 1 << 20).count == 4)
-        #expect(store.missingRecords(from: known, maxSize: 2_500).count == 2)
-        #expect(store.missingRecords(from: known, maxSize: 1).count == 1)
+        #expect(store.missingRecords(knownHashes: known, maxSize: 1 << 20).count == 4)
+        #expect(store.missingRecords(knownHashes: known, maxSize: 2_500).count == 2)
+        #expect(store.missingRecords(knownHashes: known, maxSize: 1).count == 1)
     }
 
     @Test func a_file_round_trips_and_keeps_unknown_lines() throws {
         let later = Array("something that only a later release writes".utf8)
-        let text = CertificateFileContents(
+        let text = CertificateStateFileContents(
             records: [record("a", 1), record("b", 7, "line\nline")],
             unknownLines: [later]
         )
-        let read = try CertificateFileContents(text.bytes)
+        let read = try CertificateStateFileContents(text.serializedBytes)
         #expect(read == text)
-        for index in text.bytes.indices {
-            var changed = text.bytes
+        for index in text.serializedBytes.indices {
+            var changed = text.serializedBytes
             changed[index] ^= 1
-            #expect(throws: CertificateFileContents.ParseError.self) { try CertificateFileContents(changed) }
+            #expect(throws: CertificateStateFileContents.ParseError.self) { try CertificateStateFileContents(changed) }
         }
-        #expect(throws: CertificateFileContents.ParseError.damaged) { try CertificateFileContents([]) }
+        #expect(throws: CertificateStateFileContents.ParseError.damaged) { try CertificateStateFileContents([]) }
     }
 }

@@ -3,7 +3,7 @@
 /// Simulates cluster members and a CA on a virtual clock, deterministically from a seed.
 struct SimulatedCluster {
     struct Node {
-        var machine: CertificateStateMachine
+        var machine: CertificateIssuanceStateMachine
         var isUp = true
         /// The node's start count.
         ///
@@ -15,17 +15,17 @@ struct SimulatedCluster {
         var side = 0
         /// Seconds that its clock is ahead.
         var clockError = 0
-        var disk: [SharedRecord] = []
+        var disk: [ReplicatedACMERecord] = []
         var wakeAt: Duration?
-        var published = CertificateStateMachine.Published()
+        var published = CertificateIssuanceStateMachine.ServedCertificateState()
         /// Assignments under way, by job.
-        var work: [CertificateJob: CertificateStateMachine.Assignment] = [:]
+        var work: [ACMEOrderOrAccountJob: CertificateIssuanceStateMachine.JobAssignment] = [:]
     }
 
     private enum Action {
-        case event(CertificateStateMachine.Event)
-        case question([UInt8], from: Int)
-        case step(CertificateStateMachine.Assignment, stage: Int)
+        case event(CertificateIssuanceStateMachine.Event)
+        case pullRequest([UInt8], from: Int)
+        case step(CertificateIssuanceStateMachine.JobAssignment, stage: Int)
     }
 
     static let authority = "https://ca.test/dir"
@@ -63,7 +63,9 @@ struct SimulatedCluster {
     init(count: Int, seed: UInt64, isShared: Bool = true) {
         state = seed &* 2 &+ 1
         nodes = (0..<count).map {
-            Node(machine: CertificateStateMachine(localMemberName: Self.name($0), isSharedWithCluster: isShared))
+            Node(
+                machine: CertificateIssuanceStateMachine(localMemberName: Self.name($0), isSharedWithCluster: isShared)
+            )
         }
     }
 
@@ -74,7 +76,7 @@ struct SimulatedCluster {
         return .milliseconds(range.lowerBound + Int(state >> 33) % (range.count))
     }
 
-    private func moment(_ node: Int) -> CertificateStateMachine.EventTime {
+    private func moment(_ node: Int) -> CertificateIssuanceStateMachine.EventTime {
         .init(monotonic: now, wallClockSeconds: Self.beginning + nodes[node].clockError + Int(now.components.seconds))
     }
 
@@ -95,9 +97,9 @@ struct SimulatedCluster {
             node,
             .configured(
                 .init(
-                    authority: Self.authority,
+                    acmeDirectoryURL: Self.authority,
                     names: names,
-                    settings: settings,
+                    settingsHash: settings,
                     email: email,
                     challenges: usesDNS ? [.dns] : [.http]
                 )
@@ -130,7 +132,7 @@ struct SimulatedCluster {
     }
 
     /// Sends an event to a node now.
-    mutating func deliver(_ node: Int, _ event: CertificateStateMachine.Event) {
+    mutating func deliver(_ node: Int, _ event: CertificateIssuanceStateMachine.Event) {
         perform(nodes[node].machine.step(moment(node), event), of: node)
     }
 
@@ -165,16 +167,20 @@ struct SimulatedCluster {
     private mutating func act(_ action: Action, at node: Int) {
         switch action {
         case .event(let event): deliver(node, event)
-        case .question(let question, let asker):
-            let (answer, effects) = nodes[node].machine.respond(moment(node), question, from: Self.name(asker))
+        case .pullRequest(let pullRequest, let requester):
+            let (response, effects) = nodes[node].machine.respondToPull(
+                moment(node),
+                pullRequest,
+                from: Self.name(requester)
+            )
             perform(effects, of: node)
-            let records = CertificateSyncCodec.decodeResponse(of: answer)
-            send(.event(.pulled(records, from: Self.name(node))), to: asker, after: delay(1...20))
+            let records = CertificateSyncCodec.decodeResponse(response)
+            send(.event(.pulled(records, from: Self.name(node))), to: requester, after: delay(1...20))
         case .step(let assignment, let stage): work(assignment, stage: stage, at: node)
         }
     }
 
-    private mutating func perform(_ effects: [CertificateStateMachine.Effect], of node: Int) {
+    private mutating func perform(_ effects: [CertificateIssuanceStateMachine.Effect], of node: Int) {
         for effect in effects {
             switch effect {
             case .wake(let time): nodes[node].wakeAt = time
@@ -186,7 +192,7 @@ struct SimulatedCluster {
                 let other = nodes.firstIndex { $0.machine.localMemberName == name } ?? node
                 if canReach(other, node) {
                     send(
-                        .question(CertificateSyncCodec.encodeRequest(having: hashes), from: node),
+                        .pullRequest(CertificateSyncCodec.encodeRequest(knownHashes: hashes), from: node),
                         to: other,
                         after: delay(1...20)
                     )
@@ -215,7 +221,7 @@ struct SimulatedCluster {
     /// Simulates one stage of an ACME order.
     ///
     /// The first response carries the server's time.
-    private mutating func work(_ assignment: CertificateStateMachine.Assignment, stage: Int, at node: Int) {
+    private mutating func work(_ assignment: CertificateIssuanceStateMachine.JobAssignment, stage: Int, at node: Int) {
         let job = assignment.job
         switch stage {
         case 0:
@@ -226,17 +232,19 @@ struct SimulatedCluster {
                 return deliver(node, .ended(job, .account(account)))
             }
             guard nodes[node].machine.isDue(job) else { return deliver(node, .ended(job, .dropped)) }
-            if assignment.order == nil { orders[job.name, default: 0] += 1 }
+            if assignment.resumedOrderURL == nil { orders[job.name, default: 0] += 1 }
             attempts[job.name, default: []].append(now)
             if job.isAccountJob {
                 let email = nodes[node].machine.desired?.email
-                let account = SharedAccount(key: "key", url: "https://ca.test/account/\(node)", email: email)
+                let account = ClusterACMEAccount(key: "key", url: "https://ca.test/account/\(node)", email: email)
                 return deliver(node, .ended(job, .account(account)))
             }
-            let order = assignment.order ?? "order \(orders[job.name] ?? 0) for \(job.name)"
+            let order = assignment.resumedOrderURL ?? "order \(orders[job.name] ?? 0) for \(job.name)"
             deliver(node, .progress(job, .init(key: "key", order: order)))
             var time = delay(20...2_000)
-            for part in (propagation[job.name] ?? .zero).split(of: CertificateStateMachine.progressInterval) {
+            for part in (propagation[job.name] ?? .zero).split(
+                intoIntervalsOf: CertificateIssuanceStateMachine.progressReportInterval
+            ) {
                 time += part
                 send(.event(.progress(job, .init(key: "key", order: order))), to: node, after: time)
             }

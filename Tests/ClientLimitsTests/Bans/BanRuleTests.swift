@@ -10,39 +10,40 @@ import Testing
 @Suite("Ban rules spare innocent clients")
 struct BanRuleTests {
     private static let crossSiteImage = ["Sec-Fetch-Site: cross-site", "Sec-Fetch-Dest: image"]
-    private let table = BanTable(node: "a")
+    private let table = BanTable(nodeName: "a")
     private let rule: CompiledBanRule
     private let address = IPAddress(v4: 0xC000_0201)
 
     init() {
         var rule = BanRule()
-        (rule.offenses, rule.statuses, rule.paths, rule.count) = (
+        (rule.offenses, rule.offendingStatuses, rule.offendingPathPrefixes, rule.offenseThreshold) = (
             [.refusals, .failedLogins], [500...599], ["/.env"], 3
         )
         self.rule = CompiledBanRule(rule, owner: "web 0", exemptAddresses: AddressSet(), banTable: self.table)
     }
 
-    private var isAddressBanned: Bool { table.activeRecord(for: address, now: WallClock.milliseconds) != nil }
+    private var isAddressBanned: Bool { table.activeRecord(for: address, now: WallClock.unixMilliseconds) != nil }
 
-    private func request(_ headers: [String] = [], path: String = "/") -> BanCandidate? {
-        let client = RequestClient(address: address, port: 1, isSecure: true)
+    private func request(_ headers: [String] = [], path: String = "/") -> BanRuleOffenseTracker? {
+        let client = EffectiveClientInfo(address: address, port: 1, isSecure: true)
         return Sample.withRequest(line: "GET \(path) HTTP/1.1", headers: headers) {
-            rule.banCandidate(in: RequestView($0, $1, client: client))
+            rule.makeOffenseTracker(for: RequestView($0, $1, client: client))
         }.flatMap(\.self)
     }
 
     private func repeatRequest(
-        _ candidate: BanCandidate?,
+        _ candidate: BanRuleOffenseTracker?,
         _ status: Int,
         error: LocalResponseReason? = nil,
-        cause: RejectionCause? = nil
+        cause: FilterRejectionCause? = nil
     ) {
-        let outcome = BanCandidate.Outcome(status: status, isLocalResponse: true, error: error, cause: cause)
-        for _ in 0..<5 { candidate?.record(outcome, now: WallClock.milliseconds) }
+        let outcome = BanRuleOffenseTracker.Outcome(status: status, isLocalResponse: true, error: error, cause: cause)
+        for _ in 0..<5 { candidate?.record(outcome, now: WallClock.unixMilliseconds) }
     }
 
     @Test(arguments: [
         crossSiteImage, ["Sec-Fetch-Site: same-origin", "Sec-Fetch-Dest: image"], ["Accept: image/avif,*/*"],
+        ["Accept: image/png,image/svg+xml,image/*;q=0.8"],
     ])
     func inducedRequestsBanOnlyTheirKind(headers: [String]) {
         repeatRequest(request(headers, path: "/.env"), 404)
@@ -72,7 +73,7 @@ struct BanRuleTests {
         ("GET\r\n", true), ("", true),
     ])
     func malformedRequests(head: String, isBanned: Bool) {
-        repeatRequest(Array(head.utf8).withUnsafeBytes { rule.banCandidate(at: address, head: $0) }, 400)
+        repeatRequest(Array(head.utf8).withUnsafeBytes { rule.makeOffenseTracker(for: address, head: $0) }, 400)
         #expect(isAddressBanned == isBanned)
     }
 
@@ -82,7 +83,7 @@ struct BanRuleTests {
         repeatRequest(request(), 414, error: .targetTooLong)
         #expect(!isAddressBanned)
         let keys: [Pool.HashKey?] = [nil, .path, .template("${host}"), .clientIP, .header("x-api-key")]
-        #expect(keys.map { LimitKey($0).isShared } == [true, true, true, false, false])
+        #expect(keys.map { LimitKeyExtractor($0).isKeySharedByUnrelatedClients } == [true, true, true, false, false])
     }
 
     @Test(arguments: ["64:ff9b::", "64:ff9b:1::", "2001:0:1:2::", "fe80::"])

@@ -10,32 +10,32 @@ import Testing
 @Suite struct BanTableTests {
     /// A node with a rule that bans for a minute after three rejections within ten seconds.
     private struct Member {
-        let banTable = BanTable(node: "a")
+        let banTable = BanTable(nodeName: "a")
         let rule: CompiledBanRule
 
         init() {
             var rule = BanRule()
-            (rule.offenses, rule.count, rule.window) = ([.refusals], 3, .seconds(10))
-            (rule.duration, rule.maxDuration) = (.seconds(60), .seconds(200))
+            (rule.offenses, rule.offenseThreshold, rule.window) = ([.refusals], 3, .seconds(10))
+            (rule.initialBanDuration, rule.maxBanDuration) = (.seconds(60), .seconds(200))
             self.rule = CompiledBanRule(
                 rule,
                 owner: "web 0",
-                exemptAddresses: AddressSet([IPNetwork(IPAddress(v4: 9), prefix: 32)]),
+                exemptAddresses: AddressSet([IPNetwork(IPAddress(v4: 9), prefixLength: 32)]),
                 banTable: banTable
             )
         }
 
         func reject(_ client: String, status: Int = 429, isLocal: Bool = true, at seconds: UInt64...) {
             for second in seconds {
-                let outcome = BanCandidate.Outcome(status: status, isLocalResponse: isLocal)
-                rule.banCandidate(at: IPAddress(client))?.record(outcome, now: second * 1_000)
+                let outcome = BanRuleOffenseTracker.Outcome(status: status, isLocalResponse: isLocal)
+                rule.makeOffenseTracker(for: IPAddress(client))?.record(outcome, now: second * 1_000)
             }
         }
 
         /// The end time, in seconds, of the ban that is active at `second`.
         func end(of client: String, at second: UInt64) -> UInt64? {
             IPAddress(client).flatMap { banTable.activeRecord(for: $0, now: second * 1_000) }.map {
-                $0.entry.end / 1_000
+                $0.entry.validUntil / 1_000
             }
         }
     }
@@ -85,17 +85,17 @@ import Testing
 
     @Test("a network ban takes precedence over a limit on an address in it")
     func networks() throws {
-        let banTable = BanTable(node: "a")
+        let banTable = BanTable(nodeName: "a")
         for (text, limit) in [
             ("192.0.2.0/24", 0), ("192.0.2.7", 5), ("198.51.100.0/25", 9), ("2001:db8::/32", 0), ("2001:db9::1/128", 0),
         ] {
             let subject = try #require(BanSubject(text))
             #expect(BanSubject(subject.key).text == text)
-            _ = banTable.setBan(subject, until: 9, limit: limit, reason: "", now: 1)
+            _ = banTable.setBan(subject, until: 9, rateLimit: limit, reason: "", now: 1)
         }
-        let asked = ["192.0.2.7", "198.51.100.1", "198.51.100.200", "2001:db8:1::1", "2001:db9::1", "2001:db9::2"]
+        let addresses = ["192.0.2.7", "198.51.100.1", "198.51.100.200", "2001:db8:1::1", "2001:db9::1", "2001:db9::2"]
         #expect(
-            asked.map { IPAddress($0).flatMap { banTable.activeRecord(for: $0, now: 2) }?.entry.inlineValue } == [
+            addresses.map { IPAddress($0).flatMap { banTable.activeRecord(for: $0, now: 2) }?.entry.inlineValue } == [
                 0, 9, nil, 0, 0, nil,
             ]
         )
@@ -104,11 +104,17 @@ import Testing
     @Test("an operator's rate limit resumes after an automatic ban")
     func limitResumes() throws {
         let node = Member()
-        _ = node.banTable.setBan(try #require(BanSubject("192.0.2.1")), until: 900_000, limit: 5, reason: "", now: 1)
+        _ = node.banTable.setBan(
+            try #require(BanSubject("192.0.2.1")),
+            until: 900_000,
+            rateLimit: 5,
+            reason: "",
+            now: 1
+        )
         node.reject("192.0.2.1", at: 100, 100, 100)
         #expect([101, 161].map { node.end(of: "192.0.2.1", at: $0) } == [160, 900])
         var listed: [UInt64] = []
-        node.banTable.forEachActiveBatch(now: 101_000) { listed += $0.map(\.entry.end) }
+        node.banTable.forEachBatchOfActiveBans(now: 101_000) { listed += $0.map(\.entry.validUntil) }
         #expect(listed == [160_000])
     }
 
@@ -116,7 +122,7 @@ import Testing
     func unbanFromFastClock() throws {
         let node = Member()
         node.reject("192.0.2.1", at: 100, 100)
-        var unban = SharedTableEntry(time: 220_000, end: 220_000, expiry: 900_000)
+        var unban = SharedTableEntry(writtenAt: 220_000, validUntil: 220_000, retainedUntil: 900_000)
         unban.isManual = true
         node.banTable.clientBans.merge([SharedTableRecord(try #require(BanSubject("192.0.2.1")).key, unban)], now: 0)
         node.reject("192.0.2.1", at: 101, 101)
@@ -131,7 +137,7 @@ import Testing
         node.banTable.beginProvisionalBans()
         node.reject("192.0.2.1", at: 100, 100, 100)
         node.reject("192.0.2.2", at: 100, 100)
-        let inFlight = node.rule.banCandidate(at: IPAddress("192.0.2.3"))
+        let inFlight = node.rule.makeOffenseTracker(for: IPAddress("192.0.2.3"))
         #expect(node.banTable.hasRecordedBans && node.end(of: "192.0.2.1", at: 101) == 160)
         #expect(node.banTable.clientBans.writeCount == 0 && node.banTable.takeUnreportedOffenses().isEmpty)
         if isCommitted {
@@ -149,17 +155,17 @@ import Testing
 
     @Test("a flood of clients uses bounded memory and does not evict a frequent offender")
     func flood() throws {
-        var (counts, one) = (OffenseCounts(), OffenseReport())
-        let candidate = try #require(Member().rule.banCandidate(at: IPAddress("192.0.2.1")))
-        (one.count, one.window) = (2, 10_000)
-        _ = counts.add(one, by: candidate, since: 0, now: 1)
+        var (counts, one) = (BanRuleOffenseCounts(), BanRuleOffenseReport())
+        let candidate = try #require(Member().rule.makeOffenseTracker(for: IPAddress("192.0.2.1")))
+        (one.count, one.windowMilliseconds) = (2, 10_000)
+        _ = counts.add(one, by: candidate, lastBanChangeAt: 0, now: 1)
         one.count = 1
         for client in 1...UInt64(70_000) {
             var other = one
             other.subject.low = client
-            _ = counts.add(other, by: candidate, since: 0, now: 2)
+            _ = counts.add(other, by: candidate, lastBanChangeAt: 0, now: 2)
         }
-        #expect(counts.count <= OffenseCounts.limits.clients)
-        #expect(counts.add(one, by: candidate, since: 0, now: 3) != nil)
+        #expect(counts.recordCount <= BanRuleOffenseCounts.maxTrackedAndReportedClients.clients)
+        #expect(counts.add(one, by: candidate, lastBanChangeAt: 0, now: 3) != nil)
     }
 }

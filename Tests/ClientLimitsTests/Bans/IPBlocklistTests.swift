@@ -24,7 +24,7 @@ import Testing
     )
     func formats(text: String) throws {
         let list = IPBlocklist()
-        try list.read(Array(text.utf8))
+        try list.replaceEntries(Array(text.utf8))
         #expect(listed(list) == [true, true, false, false])
     }
 
@@ -34,29 +34,29 @@ import Testing
     )
     func errors(text: String) throws {
         let list = IPBlocklist()
-        try list.read(Array("192.0.2.7".utf8))
-        #expect(throws: IPBlocklist.LoadError.self) { try list.read(Array(text.utf8)) }
+        try list.replaceEntries(Array("192.0.2.7".utf8))
+        #expect(throws: IPBlocklist.LoadError.self) { try list.replaceEntries(Array(text.utf8)) }
         #expect(listed(list) == [true, false, false, false])
     }
 
     @Test("a blank download keeps the entries, and a comment clears them", arguments: ["", " \r\n", "\u{FEFF}"])
     func blankDownload(text: String) throws {
         let list = IPBlocklist()
-        try list.read(download: Array(text.utf8), now: 1)
-        try list.read(download: Array("192.0.2.7".utf8), now: 2)
-        #expect(throws: IPBlocklist.LoadError.self) { try list.read(download: Array(text.utf8), now: 3) }
+        try list.replaceEntries(download: Array(text.utf8), now: 1)
+        try list.replaceEntries(download: Array("192.0.2.7".utf8), now: 2)
+        #expect(throws: IPBlocklist.LoadError.self) { try list.replaceEntries(download: Array(text.utf8), now: 3) }
         #expect(listed(list) == [true, false, false, false])
         let older = list.snapshot
-        try list.read(download: Array("# empty".utf8), now: 1)
-        list.adopt(older)
+        try list.replaceEntries(download: Array("# empty".utf8), now: 1)
+        list.replaceIfNewer(older)
         #expect(!listed(list).contains(true))
     }
 
     @Test("a list may be empty", arguments: ["", "null\n", "[]", "# nobody", #"{"deleted":null,"new":null}"#])
     func empty(text: String) throws {
         let list = IPBlocklist()
-        try list.read(Array("192.0.2.7".utf8))
-        try list.read(Array(text.utf8))
+        try list.replaceEntries(Array("192.0.2.7".utf8))
+        try list.replaceEntries(Array(text.utf8))
         #expect(!listed(list).contains(true))
     }
 
@@ -67,7 +67,7 @@ import Testing
     ])
     func handwrittenLinesTakeEffect(line: String) throws {
         let list = IPBlocklist()
-        try list.read(Array(line.utf8))
+        try list.replaceEntries(Array(line.utf8))
         #expect(listed(list) == [true, false, false, false] && list.warnings.isEmpty)
     }
 
@@ -78,7 +78,7 @@ import Testing
     ])
     func otherLinesAreReported(line: String) throws {
         let list = IPBlocklist()
-        try list.read(Array("203.0.113.1\n\(line)".utf8))
+        try list.replaceEntries(Array("203.0.113.1\n\(line)".utf8))
         #expect(listed(list) == [false, false, false, true])
         #expect(list.warnings.map { $0.prefix(7) } == ["line 2:"])
     }

@@ -13,25 +13,27 @@ import Testing
     /// One node's table in a cluster of `nodes`.
     private func table(of nodes: Int) -> ClientConnectionCounts {
         let table = ClientConnectionCounts()
-        table.share(among: nodes)
+        table.setClusterSize(nodes)
         return table
     }
 
-    private func report(_ count: UInt32, asks: Bool = true, key: UInt64 = key) -> ClientConnectionCounts.Report {
-        .init(key: key, count: count, requestsCounts: asks)
+    private func report(_ count: UInt32, requestsPeerCounts: Bool = true, key: UInt64 = key)
+        -> ClientConnectionCounts.Report
+    {
+        .init(clientHash: key, connectionCount: count, requestsPeerCounts: requestsPeerCounts)
     }
 
     @Test("releasing a connection admits another, and idle clients are removed")
     func alone() {
         let table = ClientConnectionCounts()
-        #expect((0..<4).map { _ in table.acquire(Self.key, limit: 3) } == [true, true, true, false])
-        #expect(table.acquire(8 << 60, limit: 3))
+        #expect((0..<4).map { _ in table.tryAcquire(Self.key, limit: 3) } == [true, true, true, false])
+        #expect(table.tryAcquire(8 << 60, limit: 3))
         table.release(Self.key)
-        #expect(table.acquire(Self.key, limit: 3) && !table.acquire(Self.key, limit: 3))
+        #expect(table.tryAcquire(Self.key, limit: 3) && !table.tryAcquire(Self.key, limit: 3))
         for _ in 0..<3 { table.release(Self.key) }
         table.release(8 << 60)
         #expect(table.clientCount == 0)
-        #expect(table.reports(atMost: 9).isEmpty)
+        #expect(table.reportsForPeers(maxClients: 9).isEmpty)
     }
 
     @Test("remote counts apply until updated or until their node leaves")
@@ -39,62 +41,69 @@ import Testing
         let table = self.table(of: 3)
         table.receive([self.report(2)], from: "b")
         table.receive([self.report(1)], from: "c")
-        #expect(table.acquire(Self.key, limit: 4) && !table.acquire(Self.key, limit: 4))
+        #expect(table.tryAcquire(Self.key, limit: 4) && !table.tryAcquire(Self.key, limit: 4))
         // Repeating a report changes nothing.
         table.receive([self.report(2)], from: "b")
-        #expect(!table.acquire(Self.key, limit: 4))
+        #expect(!table.tryAcquire(Self.key, limit: 4))
         table.receive([self.report(0)], from: "c")
-        #expect(table.acquire(Self.key, limit: 4) && !table.acquire(Self.key, limit: 4))
-        table.removeNodeCounts("b")
-        table.removeNodeCounts("b")
+        #expect(table.tryAcquire(Self.key, limit: 4) && !table.tryAcquire(Self.key, limit: 4))
+        table.removeCounts(reportedByNode: "b")
+        table.removeCounts(reportedByNode: "b")
         #expect(
-            table.acquire(Self.key, limit: 4) && table.acquire(Self.key, limit: 4) && !table.acquire(Self.key, limit: 4)
+            table.tryAcquire(Self.key, limit: 4) && table.tryAcquire(Self.key, limit: 4)
+                && !table.tryAcquire(Self.key, limit: 4)
         )
         for _ in 0..<4 { table.release(Self.key) }
-        _ = table.reports(atMost: 9)
+        _ = table.reportsForPeers(maxClients: 9)
         #expect(table.clientCount == 0)
     }
 
     @Test("a client is reported from half of a node's share, or on request")
     func reports() {
         let table = self.table(of: 2)
-        for _ in 0..<4 { _ = table.acquire(Self.key, limit: 20) }
-        #expect(table.reports(atMost: 9).isEmpty)
+        for _ in 0..<4 { _ = table.tryAcquire(Self.key, limit: 20) }
+        #expect(table.reportsForPeers(maxClients: 9).isEmpty)
         table.receive([self.report(9)], from: "b")
-        #expect(table.reports(atMost: 9) == [self.report(4, asks: false)])
-        _ = table.acquire(Self.key, limit: 20)
-        #expect(table.reports(atMost: 9) == [self.report(5)])
+        #expect(table.reportsForPeers(maxClients: 9) == [self.report(4, requestsPeerCounts: false)])
+        _ = table.tryAcquire(Self.key, limit: 20)
+        #expect(table.reportsForPeers(maxClients: 9) == [self.report(5)])
         table.release(Self.key)
-        #expect(table.reports(atMost: 9) == [self.report(4, asks: false)])
-        table.receive([self.report(3, asks: false)], from: "b")
-        #expect(table.reports(atMost: 9).isEmpty)
+        #expect(table.reportsForPeers(maxClients: 9) == [self.report(4, requestsPeerCounts: false)])
+        table.receive([self.report(3, requestsPeerCounts: false)], from: "b")
+        #expect(table.reportsForPeers(maxClients: 9).isEmpty)
         // With more nodes a share is smaller.
-        table.share(among: 3)
-        #expect(table.reports(atMost: 9) == [self.report(4)])
+        table.setClusterSize(3)
+        #expect(table.reportsForPeers(maxClients: 9) == [self.report(4)])
     }
 
     @Test("a truncated report keeps the clients with the most connections")
     func bounded() {
         let table = self.table(of: 2)
         for client in 1...9 as ClosedRange<UInt64> {
-            for _ in 0..<client { _ = table.acquire(client << 58, limit: 9) }
+            for _ in 0..<client { _ = table.tryAcquire(client << 58, limit: 9) }
         }
-        #expect(table.reports(atMost: 3).map(\.count) == [7, 8, 9])
+        #expect(table.reportsForPeers(maxClients: 3).map(\.connectionCount) == [7, 8, 9])
     }
 
     @Test("counts are per limit, survive a limit change, and skip exempt clients")
     func limiter() throws {
         let counts = ClientConnectionCounts()
-        let generator = LimiterFactory(listener: "web", table: TokenBucketTable(setCount: 1), connectionCounts: counts)
+        let generator = LimiterFactory(
+            listenerName: "web",
+            tokenBuckets: TokenBucketTable(setCount: 1),
+            connectionCounts: counts
+        )
         func enters(_ limit: Int, _ client: String, _ headers: String..., key: Pool.HashKey = .clientIP) throws -> Bool
         {
             let exempt = AddressRange.network(bytes: [10, 0, 0, 0], prefix: 8)
             let limiter = try #require(
-                generator.makeLimiter(ClientLimit(connections: limit, key: key, except: [exempt]))
+                generator.makeLimiter(
+                    ClientConcurrencyLimit(maxConnections: limit, clientKey: key, exemptAddresses: [exempt])
+                )
             )
             let address = try #require(IPAddress(client))
             let outcome = Sample.withRequest(headers: headers) { parser, bytes in
-                limiter.admit(RequestView(parser, bytes, client: RequestClient(address: address)))
+                limiter.admit(RequestView(parser, bytes, client: EffectiveClientInfo(address: address)))
             }
             if case .rejected(let reason) = try #require(outcome) {
                 #expect(reason == .clientLimit)
@@ -127,7 +136,7 @@ import Testing
         let limits = listeners.map { listener in
             L4ClientLimits(
                 listener,
-                factory: LimiterFactory(listener: listener.name, table: TokenBucketTable(setCount: 16))
+                factory: LimiterFactory(listenerName: listener.name, tokenBuckets: TokenBucketTable(setCount: 16))
             )
         }
         #expect(limits[0] == nil)

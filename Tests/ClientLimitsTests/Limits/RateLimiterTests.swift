@@ -13,7 +13,7 @@ import Testing
     /// A limiter that allows each key one request per hour.
     private func limiter(_ key: Pool.HashKey?, owner: String = "web", hours: Int = 1) -> RateLimiter {
         RateLimiter(
-            RateLimit(requests: 1, period: .seconds(hours * 3_600), burst: 1, key: key),
+            RateLimit(requestsPerPeriod: 1, period: .seconds(hours * 3_600), burst: 1, bucketKey: key),
             owner: owner,
             table: self.table
         )
@@ -22,7 +22,7 @@ import Testing
     private func passes(_ limiter: RateLimiter, from client: String = "192.0.2.1", _ headers: String...) throws -> Bool
     {
         let address = try #require(IPAddress(client))
-        let client = RequestClient(address: address, port: 1)
+        let client = EffectiveClientInfo(address: address, port: 1)
         let wait = Sample.withRequest(headers: headers) { parser, bytes in
             limiter.takeTokenOrDelay(for: RequestView(parser, bytes, client: client), now: 1 << 50)
         }
@@ -73,9 +73,9 @@ import Testing
     }
 
     @Test func other_spellings_of_a_path_have_the_same_key() throws {
-        let key = LimitKey(.template("${path}"))
+        let key = LimitKeyExtractor(.template("${path}"))
         let keys = try ["/a/b", "/a/%62", "/a/c/../b", "/a/c"].map { path in
-            try #require(Sample.withRequest(line: "GET \(path) HTTP/1.1") { key.value(of: RequestView($0, $1)) })
+            try #require(Sample.withRequest(line: "GET \(path) HTTP/1.1") { key.keyHash(of: RequestView($0, $1)) })
         }
         #expect(keys[0] == keys[1] && keys[0] == keys[2] && keys[0] != keys[3])
     }

@@ -33,25 +33,25 @@ import Testing
     /// A node and its outstanding reports.
     private final class Node {
         let counts = ClientConnectionCounts()
-        var told: Set<UInt64> = []
+        var reported: Set<UInt64> = []
         var reportAt = 0.0
 
         /// The next report, with count 0 for clients that no longer need one.
         func report() -> [ClientConnectionCounts.Report] {
-            let reports = self.counts.reports(atMost: 64)
-            let gone = self.told.subtracting(reports.map(\.key))
-            self.told.formUnion(reports.map(\.key))
-            return reports + gone.map { .init(key: $0, count: 0, requestsCounts: false) }
+            let reports = self.counts.reportsForPeers(maxClients: 64)
+            let gone = self.reported.subtracting(reports.map(\.clientHash))
+            self.reported.formUnion(reports.map(\.clientHash))
+            return reports + gone.map { .init(clientHash: $0, connectionCount: 0, requestsPeerCounts: false) }
         }
     }
 
     private func outcome(of run: Run) -> Outcome {
         let key: UInt64 = 5 << 59
-        var random = FastGenerator(seed: 1)
-        func unit() -> Double { Double(random.below(1 << 30) + 1) / Double(1 << 30) }
+        var random = FastRandomGenerator(seed: 1)
+        func unit() -> Double { Double(random.nextIntBelow(1 << 30) + 1) / Double(1 << 30) }
         let nodes = (0..<run.nodes).map { _ in Node() }
         for node in nodes {
-            node.counts.share(among: run.nodes)
+            node.counts.setClusterSize(run.nodes)
             node.reportAt = unit() * 0.1
         }
         var outcome = Outcome()
@@ -77,9 +77,9 @@ import Testing
                 }
                 nodes[report].reportAt += 0.1
             }
-            let node = random.below(run.nodes)
+            let node = random.nextIntBelow(run.nodes)
             came += 1
-            if nodes[node].counts.acquire(key, limit: Self.limit) {
+            if nodes[node].counts.tryAcquire(key, limit: Self.limit) {
                 open.append((time - log(unit()), node))
                 outcome.peak = max(outcome.peak, open.count)
             } else if open.count < Self.limit {

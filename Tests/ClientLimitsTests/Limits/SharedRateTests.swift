@@ -27,10 +27,12 @@ import Testing
         /// The admitted requests, as a fraction of the limit and of all requests.
         func measure(seed: UInt64 = 1) -> (ofLimit: Double, ofRequests: Double) {
             let seconds = 60.0
-            let bucket = TokenBucket(RateLimit(requests: 100, period: .seconds(1), burst: self.burst, key: nil))
+            let bucket = TokenBucket(
+                RateLimit(requestsPerPeriod: 100, period: .seconds(1), burst: self.burst, bucketKey: nil)
+            )
             let tables = (0..<self.nodes).map { _ in TokenBucketTable(setCount: 1) }
-            var random = FastGenerator(seed: seed)
-            func unit() -> Double { Double(random.below(1 << 30) + 1) / Double(1 << 30) }
+            var random = FastRandomGenerator(seed: seed)
+            func unit() -> Double { Double(random.nextIntBelow(1 << 30) + 1) / Double(1 << 30) }
             var reports = tables.map { _ in unit() * 0.1 }
             var (time, came, passed) = (0.0, 0, 0)
             while time < seconds {
@@ -40,14 +42,16 @@ import Testing
                     let now = Self.nanoseconds(reports[next])
                     for use in tables[next].takeUnreportedUsage(atMost: 64, now: now) {
                         for other in tables.indices where other != next && unit() > self.loss {
-                            tables[other].chargeRemoteUsage(use.nanoseconds, key: use.key, now: now)
+                            tables[other].chargeRemoteUsage(refillNanoseconds: use.nanoseconds, key: use.key, now: now)
                         }
                     }
                     reports[next] += 0.1
                 }
-                let node = unit() < self.skew ? 0 : random.below(self.nodes)
+                let node = unit() < self.skew ? 0 : random.nextIntBelow(self.nodes)
                 came += 1
-                if tables[node].take(from: bucket, key: 7, now: Self.nanoseconds(time)) == nil { passed += 1 }
+                if tables[node].takeTokenOrDelay(from: bucket, key: 7, now: Self.nanoseconds(time)) == nil {
+                    passed += 1
+                }
             }
             return (Double(passed) / (100 * seconds), Double(passed) / Double(came))
         }

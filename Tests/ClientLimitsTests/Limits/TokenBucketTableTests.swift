@@ -8,14 +8,14 @@ import Testing
 
 @Suite struct TokenBucketTableTests {
     /// Ten per second, with a burst of five.
-    private let bucket = TokenBucket(RateLimit(requests: 10, period: .seconds(1), burst: 5, key: nil))
+    private let bucket = TokenBucket(RateLimit(requestsPerPeriod: 10, period: .seconds(1), burst: 5, bucketKey: nil))
     private let now: UInt64 = 1 << 50
 
     private func hash(_ number: Int) -> UInt64 { WeightedSplit.remixHashKey(UInt64(number)) }
 
     /// Takes tokens until there is none.
     private func drain(_ table: TokenBucketTable, _ key: UInt64, at now: UInt64) -> Int {
-        (0..<1_000).prefix { _ in table.take(from: self.bucket, key: key, now: now) == nil }.count
+        (0..<1_000).prefix { _ in table.takeTokenOrDelay(from: self.bucket, key: key, now: now) == nil }.count
     }
 
     @Test func each_key_has_a_bucket_of_its_own() {
@@ -31,9 +31,9 @@ import Testing
         let greedy = (0..<32).map { self.hash($0) }
         for key in greedy { #expect(self.drain(table, key, at: self.now) == 5) }
         for key in 1_000..<50_000 {
-            #expect(table.take(from: self.bucket, key: self.hash(key), now: self.now) == nil)
+            #expect(table.takeTokenOrDelay(from: self.bucket, key: self.hash(key), now: self.now) == nil)
         }
-        let forgotten = greedy.count { table.take(from: self.bucket, key: $0, now: self.now) == nil }
+        let forgotten = greedy.count { table.takeTokenOrDelay(from: self.bucket, key: $0, now: self.now) == nil }
         #expect(forgotten == 0)
     }
 
@@ -49,11 +49,13 @@ import Testing
 
     @Test func event_loops_share_a_bucket() async {
         let table = TokenBucketTable(setCount: 4)
-        let bucket = TokenBucket(RateLimit(requests: 1_000, period: .seconds(1), burst: 1_000, key: nil))
+        let bucket = TokenBucket(RateLimit(requestsPerPeriod: 1_000, period: .seconds(1), burst: 1_000, bucketKey: nil))
         let now = self.now
         let taken = await withTaskGroup(of: Int.self) { group in
             for _ in 0..<4 {
-                group.addTask { (0..<2_000).count { _ in table.take(from: bucket, key: 7, now: now) == nil } }
+                group.addTask {
+                    (0..<2_000).count { _ in table.takeTokenOrDelay(from: bucket, key: 7, now: now) == nil }
+                }
             }
             return await group.reduce(0, +)
         }
@@ -64,12 +66,12 @@ import Testing
 
     @Test func remote_consumption_is_deducted() {
         let table = TokenBucketTable(setCount: 4)
-        table.chargeRemoteUsage(300_000_000, key: 7, now: self.now)
+        table.chargeRemoteUsage(refillNanoseconds: 300_000_000, key: 7, now: self.now)
         #expect(self.drain(table, 7, at: self.now) == 2)
-        table.chargeRemoteUsage(1_000_000_000, key: 7, now: self.now)
-        #expect(table.take(from: self.bucket, key: 7, now: self.now) == 1_100_000_000)
+        table.chargeRemoteUsage(refillNanoseconds: 1_000_000_000, key: 7, now: self.now)
+        #expect(table.takeTokenOrDelay(from: self.bucket, key: 7, now: self.now) == 1_100_000_000)
         // Reported consumption is capped at one week.
-        for _ in 0..<3 { table.chargeRemoteUsage(.max, key: 7, now: self.now) }
+        for _ in 0..<3 { table.chargeRemoteUsage(refillNanoseconds: .max, key: 7, now: self.now) }
         #expect(self.drain(table, 7, at: self.now + 7 * 86_400 * 1_000_000_000) == 5)
     }
 
@@ -77,21 +79,21 @@ import Testing
         let table = TokenBucketTable(setCount: 4)
         #expect(table.takeUnreportedUsage(atMost: 9, now: self.now).isEmpty)
         for key in 1...3 as ClosedRange<UInt64> {
-            for _ in 0..<key { _ = table.take(from: self.bucket, key: key, now: self.now) }
+            for _ in 0..<key { _ = table.takeTokenOrDelay(from: self.bucket, key: key, now: self.now) }
         }
         // By then the first bucket is full again.
         let reported = table.takeUnreportedUsage(atMost: 9, now: self.now + 100_000_000)
         #expect(reported.map(\.key) == [2, 3] && reported.map(\.nanoseconds) == [200_000_000, 300_000_000])
         #expect(table.takeUnreportedUsage(atMost: 9, now: self.now + 100_000_000).isEmpty)
         // Remote consumption is not reported again.
-        table.chargeRemoteUsage(1_000_000_000, key: 5, now: self.now)
+        table.chargeRemoteUsage(refillNanoseconds: 1_000_000_000, key: 5, now: self.now)
         #expect(table.takeUnreportedUsage(atMost: 9, now: self.now).isEmpty)
     }
 
     @Test func all_consumption_is_eventually_reported() {
         let table = TokenBucketTable(setCount: 16)
         for key in 1...20 as ClosedRange<UInt64> {
-            for _ in 0..<(1 + key % 5) { _ = table.take(from: self.bucket, key: key, now: self.now) }
+            for _ in 0..<(1 + key % 5) { _ = table.takeTokenOrDelay(from: self.bucket, key: key, now: self.now) }
         }
         var reported: [UInt64: UInt64] = [:]
         var last = UInt64.max

@@ -9,14 +9,14 @@ import Testing
 
 @Suite struct TokenBucketTests {
     private func bucket(_ requests: Int, per period: Duration = .seconds(1), burst: Int? = nil) -> TokenBucket {
-        TokenBucket(RateLimit(requests: requests, period: period, burst: burst ?? requests, key: nil))
+        TokenBucket(RateLimit(requestsPerPeriod: requests, period: period, burst: burst ?? requests, bucketKey: nil))
     }
 
     @Test func a_bucket_serves_a_burst_and_then_the_refill_rate() {
         let bucket = self.bucket(10, burst: 3)
         var fullAt: UInt64 = 0
         func take(_ now: UInt64) -> UInt64? {
-            switch bucket.take(fullAt: fullAt, now: now) {
+            switch bucket.takeToken(bucketFullAt: fullAt, now: now) {
             case .taken(let next):
                 fullAt = next
                 return nil
@@ -34,7 +34,7 @@ import Testing
 
     @Test func extreme_rates_do_not_overflow() {
         let slow = self.bucket(1, per: .seconds(86_400), burst: 1_000_000)
-        guard case .taken(let fullAt) = slow.take(fullAt: 0, now: 1 << 60) else {
+        guard case .taken(let fullAt) = slow.takeToken(bucketFullAt: 0, now: 1 << 60) else {
             Issue.record("a full bucket is empty")
             return
         }
@@ -44,7 +44,7 @@ import Testing
         let uneven = self.bucket(3)
         var moment: UInt64 = 7
         for _ in 0..<3 {
-            guard case .taken(let next) = uneven.take(fullAt: moment, now: 7) else {
+            guard case .taken(let next) = uneven.takeToken(bucketFullAt: moment, now: 7) else {
                 Issue.record("a token is missing")
                 return
             }
@@ -55,23 +55,23 @@ import Testing
     /// Compares the bucket with a model that counts tokens.
     @Test(arguments: 0..<30)
     func matches_a_token_counting_model(seed: Int) {
-        var random = FastGenerator(seed: UInt64(seed))
+        var random = FastRandomGenerator(seed: UInt64(seed))
         // Use whole-millisecond intervals so that the model is exact.
-        let milliseconds = 1 + random.below(50)
-        let burst = 1 + random.below(20)
+        let milliseconds = 1 + random.nextIntBelow(50)
+        let burst = 1 + random.nextIntBelow(20)
         let bucket = TokenBucket(
-            RateLimit(requests: 1_000, period: .seconds(Int64(milliseconds)), burst: burst, key: nil)
+            RateLimit(requestsPerPeriod: 1_000, period: .seconds(Int64(milliseconds)), burst: burst, bucketKey: nil)
         )
         #expect(bucket.tokenRefillInterval == UInt64(milliseconds) * 1_000_000)
-        var now = UInt64(random.below(1 << 30)) * 1_000_000
+        var now = UInt64(random.nextIntBelow(1 << 30)) * 1_000_000
         var fullAt: UInt64 = 0
         // Milliseconds' worth of tokens.
         var credit = burst * milliseconds
         for _ in 0..<5_000 {
-            let passed = random.below(random.chance(95) ? milliseconds : 30 * milliseconds)
+            let passed = random.nextIntBelow(random.chance(95) ? milliseconds : 30 * milliseconds)
             now += UInt64(passed) * 1_000_000
             credit = min(credit + passed, burst * milliseconds)
-            switch bucket.take(fullAt: fullAt, now: now) {
+            switch bucket.takeToken(bucketFullAt: fullAt, now: now) {
             case .taken(let next):
                 #expect(credit >= milliseconds)
                 credit -= milliseconds

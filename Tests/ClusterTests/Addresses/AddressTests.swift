@@ -28,8 +28,8 @@ struct AddressTests {
     func roundTrip(ip: String) throws {
         let address = try self.peer(ip)
         #expect(PeerAddress(address.socketAddress) == address)
-        #expect(PeerAddress(address.mappedSocketAddress) == address)
-        #expect(address.mappedSocketAddress.protocol == .inet6)
+        #expect(PeerAddress(address.dualStackSocketAddress) == address)
+        #expect(address.dualStackSocketAddress.protocol == .inet6)
         #expect(address.displayString == (ip.contains(":") ? "[\(ip)]:7946" : "\(ip):7946"))
     }
 
@@ -42,11 +42,11 @@ struct AddressTests {
 
     @Test("the advertised address is the configured one, else the bound one, else the source towards a seed")
     func advertised() throws {
-        #expect(try self.own("10.0.0.5", advertise: "192.0.2.9")?.advertised == self.peer("192.0.2.9"))
-        #expect(try self.own("10.0.0.5")?.advertised == self.peer("10.0.0.5"))
+        #expect(try self.own("10.0.0.5", advertise: "192.0.2.9")?.advertisedAddress == self.peer("192.0.2.9"))
+        #expect(try self.own("10.0.0.5")?.advertisedAddress == self.peer("10.0.0.5"))
         #expect(try self.own("10.0.0.5", advertise: "0.0.0.0") == nil)
         let found = try #require(try self.own("0.0.0.0", seeds: [self.peer("127.0.0.1")]))
-        #expect(!found.advertised.isUnspecified && found.advertised.port == 7_946)
+        #expect(!found.advertisedAddress.isUnspecified && found.advertisedAddress.port == 7_946)
     }
 
     @Test("a remote seed takes precedence over a local one in any order")
@@ -59,10 +59,10 @@ struct AddressTests {
             // A local address is its own source address. Here it stands in for a remote seed.
             let found = LocalGossipAddresses(bound: bound, advertise: nil, seeds: own, isOnThisHost: { $0 != other })
             #expect(try #require(found).selectionReason == .routeToSeed)
-            #expect(found?.advertised == other)
+            #expect(found?.advertisedAddress == other)
             let here = LocalGossipAddresses(bound: bound, advertise: nil, seeds: [other], isOnThisHost: { _ in true })
             #expect(try #require(here).selectionReason == .localSeed)
-            #expect(here?.advertised == other)
+            #expect(here?.advertisedAddress == other)
         }
         let loopback = try #require(try self.own("0.0.0.0", seeds: [self.peer("127.0.0.1")]))
         #expect(loopback.selectionReason == .defaultRoute)
@@ -101,45 +101,56 @@ struct AddressTests {
         let bound = try SocketAddress(ipAddress: "0.0.0.0", port: 7_946)
         let old = LocalGossipAddresses(bound: bound, advertised: try self.peer(before), selectionReason: .defaultRoute)
         let new = LocalGossipAddresses(bound: bound, advertised: try self.peer(after), selectionReason: .defaultRoute)
-        #expect(try new.preferringPrevious(old, hostAddresses: bytes).allAdvertised == [self.peer(expected)])
+        #expect(try new.preferringPrevious(old, hostAddresses: bytes).allAdvertisedAddresses == [self.peer(expected)])
     }
 
     @Test("both addresses are tracked separately, and a stronger reason changes the primary")
     func followsBoth() throws {
         let bound = try SocketAddress(ipAddress: "::", port: 7_946)
         let (four, six, next) = (try self.peer("10.0.0.1"), try self.peer("fd00::1"), try self.peer("fd00::2"))
-        let old = LocalGossipAddresses(bound: bound, advertised: four, secondary: six, selectionReason: .defaultRoute)
+        let old = LocalGossipAddresses(
+            bound: bound,
+            advertised: four,
+            secondaryAdvertised: six,
+            selectionReason: .defaultRoute
+        )
         let moved = LocalGossipAddresses(
             bound: bound,
             advertised: next,
-            secondary: four,
+            secondaryAdvertised: four,
             selectionReason: .defaultRoute
         )
         #expect(
-            moved.preferringPrevious(old, hostAddresses: [four.bytes, six.bytes, next.bytes]).allAdvertised == [
-                four, six,
+            moved.preferringPrevious(old, hostAddresses: [four.bytes, six.bytes, next.bytes]).allAdvertisedAddresses
+                == [
+                    four, six,
+                ]
+        )
+        #expect(
+            moved.preferringPrevious(old, hostAddresses: [four.bytes, next.bytes]).allAdvertisedAddresses == [
+                four, next,
             ]
         )
-        #expect(moved.preferringPrevious(old, hostAddresses: [four.bytes, next.bytes]).allAdvertised == [four, next])
         let alone = LocalGossipAddresses(bound: bound, advertised: next, selectionReason: .defaultRoute)
-        #expect(alone.preferringPrevious(old, hostAddresses: [next.bytes]).allAdvertised == [next])
+        #expect(alone.preferringPrevious(old, hostAddresses: [next.bytes]).allAdvertisedAddresses == [next])
         let better = LocalGossipAddresses(
             bound: bound,
             advertised: next,
-            secondary: four,
+            secondaryAdvertised: four,
             selectionReason: .routeToSeed
         )
         #expect(
-            better.preferringPrevious(old, hostAddresses: [four.bytes, six.bytes, next.bytes]).allAdvertised == [
-                next, four,
-            ]
+            better.preferringPrevious(old, hostAddresses: [four.bytes, six.bytes, next.bytes]).allAdvertisedAddresses
+                == [
+                    next, four,
+                ]
         )
     }
 
     @Test("the secondary address is on the same interface and is not link-local")
     func sibling() throws {
-        func address(_ interface: String, _ ip: String) throws -> HostAddress {
-            HostAddress(interface: interface, bytes: try self.peer(ip).bytes)
+        func address(_ interface: String, _ ip: String) throws -> HostInterfaceAddress {
+            HostInterfaceAddress(interface: interface, bytes: try self.peer(ip).bytes)
         }
         let host = try [
             address("lo", "127.0.0.1"), address("lo", "::1"), address("docker0", "172.17.0.1"),
@@ -147,11 +158,15 @@ struct AddressTests {
             address("eth0", "10.0.0.1"), address("eth0", "fe80::1"), address("eth0", "fd00::1"),
             address("eth1", "10.1.0.1"),
         ]
-        #expect(try HostAddress.otherFamilyAddress(of: self.peer("10.0.0.1"), among: host) == self.peer("fd00::1"))
-        #expect(try HostAddress.otherFamilyAddress(of: self.peer("fd00::1"), among: host) == self.peer("10.0.0.1"))
-        #expect(try HostAddress.otherFamilyAddress(of: self.peer("10.1.0.1"), among: host) == nil)
-        #expect(try HostAddress.otherFamilyAddress(of: self.peer("127.0.0.1"), among: host) == nil)
-        #expect(HostAddress.all().contains { $0.bytes == [127, 0, 0, 1] })
+        #expect(
+            try HostInterfaceAddress.otherFamilyAddress(of: self.peer("10.0.0.1"), among: host) == self.peer("fd00::1")
+        )
+        #expect(
+            try HostInterfaceAddress.otherFamilyAddress(of: self.peer("fd00::1"), among: host) == self.peer("10.0.0.1")
+        )
+        #expect(try HostInterfaceAddress.otherFamilyAddress(of: self.peer("10.1.0.1"), among: host) == nil)
+        #expect(try HostInterfaceAddress.otherFamilyAddress(of: self.peer("127.0.0.1"), among: host) == nil)
+        #expect(HostInterfaceAddress.all().contains { $0.bytes == [127, 0, 0, 1] })
     }
 
     @Test("a socket reaches only the address families that it is bound for")
@@ -162,14 +177,14 @@ struct AddressTests {
             #expect(own.canReach(four) == reachesFour)
             #expect(own.canReach(six) == reachesSix)
             #expect(own.ipVersions == (reachesFour ? reachesSix ? .all : .v4 : .v6))
-            #expect((own.destination(four) != nil) == reachesFour)
+            #expect((own.socketAddress(forSendingTo: four) != nil) == reachesFour)
         }
     }
 }
 
 @Suite("Seed table")
-struct SeedTableTests {
-    private typealias Failure = HostLookup.Failure
+struct SeedAddressTableTests {
+    private typealias Failure = BlockingHostResolver.Failure
 
     private func peer(_ ip: String) throws -> PeerAddress {
         try #require(PeerAddress(try SocketAddress(ipAddress: ip, port: 7_946)))
@@ -185,26 +200,29 @@ struct SeedTableTests {
 
     @Test("an unresolved seed is represented by a placeholder")
     func usesPlaceholder() throws {
-        var table = SeedTable(self.seeds)
-        #expect(try table.addresses(for: self.own()).map(\.isUnspecified) == [true])
+        var table = SeedAddressTable(self.seeds)
+        #expect(try table.addressesToContact(from: self.own()).map(\.isUnspecified) == [true])
         #expect(table.hasUnresolvedSeeds)
         let missing = table.applyLookupResult(
-            .init(addresses: [.failure(Failure(text: "x")), .failure(Failure(text: "y"))], hostAddresses: []),
+            .init(addresses: [.failure(Failure(message: "x")), .failure(Failure(message: "y"))], hostAddresses: []),
             now: .zero
         )
         #expect(missing.map(\.reason) == ["x", "y"])
-        #expect(try table.addresses(for: self.own()).map(\.isUnspecified) == [true])
+        #expect(try table.addressesToContact(from: self.own()).map(\.isUnspecified) == [true])
         _ = table.applyLookupResult(
-            .init(addresses: [.success([try self.peer("10.0.0.2")]), .failure(Failure(text: "y"))], hostAddresses: []),
+            .init(
+                addresses: [.success([try self.peer("10.0.0.2")]), .failure(Failure(message: "y"))],
+                hostAddresses: []
+            ),
             now: .zero
         )
-        #expect(try table.addresses(for: self.own()) == [self.peer("10.0.0.2")])
+        #expect(try table.addressesToContact(from: self.own()) == [self.peer("10.0.0.2")])
         #expect(table.hasUnresolvedSeeds)
     }
 
     @Test("addresses survive a failed lookup and follow a changed one")
     func remembers() throws {
-        var table = SeedTable(self.seeds)
+        var table = SeedAddressTable(self.seeds)
         _ = table.applyLookupResult(
             .init(
                 addresses: [.success([try self.peer("10.0.0.2")]), .success([try self.peer("10.0.0.3")])],
@@ -213,31 +231,34 @@ struct SeedTableTests {
             now: .zero
         )
         _ = table.applyLookupResult(
-            .init(addresses: [.failure(Failure(text: "x")), .success([try self.peer("10.0.0.4")])], hostAddresses: []),
+            .init(
+                addresses: [.failure(Failure(message: "x")), .success([try self.peer("10.0.0.4")])],
+                hostAddresses: []
+            ),
             now: .zero
         )
-        #expect(try table.addresses(for: self.own()) == [self.peer("10.0.0.2"), self.peer("10.0.0.4")])
+        #expect(try table.addressesToContact(from: self.own()) == [self.peer("10.0.0.2"), self.peer("10.0.0.4")])
     }
 
     @Test("local, unreachable and duplicate addresses are excluded")
     func leavesOut() throws {
-        var table = SeedTable(self.seeds)
+        var table = SeedAddressTable(self.seeds)
         let addresses = try ["10.0.0.1", "2001:db8::1", "0.0.0.0", "10.0.0.2", "10.0.0.2"].map { try self.peer($0) }
         _ = table.applyLookupResult(
             .init(addresses: [.success(addresses), .success(addresses)], hostAddresses: []),
             now: .zero
         )
-        #expect(try table.addresses(for: self.own()) == [self.peer("10.0.0.2")])
+        #expect(try table.addressesToContact(from: self.own()) == [self.peer("10.0.0.2")])
         _ = table.applyLookupResult(
             .init(addresses: [.success([addresses[0]]), .success([addresses[0]])], hostAddresses: []),
             now: .zero
         )
-        #expect(try table.addresses(for: self.own()).isEmpty)
+        #expect(try table.addressesToContact(from: self.own()).isEmpty)
     }
 
     @Test("a local seed stays local while its interface is down")
     func ownSeed() throws {
-        var table = SeedTable(self.seeds)
+        var table = SeedAddressTable(self.seeds)
         let (own, other) = (try self.peer("10.0.0.1"), try self.peer("10.0.0.2"))
         _ = table.applyLookupResult(
             .init(addresses: [.success([own]), .success([other])], hostAddresses: [own.bytes]),
@@ -254,7 +275,7 @@ struct SeedTableTests {
     @Test("an IP literal resolves without DNS, and an invalid name fails")
     func looksUp() throws {
         func found(_ host: String) throws -> [PeerAddress] {
-            try SeedTable.addresses(of: .init(host: host, port: 7_946))
+            try SeedAddressTable.addresses(of: .init(host: host, port: 7_946))
         }
         #expect(try found("127.0.0.1") == [self.peer("127.0.0.1")])
         #expect(try found("::ffff:127.0.0.1") == [self.peer("127.0.0.1")])

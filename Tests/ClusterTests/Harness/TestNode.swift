@@ -30,7 +30,7 @@ final class TestNode: Sendable {
 
         /// The names of the other live members.
         var others: [String] {
-            self.view?.liveMembers.map(\.identity.name).filter { $0 != self.view?.local.name } ?? []
+            self.view?.liveMembers.map(\.identity.name).filter { $0 != self.view?.localIdentity.name } ?? []
         }
 
         func state(of name: String) -> MemberState? {
@@ -43,7 +43,7 @@ final class TestNode: Sendable {
     let load = NIOLockedValueBox(LoadReport())
     let healthReports = NIOLockedValueBox<[HealthReport]>([])
     /// The node's simulated DNS results.
-    let names = NIOLockedValueBox<[PeerLookupResult.Question: PeerLookupResult]>([:])
+    let names = NIOLockedValueBox<[PeerServiceDiscoveryResult.Query: PeerServiceDiscoveryResult]>([:])
     /// The certificate response, which is appended to the echoed request.
     let certificates = NIOLockedValueBox<[UInt8]?>(nil)
     let service: ClusterService
@@ -56,9 +56,9 @@ final class TestNode: Sendable {
         var settings = GossipSettings()
         settings.probePeriod = .milliseconds(100)
         settings.updateInterval = .milliseconds(20)
-        settings.digestInterval = .milliseconds(100)
+        settings.digestComparisonInterval = .milliseconds(100)
         settings.reconnectInterval = .milliseconds(100)
-        settings.discoveryTimeout = .milliseconds(300)
+        settings.peerDiscoveryTimeout = .milliseconds(300)
         settings.suspicionTimeout = .milliseconds(600) ... .milliseconds(1_500)
         return settings
     }
@@ -75,7 +75,7 @@ final class TestNode: Sendable {
         stateDirectory: String? = nil,
         interval: Duration = .milliseconds(20),
         gossip: GossipSettings = TestNode.gossip,
-        lookup: SeedLookup.Options = SeedLookup.Options(),
+        lookup: SeedResolver.Options = SeedResolver.Options(),
         wallClock: @escaping @Sendable () -> UInt64 = { 1_700_000_000_000 }
     ) throws {
         self.name = name
@@ -84,7 +84,7 @@ final class TestNode: Sendable {
             epoch: epoch,
             metadata: MemberMetadata(host: "host", zone: "here", version: "1"),
             bindAddress: isAlone ? nil : try bind ?? SocketAddress(ipAddress: "127.0.0.1", port: 0),
-            advertise: advertise,
+            advertiseAddress: advertise,
             seeds: seeds,
             security: security,
             clusterName: cluster,
@@ -96,7 +96,7 @@ final class TestNode: Sendable {
         var hooks = ClusterHooks()
         let (observed, load, healthReports) = (self.observed, self.load, self.healthReports)
         hooks.onViewChanged = { view in observed.change { $0.views.append(view) } }
-        hooks.onLoad = { member, report, _ in observed.change { $0.loads[member, default: []].append(report) } }
+        hooks.onLoadReport = { member, report, _ in observed.change { $0.loads[member, default: []].append(report) } }
         hooks.onHealthReports = { member, healthReports in
             observed.change { $0.healthReports[member, default: []] += healthReports }
         }
@@ -111,9 +111,9 @@ final class TestNode: Sendable {
         hooks.onRenamed = { name in observed.change { $0.names.append(name) } }
         let lists = self.names
         let certificates = self.certificates
-        hooks.certificates = { question, _ in certificates.withLockedValue { $0.map { question + $0 } } }
+        hooks.onCertificateRequest = { request, _ in certificates.withLockedValue { $0.map { request + $0 } } }
         hooks.onCertificateDigest = { name, digest in observed.change { $0.digests[name] = digest } }
-        hooks.localLookupResult = { question in lists.withLockedValue { $0[question] } }
+        hooks.localDNSResult = { query in lists.withLockedValue { $0[query] } }
         // Echoes the request with the node's name appended. An empty request gets no response.
         hooks.onPeerQuery = { $0.isEmpty ? nil : $0 + Array(name.utf8) }
         hooks.sampleLoad = { _ in load.withLockedValue { $0 } }
@@ -150,7 +150,7 @@ final class TestNode: Sendable {
 
     /// Stops the node without telling the others.
     func kill() async throws {
-        let runner = self.service.runner
+        let runner = self.service.gossipDriver
         try await runner.eventLoop.submit { runner.close() }.get()
         try await self.stop()
     }
@@ -176,7 +176,7 @@ final class TestNode: Sendable {
     }
 
     /// Waits until this many packets or transfers were dropped for a reason.
-    func untilDropped(_ transport: TrafficCount.Transport, _ reason: PacketDropReason, atLeast count: UInt64)
+    func untilDropped(_ transport: GossipTrafficCount.Transport, _ reason: PacketDropReason, atLeast count: UInt64)
         async throws
     {
         while true {
@@ -188,7 +188,9 @@ final class TestNode: Sendable {
         }
     }
 
-    var identity: MemberIdentity { self.observed.value.view?.local ?? MemberIdentity(name: self.name, epoch: 0) }
+    var identity: MemberIdentity {
+        self.observed.value.view?.localIdentity ?? MemberIdentity(name: self.name, epoch: 0)
+    }
 }
 
 /// Runs nodes for the length of a test.

@@ -11,8 +11,8 @@ final class TestStateDirectory: Sendable {
 
     init() throws {
         var template = Array("/tmp/apus-cluster-XXXXXX".utf8CString)
-        let made = try #require(mkdtemp(&template))
-        self.path = String(cString: made)
+        let createdPath = try #require(mkdtemp(&template))
+        self.path = String(cString: createdPath)
     }
 
     deinit {
@@ -37,7 +37,7 @@ final class TestStateDirectory: Sendable {
     /// Writes a file, and returns its path.
     @discardableResult
     func write(_ name: String, _ text: String) throws -> String {
-        try FileOperations.replace("\(self.path)/\(name)", with: Array(text.utf8))
+        try FileOperations.replaceAtomically("\(self.path)/\(name)", with: Array(text.utf8))
         return "\(self.path)/\(name)"
     }
 

@@ -41,6 +41,6 @@ struct DeduplicatingLogTests {
                 log.write(.dropped(.badMagic, .udp, source: [source]), .warning, "dropped", [:], now: .seconds(1))
             }
         }
-        #expect(recorder.lines.count == DeduplicatingLog.maxSources + 1)
+        #expect(recorder.lines.count == DeduplicatingLog.maxSourceAddresses + 1)
     }
 }

@@ -17,19 +17,19 @@ struct FullDiskTests {
         try await node.start()
         try await withNodes([node]) {
             #expect(await node.service.setOverride(self.weight, value: 1))
-            #expect(await node.service.waitUntilSaved(.override) == nil)
+            #expect(await node.service.waitUntilOverridesSaved(.override) == nil)
             let path = "\(directory.path)/overrides-one.txt"
             let old = try FileContents(path: path, maxSize: 10_000).bytes
             // Make writes to the temporary file fail with ENOSPC.
             try #require(symlink("/dev/full", path + ".new") == 0)
             #expect(await node.service.setOverride(self.weight, value: 2))
             try await node.log.until("cannot save overrides", "write: No space left on device")
-            #expect(await node.service.waitUntilSaved(.override) == "\(path): write: No space left on device")
+            #expect(await node.service.waitUntilOverridesSaved(.override) == "\(path): write: No space left on device")
             #expect(try FileContents(path: path, maxSize: 10_000).bytes == old)
             try await node.untilOverridden(self.weight, 2)
             // There is room again.
             #expect(await node.service.setOverride(self.weight, value: 3))
-            #expect(await node.service.waitUntilSaved(.override) == nil)
+            #expect(await node.service.waitUntilOverridesSaved(.override) == nil)
         }
         #expect(directory.names == ["overrides-one.txt"])
         let after = try TestNode("one", epoch: 2_000, stateDirectory: directory.path)

@@ -11,10 +11,12 @@ struct ReleasedOverrideTests {
         let (directory, file) = (try TestStateDirectory(), "overrides-Lone_node.1.txt")
         let text = try release.text(of: "kept/\(file)")
         try directory.write(file, text)
-        let found = OverrideFile(.override, in: directory.path, nodeName: "Lone_node.1").read(adoptsOthers: false)
+        let found = BackendOverrideFile(.override, in: directory.path, nodeName: "Lone_node.1").read(
+            adoptsOtherNodesFiles: false
+        )
         #expect(found.status == .read && found.contents.unknownLines == [])
         let lines = ValueSnapshot.lines(of: found.contents.overrides, at: "decisions")
         #expect(try release.missing(in: "kept/decisions.txt", from: lines) == [])
-        #expect(String(decoding: found.contents.bytes(.override), as: UTF8.self) == text)
+        #expect(String(decoding: found.contents.serialized(as: .override), as: UTF8.self) == text)
     }
 }

@@ -13,7 +13,7 @@ final class TestEngine: Sendable {
         var eventStatus = 200
         var requests: [String] = []
         /// The event subscribers.
-        var listeners: [(piece: @Sendable ([UInt8]) -> Void, end: AsyncStream<Void>.Continuation)] = []
+        var listeners: [(onChunk: @Sendable ([UInt8]) -> Void, end: AsyncStream<Void>.Continuation)] = []
     }
 
     private let state: Mutex<State>
@@ -40,7 +40,9 @@ final class TestEngine: Sendable {
     /// Sends each event as a separate chunk.
     func emit(_ events: String...) {
         let listeners = state.withLock { $0.listeners }
-        for event in events { for listener in listeners { listener.piece(Array("{\"Action\":\"\(event)\"}\n".utf8)) } }
+        for event in events {
+            for listener in listeners { listener.onChunk(Array("{\"Action\":\"\(event)\"}\n".utf8)) }
+        }
     }
 
     /// Closes all event streams.
@@ -55,9 +57,9 @@ final class TestEngine: Sendable {
     /// Handles a request.
     ///
     /// Event streams stay open until ``hangUp()``.
-    func handle(_ path: String, _ piece: (@Sendable ([UInt8]) -> Void)?) async -> ListFetchResult {
+    func handle(_ path: String, _ onChunk: (@Sendable ([UInt8]) -> Void)?) async -> HTTPFetchResult {
         let (end, ender) = AsyncStream.makeStream(of: Void.self)
-        let answer = state.withLock { state -> ListFetchResult? in
+        let result = state.withLock { state -> HTTPFetchResult? in
             let name = String(path.prefix { $0 != "?" })
             state.requests.append(name)
             guard let status = state.status else { return .failed(reason: "connection refused") }
@@ -70,13 +72,13 @@ final class TestEngine: Sendable {
             if name == "\(beginning)/containers/json" {
                 return .response(status: 200, headers: [], body: Array(state.containers.utf8))
             }
-            guard name == "\(beginning)/events", let piece, state.eventStatus == 200 else {
+            guard name == "\(beginning)/events", let onChunk, state.eventStatus == 200 else {
                 return .response(status: name.hasSuffix("/events") ? state.eventStatus : 400, headers: [], body: [])
             }
-            state.listeners.append((piece, ender))
+            state.listeners.append((onChunk, ender))
             return nil
         }
-        if let answer { return answer }
+        if let result { return result }
         for await _ in end {}
         return .response(status: 200, headers: [], body: [])
     }

@@ -133,7 +133,7 @@ import Testing
         #expect(sample.fragment.hasSuffix("routes: [{match: {host: shop.test}, respond: {status: 503}}]}}}"))
         #expect(
             sample.diagnostics == [
-                "container shop-web-1: error: apus.enable: must be true or false; until then its routes respond 503"
+                "container shop-web-1: error: apus.enable: must be true or false; until then the container's routes respond 503"
             ]
         )
     }

@@ -31,35 +31,35 @@ import Testing
 
     /// A container's routes, which must merge into the configuration without errors.
     private func routes(_ labels: [String: String]) throws -> [Route] {
-        let reader = LabelReader(listeners: ["web"], checkRegex: { $0.contains("(((") ? "bad" : nil })
-        let (parts, _) = reader.fragments(of: [.web(labels), .web(2, labels)])
-        var merger = FragmentMerger()
+        let reader = ContainerLabelParser(listeners: ["web"], checkRegex: { $0.contains("(((") ? "bad" : nil })
+        let (parts, _) = reader.configurationFragments(of: [.web(labels), .web(2, labels)])
+        var merger = ConfigFragmentMerger()
         let file = try load("listeners: {web: {address: '0.0.0.0:80'}}\ndocker: {listener: web}\n")
-        let (whole, diagnostics) = merger.merge(FragmentTable(parts), to: file) { _ in nil }
+        let (whole, diagnostics) = merger.merge(ConfigurationFragmentTable(parts), into: file) { _ in nil }
         try #require(diagnostics.filter { !$0.isWarning } == [], "\(labels)")
         return Array(whole.listeners[0].routeGroups.joined())
     }
 
-    @Test func anyLabelsProduceUsableFragments() async throws {
-        for known in [Self.own, Self.traefik] {
-            try await checkProperty(400) { maker in
-                var labels: [String: String] = [:]
-                for (label, value) in known.sorted(by: { $0.key < $1.key }) where maker.chance(60) {
-                    let name = maker.chance(15) ? maker.mutated(label, changes: 2, pieces: Self.pieces) : label
-                    labels[name] = maker.chance(15) ? maker.mutated(value, changes: 3, pieces: Self.pieces) : value
-                }
-                _ = try routes(labels)
+    @Test(arguments: [false, true]) func anyLabelsProduceUsableFragments(usesTraefikLabels: Bool) async throws {
+        let known = usesTraefikLabels ? Self.traefik : Self.own
+        try await checkProperty(400) { generator in
+            var labels: [String: String] = [:]
+            for (label, value) in known.sorted(by: { $0.key < $1.key }) where generator.chance(60) {
+                let name = generator.chance(15) ? generator.mutated(label, changes: 2, pieces: Self.pieces) : label
+                labels[name] =
+                    generator.chance(15) ? generator.mutated(value, changes: 3, pieces: Self.pieces) : value
             }
+            _ = try routes(labels)
         }
     }
 
     @Test func aTypoFailsClosed() async throws {
-        try await checkProperty(400) { maker in
+        try await checkProperty(400) { generator in
             var labels = ["apus.route.match.host": "a.test", "apus.route.match.path_prefix": "/a"]
             let guardName = "route.basic_auth.users.a"
             // Keep the prefix intact, since it marks an Apus label.
-            let name = "apus." + maker.mutated(guardName, changes: 3, pieces: Self.pieces)
-            labels[name] = maker.chance(50) ? "hash" : maker.mutated("hash", pieces: Self.pieces)
+            let name = "apus." + generator.mutated(guardName, changes: 3, pieces: Self.pieces)
+            labels[name] = generator.chance(50) ? "hash" : generator.mutated("hash", pieces: Self.pieces)
             for route in try routes(labels) {
                 guard case .pool = route.target else { continue }
                 try #require(route.authentication != nil, "\(labels)")

@@ -17,12 +17,12 @@ struct LabelResult {
     /// Reads labels for the listeners `web` and `inside`, and requires the fragments to merge without errors.
     init(_ containers: Container..., usesTLS: Bool = false) throws {
         let listeners = ["web", "inside"]
-        let reader = LabelReader(
+        let reader = ContainerLabelParser(
             listeners: listeners,
             tlsListeners: usesTLS ? ["web"] : [],
             checkRegex: { $0 == "(" ? "missing )" : nil }
         )
-        let (fragments, diagnostics) = reader.fragments(of: containers)
+        let (fragments, diagnostics) = reader.configurationFragments(of: containers)
         self.fragments = fragments.map { "\($0.origin): \($0.tree.flowStyle)" }
         self.diagnostics = diagnostics.map(\.description).filter { !$0.contains("differs from Traefik") }
         self.differences = diagnostics.map(\.description).filter { $0.contains("differs from Traefik") }
@@ -32,10 +32,14 @@ struct LabelResult {
             docker: {listener: [web, inside]}
             """
         )
-        var merger = FragmentMerger()
-        let (joined, joinFaults) = merger.merge(FragmentTable(fragments), to: file, checkRegex: { _ in nil })
+        var merger = ConfigFragmentMerger()
+        let (joined, mergeDiagnostics) = merger.merge(
+            ConfigurationFragmentTable(fragments),
+            into: file,
+            checkRegex: { _ in nil }
+        )
         self.routes = Array(joined.listeners[0].routeGroups.joined())
-        #expect(joinFaults.filter { !$0.isWarning } == [])
+        #expect(mergeDiagnostics.filter { !$0.isWarning } == [])
     }
 
     /// The only fragment.
@@ -61,7 +65,7 @@ extension Container {
             networks: networks ?? [
                 Network(name: "shop_default", address: "172.18.0.\(number)", isSharedWithNode: true)
             ],
-            ports: ports,
+            exposedTCPPorts: ports,
             isReady: isReady,
             creationTime: number
         )

@@ -6,7 +6,7 @@ import Testing
 /// Commonly used Traefik labels.
 @Suite struct TraefikLabelTests {
     /// The routes and errors for a router `shop`, with extra labels under `traefik.http.`.
-    private func routes(_ rule: String, _ labels: [String: String] = [:]) throws -> (routes: String, faults: [String]) {
+    private func routes(_ rule: String, _ labels: [String: String] = [:]) throws -> (routes: String, errors: [String]) {
         var all = ["traefik.enable": "true", "traefik.http.routers.shop.rule": rule]
         for (label, value) in labels { all["traefik.http.\(label)"] = value }
         let sample = try LabelResult(.web(all))
@@ -17,7 +17,7 @@ import Testing
     }
 
     /// The only route and the errors for a router with one middleware.
-    private func route(with kind: String, _ options: [String: String]) throws -> (routes: String, faults: [String]) {
+    private func route(with kind: String, _ options: [String: String]) throws -> (routes: String, errors: [String]) {
         var labels = ["routers.shop.middlewares": "m@docker"]
         for (option, value) in options {
             labels["middlewares.m.\(kind)\(option.isEmpty ? "" : ".")\(option)"] = value
@@ -58,7 +58,7 @@ import Testing
     func rulesBecomeMatches(rule: String, routes: [String]) throws {
         let found = try self.routes(rule)
         #expect(found.routes == routes.joined(separator: ", "))
-        #expect(found.faults == [])
+        #expect(found.errors == [])
     }
 
     @Test(arguments: [
@@ -72,7 +72,7 @@ import Testing
     func anInvalidRuleIsReported(rule: String, message: String) throws {
         let found = try routes(rule)
         #expect(found.routes == "0 parts")
-        #expect(found.faults == ["container shop-web-1: error: traefik.http.routers.shop.rule: \(message)"])
+        #expect(found.errors == ["container shop-web-1: error: traefik.http.routers.shop.rule: \(message)"])
     }
 
     @Test func priorityDecidesWhichRouterComesFirst() throws {
@@ -88,7 +88,7 @@ import Testing
         let labels = ["routers.sohp.middlewares": "m", "middlewares.m.basicauth.users": "a:hash"]
         let found = try routes("Host(`a.test`)", labels)
         #expect(found.routes == "{match: {host: a.test}, respond: {status: 503}}")
-        #expect(found.faults.count == 1 && found.faults[0].contains("has no rule; add traefik.http.routers.sohp.rule"))
+        #expect(found.errors.count == 1 && found.errors[0].contains("has no rule; add traefik.http.routers.sohp.rule"))
     }
 
     // MARK: Services and entry points
@@ -108,7 +108,7 @@ import Testing
         let redirect = ["routers.shop.middlewares": "to", "middlewares.to.redirectscheme.scheme": "https"]
         let found = try routes("Host(`a.test`)", labels.merging(redirect) { $1 })
         #expect(found.routes == "{match: {host: a.test}, redirect: {scheme: https, status: 307}}, \(guarded)")
-        #expect(found.faults == [])
+        #expect(found.errors == [])
     }
 
     @Test func aNoopRouterOnlyRedirects() throws {
@@ -120,7 +120,7 @@ import Testing
             ]
         )
         #expect(found.routes == "{match: {host: a.test}, redirect: {scheme: https, status: 307}}")
-        #expect(found.faults == [])
+        #expect(found.errors == [])
     }
 
     @Test func aRouterWithAMissingServiceDoesNotFallThrough() throws {
@@ -133,7 +133,7 @@ import Testing
                 == "{match: {host: a.test, path_prefix: /in}, respond: {status: 503}}, "
                 + "{match: {host: a.test, path_regex: /in.*}, respond: {status: 503}}, {match: {host: a.test}, pool: web}"
         )
-        #expect(found.faults.count == 1 && found.faults[0].contains("error: traefik.http.routers.shop.service: "))
+        #expect(found.errors.count == 1 && found.errors[0].contains("error: traefik.http.routers.shop.service: "))
     }
 
     @Test func aServiceSetsPortAndPoolOptions() throws {
@@ -205,7 +205,7 @@ import Testing
     ])
     func middlewaresBecomeKeys(kind: String, options: [String: String], keys: String) throws {
         let found = try route(with: kind, options)
-        #expect(found.faults == [])
+        #expect(found.errors == [])
         #expect(found.routes == "{\(keys), match: {host: shop.test}, pool: web}")
     }
 
@@ -215,10 +215,10 @@ import Testing
         #expect(
             found.routes == "{match: {host: shop.test, client: [10.0.0.0/8, 192.0.2.1]}, pool: web}, \(rejection)"
         )
-        #expect(found.faults == [])
+        #expect(found.errors == [])
         let wrong = try route(with: "ipwhitelist", ["sourcerange": "office"])
         #expect(wrong.routes == rejection)
-        #expect(wrong.faults.count == 1 && wrong.faults[0].contains("error: traefik.http.middlewares.m.ipwhitelist.s"))
+        #expect(wrong.errors.count == 1 && wrong.errors[0].contains("error: traefik.http.middlewares.m.ipwhitelist.s"))
     }
 
     @Test func redirectsComeBeforeTheRoute() throws {
@@ -234,8 +234,8 @@ import Testing
         let other = try route(with: "redirectregex", ["regex": "^.*(a|b)$", "replacement": "https://x.test/$1"])
         #expect(other.routes == last)
         #expect(
-            other.faults.count == 1
-                && other.faults[0].contains("warning: traefik.http.middlewares.m.redirectregex.regex")
+            other.errors.count == 1
+                && other.errors[0].contains("warning: traefik.http.middlewares.m.redirectregex.regex")
         )
     }
 
@@ -272,7 +272,7 @@ import Testing
             "middlewares.a.addprefix.prefix": "/new",
         ]
         let found = try routes("PathPrefix(`/old`)", labels)
-        #expect(found.routes.contains("rewrite: {path_prefix: /new}") && found.faults == [])
+        #expect(found.routes.contains("rewrite: {path_prefix: /new}") && found.errors == [])
     }
 
     @Test func anAverageOfZeroIsNoLimit() throws {
@@ -288,7 +288,7 @@ import Testing
                 "traefik.http.middlewares.auth.forwardAuth.maxResponseBodySize": "8192",
             ],
             networks: [.init(name: "proxy", address: "172.19.0.5", isSharedWithNode: true)],
-            ports: [],
+            exposedTCPPorts: [],
             isReady: true,
             creationTime: 9
         )
@@ -320,7 +320,7 @@ import Testing
             name: "wiki",
             labels: labels("wiki"),
             networks: [],
-            ports: [],
+            exposedTCPPorts: [],
             isReady: false,
             creationTime: 0
         )
@@ -337,7 +337,7 @@ import Testing
         let found = try route(with: kind, [option: value])
         #expect(found.routes == "{match: {host: shop.test}, respond: {status: 503}}")
         #expect(
-            found.faults.contains { $0.hasPrefix("container shop-web-1: error: traefik.http.middlewares.m.\(kind).") }
+            found.errors.contains { $0.hasPrefix("container shop-web-1: error: traefik.http.middlewares.m.\(kind).") }
         )
     }
 
@@ -345,8 +345,8 @@ import Testing
         let found = try route(with: "retry", ["attempts": "3"])
         #expect(found.routes == "{match: {host: shop.test}, pool: web}")
         #expect(
-            found.faults.count == 1
-                && found.faults[0].contains(": warning: traefik.http.middlewares.m.retry.attempts: ")
+            found.errors.count == 1
+                && found.errors[0].contains(": warning: traefik.http.middlewares.m.retry.attempts: ")
         )
     }
 
@@ -355,7 +355,7 @@ import Testing
         #expect(env.routes.contains("x-a: ${env:HOME} ${file:/etc/hostname}"))
         let value = try route(with: "headers", ["customrequestheaders.x-a": "${client_ip}"])
         #expect(!value.routes.contains("client_ip"))
-        #expect(value.faults.count == 1)
+        #expect(value.errors.count == 1)
     }
 
     @Test func apusLabelsReplaceTraefikLabels() throws {

@@ -28,14 +28,14 @@ import Testing
     )
     func aRegexNeitherTrapsNorHangs(regex: String, isMatch: Bool?) throws {
         let path = "/" + String(repeating: "a", count: 60) + "!"
-        #expect(Pattern(kind: .regexSearch, text: regex).matches(path) == isMatch)
+        #expect(StringMatchPattern(kind: .regexSearch, text: regex).matches(path) == isMatch)
         let sample = try sample("Path(`\(path)`) && PathRegexp(`\(regex)`)")
         #expect(sample.fragment.contains("{path: \(path)}") == (isMatch == true))
     }
 
     @Test func aMetacharacterIsEscapedBeforeACombiningMark() {
-        #expect(Pattern.exact("/.\u{301}").matches("/x\u{301}") == false)
-        #expect(Pattern.exact("/(\u{301}").matches("/(\u{301}") == true)
+        #expect(StringMatchPattern.exact("/.\u{301}").matches("/x\u{301}") == false)
+        #expect(StringMatchPattern.exact("/(\u{301}").matches("/(\u{301}") == true)
     }
 
     @Test func aChainThatIncludesItselfClosesItsRoute() throws {

@@ -15,7 +15,7 @@ import Testing
     private func admitted(_ ca: CA, _ lists: [[UInt8]], _ extensions: [[UInt8]] = []) throws -> [UInt8] {
         let read = try CRLStore(Array(lists.joined()), of: [try ca.certificate()])
         return try [Self.good, Self.bad].filter { serial in
-            read.accepts(try ca.client(serial, extensions), now: Self.now)
+            read.passesRevocationCheck(try ca.client(serial, extensions), now: Self.now)
         }
     }
 
@@ -140,7 +140,7 @@ import Testing
         let lists = try ca.list(entries, [CA.scope([0x84, 1, 0xFF])]) + other.list()
         let read = try CRLStore(lists, of: [ca.certificate(), other.certificate()])
         func admitted(_ ca: CA) throws -> [UInt8] {
-            try [1, 2, 3, Self.bad].filter { read.accepts(try ca.client($0), now: Self.now) }
+            try [1, 2, 3, Self.bad].filter { read.passesRevocationCheck(try ca.client($0), now: Self.now) }
         }
         #expect(try admitted(ca) == [1, Self.bad])
         #expect(try admitted(other) == [2, 3])
@@ -154,7 +154,7 @@ import Testing
         let certificates = [try old.certificate(), try new.certificate()]
         let lists = try [new.list([CA.entry(Self.bad)]), old.list([CA.entry(Self.good)])]
         func admitted(_ lists: CRLStore, _ ca: CA) throws -> [UInt8] {
-            try [Self.good, Self.bad].filter { lists.accepts(try ca.client($0), now: Self.now) }
+            try [Self.good, Self.bad].filter { lists.passesRevocationCheck(try ca.client($0), now: Self.now) }
         }
         let both = try CRLStore(Array(lists.joined()), of: certificates)
         #expect(try admitted(both, old) == [Self.bad])
@@ -176,12 +176,14 @@ import Testing
         }
         let client = try clients.client(Self.good)
         let whole = try read([0x82, 1, 0xFF])
-        #expect(whole.accepts(client, now: Self.now) && whole.caStatuses.allSatisfy { $0.nextUpdate != nil })
-        #expect(!whole.accepts(try root.client(Self.good), now: Self.now))
-        #expect(!(try read([0x82, 1, 0xFF], [CA.entry(5)])).accepts(client, now: Self.now))
+        #expect(
+            whole.passesRevocationCheck(client, now: Self.now) && whole.caStatuses.allSatisfy { $0.nextUpdate != nil }
+        )
+        #expect(!whole.passesRevocationCheck(try root.client(Self.good), now: Self.now))
+        #expect(!(try read([0x82, 1, 0xFF], [CA.entry(5)])).passesRevocationCheck(client, now: Self.now))
         let users = try read([0x81, 1, 0xFF])
-        #expect(!users.accepts(client, now: Self.now))
-        #expect(users.accepts(try root.client(Self.good), now: Self.now))
+        #expect(!users.passesRevocationCheck(client, now: Self.now))
+        #expect(users.passesRevocationCheck(try root.client(Self.good), now: Self.now))
         #expect(users.caStatuses.map { $0.nextUpdate == nil } == [true, false])
         #expect(users.caStatuses.map(\.incompleteReasons) == [[.onlyUserCerts], []])
     }
@@ -190,9 +192,9 @@ import Testing
         let (one, two) = (try CA("One"), try CA("Two"))
         let certificates = [try one.certify(2, two), try two.certify(3, one)]
         let lists = try CRLStore(one.list() + two.list(), of: certificates)
-        #expect(!lists.accepts(try one.client(Self.good), now: Self.now))
+        #expect(!lists.passesRevocationCheck(try one.client(Self.good), now: Self.now))
         let rooted = try CRLStore(one.list() + two.list(), of: certificates + [one.certificate()])
-        #expect(rooted.accepts(try two.client(Self.good), now: Self.now))
+        #expect(rooted.passesRevocationCheck(try two.client(Self.good), now: Self.now))
     }
 
     @Test func large_CRLs_load_quickly() throws {
@@ -206,10 +208,10 @@ import Testing
         let parts = [CA.number(3), CA.scope([0x81, 1, 0xFF])]
         let lists = try ca.list([CA.entry(Self.bad, CA.reason(6)), CA.entry(1)], parts)
         let (certificate, client) = (try ca.certificate(), try ca.client(Self.bad))
-        try await checkProperty(2_000) { maker in
-            let changed = maker.mutated(lists, pieces: ["\0", "\u{30}", "\u{2}\u{1}", "\u{6}\u{3}\u{55}\u{1D}"])
+        try await checkProperty(2_000) { generator in
+            let changed = generator.mutated(lists, pieces: ["\0", "\u{30}", "\u{2}\u{1}", "\u{6}\u{3}\u{55}\u{1D}"])
             let read = try? CRLStore(changed, of: [certificate])
-            try #require(read?.accepts(client, now: Self.now) != true)
+            try #require(read?.passesRevocationCheck(client, now: Self.now) != true)
             _ = try? CRL(changed[...])
             _ = CRLScope(changed[...])
         }

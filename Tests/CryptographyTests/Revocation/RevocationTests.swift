@@ -81,49 +81,52 @@ import Testing
 
     @Test func revoked_and_uncovered_certificates_are_rejected() throws {
         let lists = try CRLStore(Self.file(Self.rootList, Self.clientsList), of: Self.both)
-        #expect(lists.accepts(Self.bytes(Self.good), now: Self.now))
-        #expect(!lists.accepts(Self.bytes(Self.bad), now: Self.now))
-        #expect(!lists.accepts([1, 2, 3], now: Self.now))
+        #expect(lists.passesRevocationCheck(Self.bytes(Self.good), now: Self.now))
+        #expect(!lists.passesRevocationCheck(Self.bytes(Self.bad), now: Self.now))
+        #expect(!lists.passesRevocationCheck([1, 2, 3], now: Self.now))
         let ofRoot = try CRLStore(Self.file(Self.rootList), of: Self.both)
-        #expect(!ofRoot.accepts(Self.bytes(Self.good), now: Self.now))
+        #expect(!ofRoot.passesRevocationCheck(Self.bytes(Self.good), now: Self.now))
         #expect(ofRoot.caStatuses.map { $0.nextUpdate == nil } == [false, true])
     }
 
     @Test func a_parent_CA_without_a_CRL_is_skipped() throws {
         let lists = try CRLStore(Self.file(Self.clientsList), of: Self.both)
-        #expect(lists.accepts(Self.bytes(Self.good), now: Self.now))
-        #expect(!lists.accepts(Self.bytes(Self.bad), now: Self.now))
+        #expect(lists.passesRevocationCheck(Self.bytes(Self.good), now: Self.now))
+        #expect(!lists.passesRevocationCheck(Self.bytes(Self.bad), now: Self.now))
         // Certificates presented directly under the root are still rejected.
-        #expect(!lists.accepts(Self.bytes(Self.clients), now: Self.now))
+        #expect(!lists.passesRevocationCheck(Self.bytes(Self.clients), now: Self.now))
         #expect(lists.caStatuses.map(\.skipsRevocationCheck) == [true, false])
         #expect(lists.caStatuses.map { $0.nextUpdate == nil } == [true, false])
         // A root that is not configured is not checked.
         let alone = try CRLStore(Self.bytes(Self.clientsList), of: [Self.bytes(Self.clients)])
-        #expect(alone.accepts(Self.bytes(Self.good), now: Self.now))
-        #expect(!alone.accepts(Self.bytes(Self.bad), now: Self.now))
+        #expect(alone.passesRevocationCheck(Self.bytes(Self.good), now: Self.now))
+        #expect(!alone.passesRevocationCheck(Self.bytes(Self.bad), now: Self.now))
     }
 
     @Test func revoking_a_CA_rejects_its_clients() throws {
         let lists = try CRLStore(Self.file(Self.rootListOfClients, Self.clientsList), of: Self.both)
-        #expect(!lists.accepts(Self.bytes(Self.good), now: Self.now))
+        #expect(!lists.passesRevocationCheck(Self.bytes(Self.good), now: Self.now))
     }
 
     @Test func a_CRL_expires_at_next_update() throws {
         let lists = try CRLStore(Self.file(Self.rootList, Self.oldList), of: Self.both)
         let end = 1_609_459_200
         #expect(lists.caStatuses.map(\.name) == ["CN=Root", "CN=Clients"] && lists.caStatuses.last?.nextUpdate == end)
-        #expect(lists.accepts(Self.bytes(Self.good), now: end) && !lists.accepts(Self.bytes(Self.good), now: end + 1))
+        #expect(
+            lists.passesRevocationCheck(Self.bytes(Self.good), now: end)
+                && !lists.passesRevocationCheck(Self.bytes(Self.good), now: end + 1)
+        )
         // All of a CA's CRLs apply.
         let three = try CRLStore(Self.file(Self.rootList, Self.clientsList, Self.oldList), of: Self.both)
-        #expect(three.accepts(Self.bytes(Self.good), now: Self.now))
-        #expect(!three.accepts(Self.bytes(Self.bad), now: Self.now))
-        #expect(three.digest != lists.digest)
+        #expect(three.passesRevocationCheck(Self.bytes(Self.good), now: Self.now))
+        #expect(!three.passesRevocationCheck(Self.bytes(Self.bad), now: Self.now))
+        #expect(three.entriesDigest != lists.entriesDigest)
     }
 
     @Test func a_CRL_from_an_unknown_signer_is_rejected() {
-        func loadError(_ file: [UInt8], of authorities: [[UInt8]] = Self.both) -> CRLStore.LoadError? {
+        func loadError(_ file: [UInt8], of caCertificates: [[UInt8]] = Self.both) -> CRLStore.LoadError? {
             do throws(CRLStore.LoadError) {
-                _ = try CRLStore(file, of: authorities)
+                _ = try CRLStore(file, of: caCertificates)
                 return nil
             } catch { return error }
         }
@@ -132,5 +135,10 @@ import Testing
         for nothing in [[], Array("none".utf8), Self.bytes(Self.root), Self.file("AAAA")] {
             #expect(loadError(nothing) == .invalidCRL)
         }
+    }
+
+    @Test func text_before_a_PEM_block_may_start_with_a_zero() throws {
+        let lists = try CRLStore(Array("01 March\n".utf8) + Self.file(Self.clientsList), of: Self.both)
+        #expect(lists.passesRevocationCheck(Self.bytes(Self.good), now: Self.now))
     }
 }

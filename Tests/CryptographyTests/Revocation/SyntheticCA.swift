@@ -9,14 +9,14 @@ struct SyntheticCA {
     private static let start = time("20260101")
 
     let name: [UInt8]
-    let key: SigningKey
+    let key: P256SigningKey
     /// The key identifier; empty to omit it.
     private let keyID: [UInt8]
 
     init(_ name: String, keyID: [UInt8] = []) throws {
         self.name = Self.name(name)
         self.keyID = keyID
-        self.key = try #require(SigningKey.generate())
+        self.key = try #require(P256SigningKey.generate())
     }
 
     /// The CA's self-signed certificate.
@@ -36,7 +36,7 @@ struct SyntheticCA {
         return try self.issue(serial, to: Self.name("client"), self.key, known)
     }
 
-    private func issue(_ serial: UInt8, to subject: [UInt8], _ key: SigningKey, _ extensions: [[UInt8]]) throws
+    private func issue(_ serial: UInt8, to subject: [UInt8], _ key: P256SigningKey, _ extensions: [[UInt8]]) throws
         -> [UInt8]
     {
         let curve: [UInt8] = [

@@ -4,10 +4,10 @@ import Synchronization
 @testable import Discovery
 
 /// A mock resolver whose records a test can change.
-final class MockNameLookup: NameLookup {
+final class MockNameLookup: NameResolver {
     private struct State {
         var hosts: [String: [String]]
-        var services: [String: [ServiceRecord]] = [:]
+        var services: [String: [SRVRecord]] = [:]
         var lifetime = Duration.zero
         var isSilent = false
     }
@@ -33,13 +33,13 @@ final class MockNameLookup: NameLookup {
     func set(_ host: String, _ addresses: [String]) { state.withLock { $0.hosts[host] = addresses } }
 
     /// Gives a name SRV records.
-    func serve(_ name: String, _ records: [ServiceRecord]) { state.withLock { $0.services[name] = records } }
+    func serve(_ name: String, _ records: [SRVRecord]) { state.withLock { $0.services[name] = records } }
 
-    func addresses(of name: String) async -> DiscoveryResult<ScopedAddress> {
-        await answer { $0.hosts[name, default: []].compactMap { ScopedAddress($0) } }
+    func addresses(of name: String) async -> DiscoveryResult<ScopedIPAddress> {
+        await answer { $0.hosts[name, default: []].compactMap { ScopedIPAddress($0) } }
     }
 
-    func services(of name: String) async -> DiscoveryResult<ServiceRecord> {
+    func srvRecords(of name: String) async -> DiscoveryResult<SRVRecord> {
         await answer { $0.services[name, default: []] }
     }
 

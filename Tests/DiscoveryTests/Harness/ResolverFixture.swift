@@ -19,21 +19,21 @@ final class ResolverFixture: Sendable {
         hosts: String = "",
         file: String = "search .\n",
         timeout: Duration = .seconds(10),
-        system: @escaping SystemLookup.BlockingResolve = { _ in [] }
+        system: @escaping SystemResolver.BlockingResolve = { _ in [] }
     ) throws {
         var template = Array("/tmp/apus-names-XXXXXX".utf8CString)
         guard mkdtemp(&template) != nil else { throw TestFailure("mkdtemp: \(errno)") }
         directory = CStringDecoder.string(template)
         self.servers = servers
         var settings = Configuration.ResolverSettings()
-        settings.servers = servers.map(\.endpoint)
+        settings.nameServers = servers.map(\.endpoint)
         settings.timeout = timeout
         let log = systemQueries
         resolver = Resolver(
             settings,
             hostsFile: "\(directory)/hosts",
             resolvConf: "\(directory)/resolv.conf",
-            system: SystemLookup { name in
+            systemResolver: SystemResolver { name in
                 log.add(name)
                 return system(name)
             }
@@ -48,7 +48,7 @@ final class ResolverFixture: Sendable {
     }
 
     /// Asks the resolver for a host's addresses, and keeps servers and files alive until it has answered.
-    func addresses(of name: String) async -> DiscoveryResult<ScopedAddress> {
+    func addresses(of name: String) async -> DiscoveryResult<ScopedIPAddress> {
         defer { withExtendedLifetime(self) {} }
         return await resolver.addresses(of: name)
     }
@@ -60,9 +60,9 @@ final class ResolverFixture: Sendable {
     }
 
     /// Resolves SRV records, keeping the fixture alive.
-    func services(of name: String) async -> DiscoveryResult<ServiceRecord> {
+    func services(of name: String) async -> DiscoveryResult<SRVRecord> {
         defer { withExtendedLifetime(self) {} }
-        return await resolver.services(of: name)
+        return await resolver.srvRecords(of: name)
     }
 
     /// Replaces a file in one step, as `mv` does.
@@ -85,6 +85,6 @@ final class ResolverFixture: Sendable {
 }
 
 /// Parses IP addresses.
-func addresses(_ texts: String...) -> [ScopedAddress] {
-    texts.compactMap { ScopedAddress($0) }
+func addresses(_ texts: String...) -> [ScopedIPAddress] {
+    texts.compactMap { ScopedIPAddress($0) }
 }

@@ -8,7 +8,7 @@ import Synchronization
 final class TestNameServer: Sendable {
     var endpoint: Endpoint { .ip("127.0.0.1", port: work.port) }
     /// The queries received so far, in order.
-    var asked: [ReceivedDNSQuery] { work.asked.withLock { $0 } }
+    var receivedQueries: [ReceivedDNSQuery] { work.receivedQueries.withLock { $0 } }
 
     private let work: Work
 
@@ -17,7 +17,7 @@ final class TestNameServer: Sendable {
     /// The script also receives the number of earlier identical queries.
     init(_ script: @escaping @Sendable (_ question: ReceivedDNSQuery, _ before: Int) -> ScriptedDNSResponse) throws {
         work = try Work(script)
-        guard BlockingWorkThread.start({ [work] in work.run() }) else { throw TestFailure("no thread") }
+        guard BlockingWorkThread.tryStart({ [work] in work.run() }) else { throw TestFailure("no thread") }
     }
 
     deinit {
@@ -28,7 +28,7 @@ final class TestNameServer: Sendable {
     private final class Work: Sendable {
         let port: Int
         let stop: (watched: CInt, held: CInt)
-        let asked = Mutex<[ReceivedDNSQuery]>([])
+        let receivedQueries = Mutex<[ReceivedDNSQuery]>([])
         private let counts = Mutex<[ReceivedDNSQuery: Int]>([:])
         private let datagrams: CInt
         private let listener: CInt
@@ -75,10 +75,10 @@ final class TestNameServer: Sendable {
 
         /// Answers the questions on a connection; returns the bytes that are left, or nil when the client has closed.
         private func answerStream(_ stream: CInt, _ before: [UInt8]) -> [UInt8]? {
-            var piece = [UInt8](repeating: 0, count: 65_536)
-            let count = read(stream, &piece, piece.count)
+            var chunk = [UInt8](repeating: 0, count: 65_536)
+            let count = read(stream, &chunk, chunk.count)
             guard count > 0 else { return nil }
-            var bytes = before + piece[..<count]
+            var bytes = before + chunk[..<count]
             while bytes.count > 2, bytes.count >= 2 + Int(bytes[0]) << 8 + Int(bytes[1]) {
                 let length = Int(bytes[0]) << 8 + Int(bytes[1])
                 if let answer = answer(Array(bytes[2..<(2 + length)]), isOverTCP: true) {
@@ -92,7 +92,7 @@ final class TestNameServer: Sendable {
 
         private func answer(_ query: [UInt8], isOverTCP: Bool) -> [UInt8]? {
             guard let (question, end) = DNSMessage.question(of: query, isOverTCP: isOverTCP) else { return nil }
-            asked.withLock { $0.append(question) }
+            receivedQueries.withLock { $0.append(question) }
             let before = counts.withLock { counts in
                 defer { counts[question, default: 0] += 1 }
                 return counts[question] ?? 0

@@ -6,22 +6,28 @@ import Testing
 @Suite("Lookup scheduling")
 struct WatchedListTests {
     private let start = ContinuousClock.now
-    private let hold = StaleListPolicy(holdWhileEmpty: .seconds(60), holdWhileFailing: nil)
+    private let hold = StaleDiscoveryResultPolicy(
+        retentionWhileLookupsAreEmpty: .seconds(60),
+        retentionWhileLookupsFail: nil
+    )
 
-    private func watched(_ keys: Set<String> = ["a"]) -> WatchedLists<String, Int> {
-        var lists = WatchedLists<String, Int>(lookupIntervalRange: .seconds(1)...(.seconds(10)), stalePolicy: hold)
-        lists.setRequired(keys, for: "pool", at: start)
+    private func watched(_ keys: Set<String> = ["a"]) -> DiscoverySourceCache<String, Int> {
+        var lists = DiscoverySourceCache<String, Int>(
+            lookupIntervalRange: .seconds(1)...(.seconds(10)),
+            stalePolicy: hold
+        )
+        lists.setRequiredSources(keys, for: "pool", at: start)
         return lists
     }
 
     /// Seconds until a list is due after an answer.
-    private func wait(after answers: DiscoveryResult<Int>..., chance: Double = 0) -> Double {
+    private func wait(after results: DiscoveryResult<Int>..., chance: Double = 0) -> Double {
         var lists = watched()
-        for answer in answers {
-            _ = lists.takeDueKeys(at: start + .seconds(100), limit: 1)
-            _ = lists.receive(answer, for: "a", at: start, jitter: chance)
+        for result in results {
+            _ = lists.takeDueSources(at: start + .seconds(100), limit: 1)
+            _ = lists.recordLookupResult(result, for: "a", at: start, jitter: chance)
         }
-        for tenths in 0..<2_000 where lists.takeDueKeys(at: start + .milliseconds(100 * tenths), limit: 1) == ["a"] {
+        for tenths in 0..<2_000 where lists.takeDueSources(at: start + .milliseconds(100 * tenths), limit: 1) == ["a"] {
             return Double(tenths) / 10
         }
         return .infinity
@@ -50,54 +56,54 @@ struct WatchedListTests {
     @Test("limits lookups and does not repeat one in flight")
     func begun() {
         var lists = watched(["a", "b", "c"])
-        let first = lists.takeDueKeys(at: start, limit: 2)
-        let second = lists.takeDueKeys(at: start, limit: 2)
+        let first = lists.takeDueSources(at: start, limit: 2)
+        let second = lists.takeDueSources(at: start, limit: 2)
         #expect(first.count == 2)
         #expect(Set(first + second) == ["a", "b", "c"])
-        #expect(lists.takeDueKeys(at: start, limit: 2) == [])
-        #expect(!lists.allHaveResults)
+        #expect(lists.takeDueSources(at: start, limit: 2) == [])
+        #expect(!lists.allSourcesHaveResults)
     }
 
     @Test("a connection failure advances the next lookup, down to the minimum interval")
     func hurry() {
         var lists = watched()
-        _ = lists.takeDueKeys(at: start, limit: 1)
-        _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start, jitter: 0)
-        lists.refreshSoon("a", at: start + .milliseconds(100))
-        #expect(lists.takeDueKeys(at: start + .milliseconds(999), limit: 1) == [])
-        #expect(lists.takeDueKeys(at: start + .seconds(1), limit: 1) == ["a"])
-        _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start + .seconds(1), jitter: 0)
-        lists.refreshSoon("a", at: start + .seconds(5))
-        #expect(lists.takeDueKeys(at: start + .seconds(5), limit: 1) == ["a"])
+        _ = lists.takeDueSources(at: start, limit: 1)
+        _ = lists.recordLookupResult(.found([1], lifetime: .seconds(60)), for: "a", at: start, jitter: 0)
+        lists.scheduleEarlyRefresh("a", at: start + .milliseconds(100))
+        #expect(lists.takeDueSources(at: start + .milliseconds(999), limit: 1) == [])
+        #expect(lists.takeDueSources(at: start + .seconds(1), limit: 1) == ["a"])
+        _ = lists.recordLookupResult(.found([1], lifetime: .seconds(60)), for: "a", at: start + .seconds(1), jitter: 0)
+        lists.scheduleEarlyRefresh("a", at: start + .seconds(5))
+        #expect(lists.takeDueSources(at: start + .seconds(5), limit: 1) == ["a"])
     }
 
     @Test("a pool without backends refreshes only its empty lists early")
     func hurryEmpty() {
         var lists = watched(["a", "b"])
-        lists.setRequired(["c"], for: "other", at: start)
-        _ = lists.takeDueKeys(at: start, limit: 3)
-        _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start, jitter: 0)
+        lists.setRequiredSources(["c"], for: "other", at: start)
+        _ = lists.takeDueSources(at: start, limit: 3)
+        _ = lists.recordLookupResult(.found([1], lifetime: .seconds(60)), for: "a", at: start, jitter: 0)
         let nothing = DiscoveryResult<Int>.none(reason: "", lifetime: .seconds(60))
-        for key in ["b", "c"] { _ = lists.receive(nothing, for: key, at: start, jitter: 0) }
-        lists.refreshEmptySoon(of: "pool", at: start)
-        #expect(lists.takeDueKeys(at: start + .seconds(1), limit: 3) == ["b"])
+        for key in ["b", "c"] { _ = lists.recordLookupResult(nothing, for: key, at: start, jitter: 0) }
+        lists.scheduleRefreshOfEmptySources(of: "pool", at: start)
+        #expect(lists.takeDueSources(at: start + .seconds(1), limit: 3) == ["b"])
     }
 
     @Test("sharing a list with another pool does not delay its lookup")
     func shared() {
         var lists = watched()
-        _ = lists.takeDueKeys(at: start, limit: 1)
-        _ = lists.receive(.found([1], lifetime: .seconds(60)), for: "a", at: start, jitter: 0)
-        lists.refreshSoon("a", at: start)
-        lists.setRequired(["a"], for: "other", at: start)
-        #expect(lists.takeDueKeys(at: start + .seconds(1), limit: 1) == ["a"])
+        _ = lists.takeDueSources(at: start, limit: 1)
+        _ = lists.recordLookupResult(.found([1], lifetime: .seconds(60)), for: "a", at: start, jitter: 0)
+        lists.scheduleEarlyRefresh("a", at: start)
+        lists.setRequiredSources(["a"], for: "other", at: start)
+        #expect(lists.takeDueSources(at: start + .seconds(1), limit: 1) == ["a"])
     }
 
     @Test("reports each problem once")
     func news() {
         var lists = watched()
-        func receive(_ answer: DiscoveryResult<Int>, at second: Int) -> DiscoveryEvent? {
-            lists.receive(answer, for: "a", at: start + .seconds(second), jitter: 0).event
+        func receive(_ result: DiscoveryResult<Int>, at second: Int) -> DiscoveryEvent? {
+            lists.recordLookupResult(result, for: "a", at: start + .seconds(second), jitter: 0).event
         }
         #expect(receive(.failed(reason: "x"), at: 0) == .problem("x", kept: 0))
         #expect(receive(.failed(reason: "x"), at: 1) == nil)
@@ -106,22 +112,26 @@ struct WatchedListTests {
         #expect(receive(.none(reason: "y", lifetime: .zero), at: 4) == .problem("y", kept: 1))
         #expect(receive(.none(reason: "y", lifetime: .zero), at: 5) == nil)
         #expect(receive(.none(reason: "y", lifetime: .zero), at: 64) == .problem("y", kept: 0), "the list has run out")
-        #expect(lists["a"]?.failureCount == 5)
+        #expect(lists["a"]?.failedLookupCount == 5)
     }
 
     @Test("unused lists are retained for a while but not refreshed")
     func unused() {
         var lists = watched()
-        _ = lists.takeDueKeys(at: start, limit: 1)
-        _ = lists.receive(.found([1], lifetime: .zero), for: "a", at: start, jitter: 0)
-        lists.setRequired([], for: "pool", at: start)
-        #expect(lists.allHaveResults)
-        #expect(lists.takeDueKeys(at: start + .seconds(30), limit: 1) == [])
-        lists.setRequired(["a"], for: "other", at: start + .seconds(30))
+        _ = lists.takeDueSources(at: start, limit: 1)
+        _ = lists.recordLookupResult(.found([1], lifetime: .zero), for: "a", at: start, jitter: 0)
+        lists.setRequiredSources([], for: "pool", at: start)
+        #expect(lists.allSourcesHaveResults)
+        #expect(lists.takeDueSources(at: start + .seconds(30), limit: 1) == [])
+        lists.setRequiredSources(["a"], for: "other", at: start + .seconds(30))
         #expect(lists["a"]?.cached.values == [1])
-        #expect(lists.receive(.found([2], lifetime: .zero), for: "a", at: start, jitter: 0).affectedPools == ["other"])
-        lists.setRequired([], for: "other", at: start + .seconds(40))
-        _ = lists.takeDueKeys(at: start + .seconds(101), limit: 1)
+        #expect(
+            lists.recordLookupResult(.found([2], lifetime: .zero), for: "a", at: start, jitter: 0).affectedPools == [
+                "other"
+            ]
+        )
+        lists.setRequiredSources([], for: "other", at: start + .seconds(40))
+        _ = lists.takeDueSources(at: start + .seconds(101), limit: 1)
         #expect(lists["a"]?.cached.values == nil)
     }
 }

@@ -44,7 +44,7 @@ import Testing
             return question.isOverTCP ? .records(records) : .truncated()
         }
         let answer = try await ResolverFixture([server]).addresses(of: "app")
-        let expected = records.compactMap { ScopedAddress(bytes: $0.data) }
+        let expected = records.compactMap { ScopedIPAddress(bytes: $0.data) }
         #expect(answer == .found(expected, lifetime: .seconds(60)))
     }
 
@@ -70,9 +70,9 @@ import Testing
         }
         let site = try ResolverFixture([server])
         func ways() async -> [Bool] {
-            let before = server.asked.count
+            let before = server.receivedQueries.count
             _ = await site.addresses(of: "app")
-            return server.asked[before...].filter { $0.type == 1 }.map(\.isOverTCP)
+            return server.receivedQueries[before...].filter { $0.type == 1 }.map(\.isOverTCP)
         }
         #expect(await ways() == [false, true])
         #expect(await ways() == [true])
@@ -126,7 +126,7 @@ import Testing
     func usesEDNS() async throws {
         let server = try TestNameServer { _, _ in .nothing(code: 3) }
         _ = try await ResolverFixture([server]).addresses(of: "app")
-        #expect(server.asked.allSatisfy { $0.maxLength == 1_232 })
+        #expect(server.receivedQueries.allSatisfy { $0.maxLength == 1_232 })
     }
 
     @Test func resolvesConcurrently() async throws {
@@ -152,6 +152,6 @@ import Testing
         let server = try TestNameServer { _, _ in .silence }
         let answer = try await ResolverFixture([server]).addresses(of: "10.0.0.7")
         #expect(answer == .found(addresses("10.0.0.7"), lifetime: .seconds(5)))
-        #expect(server.asked == [])
+        #expect(server.receivedQueries == [])
     }
 }

@@ -9,7 +9,7 @@ struct BlockingWorkThreadTests {
     @Test("reuses idle threads")
     func reuse() async {
         var threads: Set<String> = []
-        for _ in 0..<200 { threads.insert(await BlockingWorkThread.value(of: Self.thread) ?? "") }
+        for _ in 0..<200 { threads.insert(await BlockingWorkThread.runAndAwait(Self.thread) ?? "") }
         #expect(threads.count < 100 && !threads.contains(""))
     }
 
@@ -22,9 +22,9 @@ struct BlockingWorkThreadTests {
 
     @Test("hung work does not block other work")
     func hanging() async {
-        let gate = DispatchSemaphore(value: 0)
-        defer { for _ in 0..<20 { gate.signal() } }
-        for _ in 0..<20 { #expect(BlockingWorkThread.start { gate.wait() }) }
-        for number in 0..<20 { #expect(await BlockingWorkThread.value { number } == number) }
+        let latch = DispatchSemaphore(value: 0)
+        defer { for _ in 0..<20 { latch.signal() } }
+        for _ in 0..<20 { #expect(BlockingWorkThread.tryStart { latch.wait() }) }
+        for number in 0..<20 { #expect(await BlockingWorkThread.runAndAwait { number } == number) }
     }
 }

@@ -20,20 +20,20 @@ import Testing
         let settings = NameServerSettings(text)
         #expect(settings.servers == ["10.0.0.2:53", "[fd00::2]:53", "[fe80::2%eth0]:53"])
         #expect(settings.searchDomains == ["default.svc.cluster.local", "svc.cluster.local"])
-        #expect(settings.ndots == 5 && settings.timeout == .seconds(3) && settings.attempts == 4)
+        #expect(settings.ndots == 5 && settings.timeoutPerServer == .seconds(3) && settings.attemptsPerServer == 4)
         #expect(settings.rotatesServers && settings.usesTCP)
     }
 
     @Test func defaultsToLocalhost() {
         let settings = NameServerSettings("", host: "lb-1.example.com")
         #expect(settings.servers == ["127.0.0.1:53"] && settings.searchDomains == ["example.com"])
-        #expect(settings.ndots == 1 && settings.timeout == .seconds(1) && settings.attempts == 2)
+        #expect(settings.ndots == 1 && settings.timeoutPerServer == .seconds(1) && settings.attemptsPerServer == 2)
         #expect(!settings.rotatesServers && !settings.usesTCP)
     }
 
     @Test func optionsKeepTheSystemsLimits() {
         let settings = NameServerSettings("options ndots:99 timeout:0 attempts:99 ndots\n")
-        #expect(settings.ndots == 15 && settings.timeout == .seconds(1) && settings.attempts == 5)
+        #expect(settings.ndots == 15 && settings.timeoutPerServer == .seconds(1) && settings.attemptsPerServer == 5)
     }
 
     @Test func theEnvironmentWins() {

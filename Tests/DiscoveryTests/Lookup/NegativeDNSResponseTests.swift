@@ -33,7 +33,7 @@ import Testing
         }
         let answer = try await ResolverFixture([failing, good]).addresses(of: "app")
         #expect(answer == .found(addresses("10.0.0.7"), lifetime: .seconds(60)))
-        #expect(!failing.asked.isEmpty)
+        #expect(!failing.receivedQueries.isEmpty)
     }
 
     @Test func triesNextServerOnTimeout() async throws {
@@ -48,7 +48,7 @@ import Testing
         )
         let answer = await site.addresses(of: "app")
         #expect(answer == .found(addresses("10.0.0.7"), lifetime: .seconds(60)))
-        #expect(!silent.asked.isEmpty)
+        #expect(!silent.receivedQueries.isEmpty)
     }
 
     @Test func aFailureNamesTheServers() async throws {
@@ -69,7 +69,7 @@ import Testing
         let both = DiscoveryResult.found(addresses("::9", "10.0.0.7"), lifetime: .seconds(60))
         #expect(await site.addresses(of: "app") == both)
         #expect(await site.addresses(of: "app") == both)
-        #expect(server.asked.count { $0.type == 1 } > 1)
+        #expect(server.receivedQueries.count { $0.type == 1 } > 1)
     }
 
     @Test func aFamilyThatAlwaysFailsDoesNotHideTheOther() async throws {

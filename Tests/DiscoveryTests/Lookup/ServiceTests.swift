@@ -20,11 +20,11 @@ import Testing
                 ]
             )
         }
-        let one = ServiceRecord(target: "one.test", port: 8_000, weight: 5, addresses: addresses("10.0.0.1", "::1"))
-        let two = ServiceRecord(target: "two.test", port: 8_001, priority: 1)
+        let one = SRVRecord(target: "one.test", port: 8_000, weight: 5, addresses: addresses("10.0.0.1", "::1"))
+        let two = SRVRecord(target: "two.test", port: 8_001, priority: 1)
         let answer = try await ResolverFixture([server]).services(of: name)
         #expect(answer == .found([one, two], lifetime: .seconds(10)))
-        #expect(server.asked.map(\.type) == [33])
+        #expect(server.receivedQueries.map(\.type) == [33])
     }
 
     @Test func aliasIsFirstCNAMETarget() async throws {
@@ -40,7 +40,7 @@ import Testing
         #expect(await site.alias(of: "_acme-challenge.a.test") == "a._acme.test")
         #expect(await site.alias(of: "_acme-challenge.odd.test") == nil)
         #expect(await site.alias(of: "a.test") == nil)
-        #expect(server.asked.map(\.name) == ["_acme-challenge.a.test", "_acme-challenge.odd.test", "a.test"])
+        #expect(server.receivedQueries.map(\.name) == ["_acme-challenge.a.test", "_acme-challenge.odd.test", "a.test"])
     }
 
     @Test("skips targets that are not valid hostnames")
@@ -52,7 +52,7 @@ import Testing
             .records((bad + [DNSMessage.name("good.test")]).map { .service(name, [0, 0, 80], $0) })
         }
         let answer = try await ResolverFixture([server]).services(of: name)
-        #expect(answer == .found([ServiceRecord(target: "good.test", port: 80)], lifetime: .seconds(60)))
+        #expect(answer == .found([SRVRecord(target: "good.test", port: 80)], lifetime: .seconds(60)))
     }
 
     @Test("rejects a response with a malformed name", arguments: [[], [0xFF, 0xFF], [63, 0x61]] as [[UInt8]])
@@ -76,7 +76,7 @@ import Testing
         #expect(answer == .none(reason: reason, lifetime: .seconds(60)))
     }
 
-    @Test func theSystemIsNotAskedForServices() async throws {
+    @Test func theSystemIsNotQueriedForServices() async throws {
         let server = try TestNameServer { _, _ in .nothing(code: 3) }
         let site = try ResolverFixture([server]) { _ in addresses("10.0.0.1") }
         _ = await site.services(of: name)

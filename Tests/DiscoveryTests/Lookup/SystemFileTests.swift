@@ -16,7 +16,7 @@ import Testing
         let server = try Self.server()
         let site = try ResolverFixture([server], hosts: "# none\n10.0.0.1 one App # two\n::5\tapp\nx app\n")
         #expect(await site.addresses(of: "app") == .found(addresses("::5", "10.0.0.1"), lifetime: .zero))
-        #expect(server.asked == [])
+        #expect(server.receivedQueries == [])
         try site.write("hosts", "10.0.0.2 app\n")
         #expect(await site.addresses(of: "APP.") == .found(addresses("10.0.0.2"), lifetime: .zero))
     }
@@ -35,13 +35,13 @@ import Testing
         let site = try ResolverFixture([server], file: "search other.test known.test\n")
         let found = DiscoveryResult.found(addresses("10.0.0.7"), lifetime: .seconds(60))
         #expect(await site.addresses(of: "app") == found)
-        #expect(server.asked.filter { $0.type == 1 }.map(\.name) == ["app.other.test", "app.known.test"])
+        #expect(server.receivedQueries.filter { $0.type == 1 }.map(\.name) == ["app.other.test", "app.known.test"])
         try site.write("resolv.conf", "search known.test\n")
         #expect(await site.addresses(of: "web") == found)
-        #expect(server.asked.last?.name == "web.known.test")
+        #expect(server.receivedQueries.last?.name == "web.known.test")
     }
 
-    @Test func otherServersAreAskedAfterAReload() async throws {
+    @Test func otherServersAreQueriedAfterAReload() async throws {
         let site = try ResolverFixture([Self.server()])
         let other = try TestNameServer { question, _ in
             question.type == 1 ? .records([.a("known.test", [10, 0, 0, 8])]) : .nothing()
@@ -50,7 +50,7 @@ import Testing
             await site.addresses(of: "known.test") == .found(addresses("10.0.0.7"), lifetime: .seconds(60))
         )
         var settings = Configuration.ResolverSettings()
-        settings.servers = [other.endpoint]
+        settings.nameServers = [other.endpoint]
         site.resolver.apply(settings)
         #expect(
             await site.addresses(of: "known.test") == .found(addresses("10.0.0.8"), lifetime: .seconds(60))

@@ -11,7 +11,7 @@ struct RemoteListTests {
     /// A mock HTTP server.
     private final class Server: Sendable {
         private struct State {
-            var answer = ListFetchResult.failed(reason: "connection refused")
+            var result = HTTPFetchResult.failed(reason: "connection refused")
             var requests: [[String: String]] = []
         }
 
@@ -25,27 +25,27 @@ struct RemoteListTests {
 
         /// Sets the response to later requests.
         func set(_ body: String, status: Int = 200, _ fields: (String, String)...) {
-            let answer = ListFetchResult.response(
+            let result = HTTPFetchResult.response(
                 status: status,
                 headers: fields.map { (name: $0.0, value: $0.1) },
                 body: Array(body.utf8)
             )
-            state.withLock { $0.answer = answer }
+            state.withLock { $0.result = result }
         }
 
-        func fail(_ reason: String) { state.withLock { $0.answer = .failed(reason: reason) } }
+        func fail(_ reason: String) { state.withLock { $0.result = .failed(reason: reason) } }
 
-        func fetch(_ fields: [(name: String, value: String)]) -> ListFetchResult {
+        func fetch(_ fields: [(name: String, value: String)]) -> HTTPFetchResult {
             state.withLock { state in
                 state.requests.append(
                     Dictionary(fields.map { ($0.name.lowercased(), $0.value) }, uniquingKeysWith: { "\($0), \($1)" })
                 )
-                return state.answer
+                return state.result
             }
         }
     }
 
-    private static let place = RemoteListKey(pool: "main", name: "http://a/x")
+    private static let listKey = RemoteBackendListID(poolName: "main", displayName: "http://a/x")
     private static let one = DiscoveryResult.found(
         [BackendListEntry(name: "10.0.0.1:1", address: .ip("10.0.0.1", port: 1))],
         lifetime: .seconds(10)
@@ -59,9 +59,9 @@ struct RemoteListTests {
         return try Configuration.load(yaml: yaml, file: "") { _ in nil }
     }
 
-    private static func lists(_ server: Server, _ keys: String = "") throws -> RemoteListFetcher {
-        let lists = RemoteListFetcher { _, fields in server.fetch(fields) }
-        #expect(lists.apply(try configuration(keys)) == [])
+    private static func lists(_ server: Server, _ keys: String = "") throws -> BackendListFetcher {
+        let lists = BackendListFetcher { _, fields in server.fetch(fields) }
+        #expect(lists.updateListURLs(from: try configuration(keys)) == [])
         return lists
     }
 
@@ -76,12 +76,12 @@ struct RemoteListTests {
             ([], [:]),
         ] as [([(String, String)], [String: String])]
     )
-    func versions(fields: [(String, String)], asked: [String: String]) async throws {
+    func versions(fields: [(String, String)], expectedHeaders: [String: String]) async throws {
         let server = Server()
         let lists = try Self.lists(server)
-        let answer = ListFetchResult.response(status: 200, headers: fields.map { (name: $0.0, value: $0.1) }, body: [])
-        #expect(answer.conditionalHeader.map { [$0.name.lowercased(): $0.value] } ?? [:] == asked)
-        _ = await lists.refresh(at: Self.place)
+        let result = HTTPFetchResult.response(status: 200, headers: fields.map { (name: $0.0, value: $0.1) }, body: [])
+        #expect(result.conditionalHeader.map { [$0.name.lowercased(): $0.value] } ?? [:] == expectedHeaders)
+        _ = await lists.refresh(Self.listKey)
         #expect(server.requests[0]["accept-encoding"] == "identity" && server.lastVersion == [:])
     }
 
@@ -90,14 +90,14 @@ struct RemoteListTests {
         let server = Server()
         let lists = try Self.lists(server)
         server.set("- 10.0.0.1:1\n", ("etag", "1"))
-        #expect(await lists.refresh(at: Self.place).answer == Self.one)
+        #expect(await lists.refresh(Self.listKey).result == Self.one)
         server.set("", status: 304)
-        #expect(await lists.refresh(at: Self.place).answer == Self.one)
+        #expect(await lists.refresh(Self.listKey).result == Self.one)
         server.set("bad gateway", status: 502)
-        #expect(await lists.refresh(at: Self.place).answer == .failed(reason: "returned status 502"))
+        #expect(await lists.refresh(Self.listKey).result == .failed(reason: "returned status 502"))
         server.set("", status: 304)
-        #expect(lists.apply(try Self.configuration()) == [])
-        #expect(await lists.refresh(at: Self.place).answer == Self.one)
+        #expect(lists.updateListURLs(from: try Self.configuration()) == [])
+        #expect(await lists.refresh(Self.listKey).result == Self.one)
         #expect(server.lastVersion == ["if-none-match": "1"])
     }
 
@@ -106,16 +106,16 @@ struct RemoteListTests {
         let server = Server()
         let lists = try Self.lists(server, ", headers: {authorization: one}")
         server.set("- 10.0.0.1:1\n", ("etag", "1"))
-        _ = await lists.refresh(at: Self.place)
+        _ = await lists.refresh(Self.listKey)
         let other = try Self.configuration(", headers: {authorization: two, accept: text/plain}")
-        #expect(lists.apply(other) == [Self.place])
-        _ = await lists.refresh(at: Self.place)
+        #expect(lists.updateListURLs(from: other) == [Self.listKey])
+        _ = await lists.refresh(Self.listKey)
         #expect(server.requests.map { $0["authorization"] } == ["one", "two"])
         #expect(server.requests[1]["accept"] == "text/plain" && server.lastVersion == [:])
     }
 
     @Test("reports the reason for each invalid response")
-    func faults() async throws {
+    func errors() async throws {
         let server = Server()
         let lists = try Self.lists(server)
         let cases: [(String, Int, (String, String), String)] = [
@@ -128,7 +128,7 @@ struct RemoteListTests {
         ]
         for (body, status, field, reason) in cases {
             server.set(body, status: status, field)
-            guard case .failed(let found) = await lists.refresh(at: Self.place).answer else {
+            guard case .failed(let found) = await lists.refresh(Self.listKey).result else {
                 Issue.record("\(reason)")
                 continue
             }
@@ -140,7 +140,7 @@ struct RemoteListTests {
         var logger = Logger(label: "test")
         logger.logLevel = .critical
         return Discovery(
-            lookup: MockNameLookup(),
+            nameResolver: MockNameLookup(),
             fetching: { _, fields in server.fetch(fields) },
             logger: logger,
             initialLookupTimeout: .seconds(60)
@@ -156,22 +156,22 @@ struct RemoteListTests {
         #expect(discovery.applyWithoutLookups(configuration).pools[0].backends == [])
         discovery.apply([:])
         #expect(await discovery.apply(configuration).pools[0].backends.map(\.name) == ["10.0.0.1:1"])
-        #expect(discovery.sourceStatuses.map(\.failureCount) == [0])
+        #expect(discovery.sourceStatuses.map(\.failedLookupCount) == [0])
     }
 
     @Test("a pool follows its list, keeps the last one and falls back to peers", .timeLimit(.minutes(3)))
     func pool() async throws {
         let server = Server()
         let discovery = Self.discovery(server)
-        let told = AgedList(
+        let reported = DiscoveryEntriesWithAge(
             values: [BackendListEntry(name: "b:1", address: .ip("10.0.0.2", port: 1))],
             age: .seconds(9)
         )
-        discovery.apply(
-            PeerListQueries(
+        discovery.setPeerFallbackLookups(
+            PeerAssistedDiscoveryLookups(
                 addresses: { _ in nil },
-                services: { _ in nil },
-                backends: { $0 == Self.place ? told : nil }
+                srvRecords: { _ in nil },
+                backends: { $0 == Self.listKey ? reported : nil }
             )
         )
         func backends(_ keys: String) async throws -> [String] {
@@ -184,15 +184,17 @@ struct RemoteListTests {
         )
         let (changes, teller) = AsyncStream.makeStream(of: [String].self)
         let run = Task {
-            await discovery.run { for pool in discovery.takeChanges() { teller.yield(pool.backends.map(\.name)) } }
+            await discovery.run { for pool in discovery.takeChangedPools() { teller.yield(pool.backends.map(\.name)) } }
         }
         defer { run.cancel() }
         // A remote list must not name local Unix sockets.
         server.set("[10.0.0.3:1, 10.0.0.4:1, \"unix:/run/x\"]")
         for await list in changes where list == ["10.0.0.3:1", "10.0.0.4:1"] { break }
         let report = discovery.sourceStatuses[0]
-        #expect(report.kind == .url && report.name == "http://a/x" && report.state == .current && report.count == 3)
-        #expect(discovery.backends { $0 == Self.place }?.values.count == 3)
+        #expect(
+            report.kind == .url && report.name == "http://a/x" && report.state == .current && report.entryCount == 3
+        )
+        #expect(discovery.cachedBackendList { $0 == Self.listKey }?.values.count == 3)
         server.set("[10.0.0.5:1]")
         // A reload refetches a changed list immediately, and may already return the result.
         teller.yield(try await backends(", interval: 24h, headers: {authorization: new}"))

@@ -3,11 +3,12 @@ import Base
 import HTTPWire
 import NIOCore
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import EventLoops
 
-@Suite struct BodyReaderTests {
+@Suite(DedicatedThreadsTrait.cpuBound) struct BodyReaderTests {
     /// The result of feeding split input to a reader.
     struct ReadResult: Equatable {
         var output: [UInt8] = []
@@ -21,12 +22,12 @@ import Testing
     }
 
     /// Feeds slices as a connection does, prepending unconsumed bytes to the next.
-    private func read(_ reader: BodyReader, _ pieces: [[UInt8]], as encoding: BodyReader.Encoding) -> ReadResult {
+    private func read(_ reader: BodyReader, _ slices: [[UInt8]], as encoding: BodyReader.Encoding) -> ReadResult {
         var reader = reader
         var reading = ReadResult()
         var inbound = ByteBuffer()
-        for piece in pieces {
-            inbound.writeBytes(piece)
+        for chunk in slices {
+            inbound.writeBytes(chunk)
             guard reading.result == nil || reading.result == .needsMore else { continue }
             let result = reader.read(&inbound, as: encoding) { reading.output += $0.readableBytesView }
             reading.results.append(result)
@@ -56,8 +57,8 @@ import Testing
     @Test func a_content_length_body_ends_correctly_at_every_split() {
         let bytes = Array("hello, worldGET / HTTP/1.1".utf8)
         for encoding in [BodyReader.Encoding.asReceived, .plain] {
-            for pieces in self.splits(of: bytes) {
-                let reading = self.read(BodyReader(RequestFraming.length(12)), pieces, as: encoding)
+            for slices in self.splits(of: bytes) {
+                let reading = self.read(BodyReader(RequestFraming.length(12)), slices, as: encoding)
                 #expect(reading.text == "hello, world")
                 #expect(reading.result == .complete)
                 #expect(String(decoding: reading.rest, as: UTF8.self) == "GET / HTTP/1.1")
@@ -80,7 +81,7 @@ import Testing
         var reader = BodyReader(ResponseFraming.length(12))
         var bytes = ByteBuffer(string: String("hello, worldHTTP/1.1 200 OK".prefix(available)))
         var output = ByteBuffer(string: "head, ")
-        let isCopied = reader.copyRemainingBody(&bytes, into: &output, max: 12)
+        let isCopied = reader.copyRemainingBodyIfComplete(&bytes, into: &output, maxBytes: 12)
         #expect(isCopied == (available >= 12))
         #expect(reader.isComplete == isCopied)
         #expect(reader.payloadBytes == (isCopied ? 12 : 0))
@@ -94,7 +95,7 @@ import Testing
             var reader = BodyReader(framing)
             var bytes = ByteBuffer(string: "0\r\n\r\n and more than that")
             let before = bytes
-            #expect(!reader.copyRemainingBody(&bytes, into: &output, max: 12))
+            #expect(!reader.copyRemainingBodyIfComplete(&bytes, into: &output, maxBytes: 12))
             #expect(bytes == before && output.readableBytes == 0)
         }
     }
@@ -109,10 +110,10 @@ import Testing
     @Test func a_close_delimited_body_is_forwarded_at_every_split() {
         let bytes = Array("all of it, to the end".utf8)
         for encoding in [BodyReader.Encoding.asReceived, .plain] {
-            for pieces in self.splits(of: bytes) {
+            for slices in self.splits(of: bytes) {
                 let reader = BodyReader(ResponseFraming.untilClose)
                 #expect(reader.isCloseDelimited && !reader.isComplete)
-                let reading = self.read(reader, pieces, as: encoding)
+                let reading = self.read(reader, slices, as: encoding)
                 #expect(reading.output == bytes && reading.result == .needsMore)
                 #expect(reading.payload == UInt64(bytes.count) && reading.rest.isEmpty)
             }
@@ -121,8 +122,8 @@ import Testing
 
     @Test func a_body_until_close_becomes_chunks_at_every_split() throws {
         let bytes = Array("all of it, to the end; \r\n0\r\n\r\n and on".utf8)
-        for pieces in self.splits(of: bytes) {
-            let reading = self.read(BodyReader(ResponseFraming.untilClose), pieces, as: .chunked)
+        for slices in self.splits(of: bytes) {
+            let reading = self.read(BodyReader(ResponseFraming.untilClose), slices, as: .chunked)
             let chunks = reading.output + Array(BodyReader.lastChunk.readableBytesView)
             let decoded = try #require(PlainChunks.decode(chunks))
             #expect(decoded.payload == bytes && decoded.rest.isEmpty)
@@ -143,10 +144,10 @@ import Testing
             + "0\r\nX-Sum: 1\r\nHost: evil\r\nX-Z: 2\r\n\r\n"
         let forwarded = "5\r\nhello\r\n7\r\n, world\r\nA\r\n0123456789\r\n0\r\nX-Sum: 1\r\nX-Z: 2\r\n\r\n"
         let behind = "GET /next HTTP/1.1\r\n"
-        for pieces in self.splits(of: Array((sent + behind).utf8)) {
-            let asReceived = self.read(BodyReader(RequestFraming.chunked), pieces, as: .asReceived)
+        for slices in self.splits(of: Array((sent + behind).utf8)) {
+            let asReceived = self.read(BodyReader(RequestFraming.chunked), slices, as: .asReceived)
             #expect(asReceived.text == forwarded)
-            let plain = self.read(BodyReader(ResponseFraming.chunked), pieces, as: .plain)
+            let plain = self.read(BodyReader(ResponseFraming.chunked), slices, as: .plain)
             #expect(plain.text == "hello, world0123456789")
             for reading in [asReceived, plain] {
                 #expect(reading.result == .complete && reading.payload == 22)
@@ -155,16 +156,16 @@ import Testing
         }
     }
 
-    @Test func random_chunks_are_forwarded_alike_however_they_arrive_trials() async throws {
+    @Test func random_chunks_are_forwarded_alike_however_they_arrive_fuzz() async throws {
         let behind = Array("PUT /".utf8)
-        try await checkProperty(300) { maker in
-            var random = FastGenerator(seed: maker.next())
+        try await checkProperty(300) { generator in
+            var random = FastRandomGenerator(seed: generator.next())
             let body = RandomChunks(&random)
-            let pieces = maker.randomChunks(of: body.sent + behind)
+            let slices = generator.randomChunks(of: body.sent + behind)
             for (encoding, expected) in [
                 (BodyReader.Encoding.asReceived, body.forwarded), (.chunked, body.forwarded), (.plain, body.payload),
             ] {
-                let reading = self.read(BodyReader(RequestFraming.chunked), pieces, as: encoding)
+                let reading = self.read(BodyReader(RequestFraming.chunked), slices, as: encoding)
                 try #require(reading.output == expected)
                 try #require(reading.result == .complete && reading.rest == behind)
                 try #require(reading.payload == UInt64(body.payload.count))
@@ -178,9 +179,9 @@ import Testing
     ])
     func broken_framing_fails_at_every_split(bad: String) {
         let good = Array("3\r\nabc\r\n".utf8)
-        for pieces in self.splits(of: good + Array(bad.utf8)) {
+        for slices in self.splits(of: good + Array(bad.utf8)) {
             for encoding in [BodyReader.Encoding.asReceived, .plain] {
-                let reading = self.read(BodyReader(RequestFraming.chunked), pieces, as: encoding)
+                let reading = self.read(BodyReader(RequestFraming.chunked), slices, as: encoding)
                 #expect(reading.result == .failed)
                 #expect(String(decoding: reading.output, as: UTF8.self).contains("abc"))
             }
@@ -212,12 +213,12 @@ private struct RandomChunks {
     var forwarded: [UInt8] = []
     var payload: [UInt8] = []
 
-    init(_ random: inout FastGenerator) {
-        for _ in 0..<random.below(6) {
-            let size = random.chance(20) ? 256 + random.below(600) : 1 + random.below(20)
+    init(_ random: inout FastRandomGenerator) {
+        for _ in 0..<random.nextIntBelow(6) {
+            let size = random.chance(20) ? 256 + random.nextIntBelow(600) : 1 + random.nextIntBelow(20)
             let data = (0..<size).map { _ in UInt8(truncatingIfNeeded: random.next()) }
             let digits = String(size, radix: 16, uppercase: random.chance(50))
-            let zeros = String(repeating: "0", count: random.chance(20) ? random.below(5) : 0)
+            let zeros = String(repeating: "0", count: random.chance(20) ? random.nextIntBelow(5) : 0)
             let marks = random.chance(30) ? random.element([";a", ";a=b", ";q=\"x\\\"\ty\"", ";a;b;c"]) : ""
             self.sent += Array("\(zeros)\(digits)\(marks)\r\n".utf8) + data + [13, 10]
             // Rewritten size lines use lowercase hexadecimal.
@@ -227,7 +228,7 @@ private struct RandomChunks {
         }
         self.sent += Array(random.element(["0\r\n", "000\r\n", "0;last=1\r\n"]).utf8)
         self.forwarded += Array("0\r\n".utf8)
-        for _ in 0..<random.below(4) {
+        for _ in 0..<random.nextIntBelow(4) {
             let isKept = random.chance(60)
             let name =
                 isKept ? random.element(["X-Sum", "Server-Timing", "etag"]) : random.element(["Host", "te", "VIA"])

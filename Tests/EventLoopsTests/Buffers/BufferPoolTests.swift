@@ -29,8 +29,8 @@ import Testing
 
     @Test func large_buffers_are_not_kept() {
         var pool = BufferPool()
-        pool.recycle(ByteBufferAllocator().buffer(capacity: BufferPool.maxCapacity * 2))
-        #expect(pool.take().capacity <= BufferPool.maxCapacity)
+        pool.recycle(ByteBufferAllocator().buffer(capacity: BufferPool.maxRecycledBufferBytes * 2))
+        #expect(pool.take().capacity <= BufferPool.maxRecycledBufferBytes)
     }
 
     @Test func spare_buffers_have_a_limit() {

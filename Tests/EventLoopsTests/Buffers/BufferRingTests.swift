@@ -17,8 +17,8 @@ struct BufferRingTests {
     @Test("one buffer is reused if its bytes are sent at once")
     func one() {
         var ring = BufferRing()
-        let places = (0..<3).map { number in self.fill(&ring, "\(number)").memory }
-        #expect(places[1] == places[0] && places[2] == places[0])
+        let addresses = (0..<3).map { number in self.fill(&ring, "\(number)").memory }
+        #expect(addresses[1] == addresses[0] && addresses[2] == addresses[0])
     }
 
     @Test("retained bytes are not overwritten, and their memory is reused afterwards")

@@ -15,9 +15,9 @@ import Testing
         }
         var sizes: [Int] = []
         var sent: [UInt8] = []
-        while let piece = queue.next() {
-            sizes.append(piece.readableBytes)
-            sent += piece.readableBytesView
+        while let chunk = queue.takeNextChunkToSend() {
+            sizes.append(chunk.readableBytes)
+            sent += chunk.readableBytesView
         }
         #expect(sent == all)
         return sizes
@@ -37,12 +37,12 @@ import Testing
     @Test func appends_during_a_flush_keep_their_order() {
         var queue = TLSWriteQueue()
         queue.append(ByteBuffer(string: String(repeating: "a", count: 40_000)))
-        #expect(queue.next()?.readableBytes == 32_000)
+        #expect(queue.takeNextChunkToSend()?.readableBytes == 32_000)
         queue.append(ByteBuffer(string: "b"))
-        #expect(queue.next().map { String(buffer: $0) } == String(repeating: "a", count: 8_000) + "b")
-        #expect(queue.next() == nil)
+        #expect(queue.takeNextChunkToSend().map { String(buffer: $0) } == String(repeating: "a", count: 8_000) + "b")
+        #expect(queue.takeNextChunkToSend() == nil)
         queue.append(ByteBuffer(string: "c"))
         queue.removeAll()
-        #expect(queue.next() == nil)
+        #expect(queue.takeNextChunkToSend() == nil)
     }
 }

@@ -14,13 +14,13 @@ import Testing
     }
 
     @Test func the_end_of_a_tls_handshake_is_acknowledged_at_once() async throws {
-        let loop = try SocketLoop.start()
+        let loop = try EpollEventLoop.start()
         let isQuick = try await loop.submit {
             let descriptor = socket(AF_INET, CInt(SOCK_STREAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue), 0)
-            StreamSocket.delayAcknowledgements(of: descriptor, true)
+            StreamSocket.setDelayedACKs(on: descriptor, true)
             var isQuick = [Self.acknowledgesAtOnce(descriptor)]
             SocketConnection(descriptor, of: nil, on: loop).serve { channel in
-                _ = try Connection.attach(channel.pipeline.syncOperations, tls: nil, on: loop)
+                _ = try Connection.attach(to: channel.pipeline.syncOperations, tls: nil, on: loop)
                 channel.pipeline.fireUserInboundEventTriggered(TLSUserEvent.handshakeCompleted(negotiatedProtocol: nil))
                 isQuick.append(Self.acknowledgesAtOnce(descriptor))
             }
@@ -33,7 +33,7 @@ import Testing
     @Test func the_first_bytes_of_a_backend_are_acknowledged_at_once() async throws {
         let listener = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
         defer { listener.close() }
-        let (loop, recorder) = (try SocketLoop.start(), ConnectionRecorder())
+        let (loop, recorder) = (try EpollEventLoop.start(), ConnectionRecorder())
         try await loop.submit {
             recorder.connection = SocketConnection(to: listener.localAddress, on: loop)
             recorder.connection?.delegate = recorder
@@ -41,15 +41,15 @@ import Testing
         var events = recorder.events.makeAsyncIterator()
         #expect(await events.next() == .connected)
         var waiting = pollfd(fd: listener.descriptor, events: Int16(POLLIN), revents: 0)
-        #expect(poll(&waiting, 1, 60_000) == 1)
+        try #require(poll(&waiting, 1, 60_000) == 1)
         let peer = try #require(try StreamSocket.accept(from: listener.descriptor)).socket
         defer { close(peer) }
         // As the kernel does when bytes are sent soon after the handshake.
         try await loop.submit {
-            StreamSocket.delayAcknowledgements(of: recorder.connection?.socket ?? -1, true)
+            StreamSocket.setDelayedACKs(on: recorder.connection?.socket ?? -1, true)
             recorder.connection?.read()
         }.get()
-        #expect(send(peer, "head", 4, 0) == 4)
+        try #require(send(peer, "head", 4, 0) == 4)
         #expect(await events.next() == .received("head"))
         #expect(try await loop.submit { Self.acknowledgesAtOnce(recorder.connection?.socket ?? -1) }.get())
         try await loop.shutdownGracefully()
@@ -70,7 +70,7 @@ import Testing
         let socket = try StreamSocket.connect(to: listener.localAddress)
         defer { close(socket) }
         var connecting = pollfd(fd: socket, events: Int16(POLLOUT), revents: 0)
-        #expect(poll(&connecting, 1, 60_000) == 1)
+        try #require(poll(&connecting, 1, 60_000) == 1)
         // The SYN and the final ACK.
         #expect(Self.packets(of: socket) == 2)
     }

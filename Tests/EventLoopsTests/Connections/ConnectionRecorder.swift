@@ -59,7 +59,7 @@ final class ConnectionRecorder: ConnectionDelegate, @unchecked Sendable {
     func outputEnded() { self.record(.outputEnded) }
     func outputFailed() { self.record(.outputBroke) }
 
-    func readEnded() {
+    func readCompleted() {
         self.record(.readEnded)
         if self.autoRead { self.call { $0.read() } }
     }
@@ -75,7 +75,7 @@ final class ConnectionRecorder: ConnectionDelegate, @unchecked Sendable {
 ///
 /// The test drives the peer with blocking calls.
 struct RecordedConnection {
-    let loop: SocketLoop
+    let loop: EpollEventLoop
     let recorder: ConnectionRecorder
     let peer: CInt
 
@@ -99,10 +99,10 @@ struct RecordedConnection {
         if var buffer {
             setsockopt(accepted.socket, SOL_SOCKET, SO_SNDBUF, &buffer, socklen_t(MemoryLayout<CInt>.size))
         }
-        let loop = try SocketLoop.start()
+        let loop = try EpollEventLoop.start()
         let recorder = ConnectionRecorder(autoRead: autoRead)
         try await loop.submit {
-            let connection = SocketConnection(accepted.socket, of: accepted.client, on: loop)
+            let connection = SocketConnection(accepted.socket, of: accepted.clientAddress, on: loop)
             connection.delegate = recorder
             recorder.connection = connection
             connection.open()

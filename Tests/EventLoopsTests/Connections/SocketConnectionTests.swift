@@ -19,9 +19,9 @@ import Testing
     private static func pattern(_ count: Int, from start: Int = 0) -> ByteBuffer {
         var bytes = ByteBuffer()
         while bytes.readableBytes < count {
-            let place = (start + bytes.readableBytes) % Self.period.readableBytes
-            let length = min(count - bytes.readableBytes, Self.period.readableBytes - place)
-            bytes.writeImmutableBuffer(Self.period.getSlice(at: place, length: length) ?? ByteBuffer())
+            let offset = (start + bytes.readableBytes) % Self.period.readableBytes
+            let length = min(count - bytes.readableBytes, Self.period.readableBytes - offset)
+            bytes.writeImmutableBuffer(Self.period.getSlice(at: offset, length: length) ?? ByteBuffer())
         }
         return bytes
     }
@@ -121,12 +121,13 @@ import Testing
     }
 
     @Test func connecting_to_a_closed_port_is_refused() async throws {
-        let listener = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
-        listener.close()
-        let loop = try SocketLoop.start()
+        let reservation = try RefusingPort()
+        defer { withExtendedLifetime(reservation) {} }
+        let address = try SocketAddress(ipAddress: "127.0.0.1", port: reservation.number)
+        let loop = try EpollEventLoop.start()
         let recorder = ConnectionRecorder()
         try await loop.submit {
-            let connection = SocketConnection(to: listener.localAddress, on: loop)
+            let connection = SocketConnection(to: address, on: loop)
             connection.delegate = recorder
             connection.send(ByteBuffer(string: "hello"))
         }.get()
@@ -138,13 +139,13 @@ import Testing
 
     @Test(arguments: 1...6 as ClosedRange<UInt64>)
     func all_bytes_arrive_once_and_in_order(seed: UInt64) async throws {
-        var random = FastGenerator(seed: seed)
-        try await RecordedConnection.run(buffer: 4_096 << CInt(random.below(6))) { pair in
+        var random = FastRandomGenerator(seed: seed)
+        try await RecordedConnection.run(buffer: 4_096 << CInt(random.nextIntBelow(6))) { pair in
             var (start, read) = (0, 0)
             for _ in 0..<12 {
                 var steps: [(size: Int, isAtOnce: Bool, flushes: Bool)] = []
-                for _ in 0..<(1 + random.below(40)) {
-                    let size = random.chance(80) ? random.below(2_000) : random.below(90_000)
+                for _ in 0..<(1 + random.nextIntBelow(40)) {
+                    let size = random.chance(80) ? random.nextIntBelow(2_000) : random.nextIntBelow(90_000)
                     steps.append((size, random.chance(30), random.chance(30)))
                 }
                 let (first, turn) = (start, steps)
@@ -159,7 +160,7 @@ import Testing
                     connection.flush()
                 }
                 start += steps.reduce(0) { $0 + $1.size }
-                let count = random.below(start - read + 1)
+                let count = random.nextIntBelow(start - read + 1)
                 #expect(pair.peerReceive(count) == Array(Self.pattern(count, from: read).readableBytesView))
                 read += count
             }

@@ -90,7 +90,7 @@ import Testing
     }
 
     @Test func only_a_large_message_causes_a_second_release() async throws {
-        let wereGivenBack: [Bool] = try await self.play { buffers, _ in
+        let wereReclaimed: [Bool] = try await self.play { buffers, _ in
             [100, 100, Self.page + 1].map { written in
                 let output = Self.buffer(written: written)
                 buffers.didEncrypt(output)
@@ -98,6 +98,6 @@ import Testing
                 return !Self.lost(of: output).isEmpty
             }
         }
-        #expect(wereGivenBack == [true, false, true])
+        #expect(wereReclaimed == [true, false, true])
     }
 }

@@ -58,7 +58,7 @@ import Testing
         try await RecordedConnection.run { pair in
             try await pair.serve([
                 { $0.send(ByteBuffer(string: "first")) },
-                { _ in usleep(UInt32(2 * WriteBatcher.maxDelay / 1_000)) },
+                { _ in usleep(UInt32(2 * WriteBatcher.maxDelayNanoseconds / 1_000)) },
                 { #expect($0.output.batchedWriteRange.isEmpty) },
             ])
             #expect(pair.peerReceive(5) == Array("first".utf8))
@@ -113,7 +113,7 @@ private func hasBytes(_ socket: CInt) -> Bool {
 }
 
 /// Calls a closure when its event loop serves it.
-private final class Step: SocketSource {
+private final class Step: SocketEventSource {
     private let body: () -> Void
 
     init(_ body: @escaping () -> Void) { self.body = body }

@@ -42,6 +42,7 @@ import Testing
         #expect(address.ipAddress == host && (address.port ?? 0) > 0)
         #expect(self.isListening(address))
         socket.close()
+        ProcessSpawner.waitForPendingSpawn()
         #expect(!self.isListening(address))
     }
 
@@ -64,10 +65,10 @@ import Testing
     func a_nonlocal_address_can_be_bound(address: String) throws {
         // Addresses reserved for documentation (RFC 5737, RFC 3849).
         let socket = try ListeningSocket.open(.ip(address, port: 0))
-        #expect(socket.isFreeBound && socket.localAddress.ipAddress == address && socket.localAddress.port != 0)
+        #expect(socket.usesIPFreeBind && socket.localAddress.ipAddress == address && socket.localAddress.port != 0)
         socket.close()
         let here = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
-        #expect(!here.isFreeBound)
+        #expect(!here.usesIPFreeBind)
         here.close()
     }
 
@@ -91,6 +92,7 @@ import Testing
         let path = self.directory.file("socket")
         let left = try ListeningSocket.open(.unix(path))
         close(left.descriptor)
+        ProcessSpawner.waitForPendingSpawn()
         #expect(self.type(of: path) == S_IFSOCK)
         let socket = try ListeningSocket.open(.unix(path))
         #expect(try self.isListening(SocketAddress(unixDomainSocketPath: path)))

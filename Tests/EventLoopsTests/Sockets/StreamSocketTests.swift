@@ -7,7 +7,7 @@ import Testing
 
 @Suite(.timeLimit(.minutes(3))) struct StreamSocketTests {
     /// A socket that is bound to a port of this host.
-    private func bound(to host: String) throws -> (socket: CInt, place: SocketAddress) {
+    private func bound(to host: String) throws -> (socket: CInt, address: SocketAddress) {
         let any = try SocketAddress(ipAddress: host, port: 0)
         let type = CInt(SOCK_STREAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue)
         let socket = socket(CInt(any.protocol.rawValue), type, 0)
@@ -15,16 +15,16 @@ import Testing
         return (socket, try #require(ListeningSocket.boundAddress(of: socket)))
     }
 
-    private func isItsOwnEnd(_ socket: CInt, to place: SocketAddress) -> Bool {
-        #expect(place.withSockAddr { connect(socket, $0, socklen_t($1)) } == 0)
-        return StreamSocket.isSelfConnected(socket, at: UInt16(clamping: place.port ?? 0))
+    private func isItsOwnEnd(_ socket: CInt, to address: SocketAddress) -> Bool {
+        #expect(address.withSockAddr { connect(socket, $0, socklen_t($1)) } == 0)
+        return StreamSocket.isSelfConnected(socket, remotePort: UInt16(clamping: address.port ?? 0))
     }
 
     @Test(arguments: ["127.0.0.1", "::1"])
     func a_connection_from_a_port_to_itself_is_noticed(host: String) throws {
-        let (alone, place) = try self.bound(to: host)
+        let (alone, address) = try self.bound(to: host)
         defer { close(alone) }
-        #expect(self.isItsOwnEnd(alone, to: place))
+        #expect(self.isItsOwnEnd(alone, to: address))
         let listener = try ListeningSocket.open(.ip(host, port: 0))
         defer { listener.close() }
         let (client, _) = try self.bound(to: host)
@@ -40,7 +40,7 @@ import Testing
         let clients = try (0..<3).map { _ in try self.bound(to: host).socket }
         defer { for client in clients { close(client) } }
         for client in clients {
-            #expect(listener.localAddress.withSockAddr { connect(client, $0, socklen_t($1)) } == 0)
+            try #require(listener.localAddress.withSockAddr { connect(client, $0, socklen_t($1)) } == 0)
         }
         // The client completes the handshake slightly before the listener.
         while StreamSocket.acceptQueueLength(in: listener.descriptor) != 3 {

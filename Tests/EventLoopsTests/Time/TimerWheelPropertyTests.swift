@@ -2,24 +2,25 @@ import Balancing
 import Base
 import NIOEmbedded
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import EventLoops
 
 /// Compares the timer wheel with a naive model that scans an array of deadlines.
-@Suite struct TimerWheelPropertyTests {
-    private final class Entry: TimedObject {
+@Suite(DedicatedThreadsTrait.cpuBound) struct TimerWheelPropertyTests {
+    private final class Entry: TimerWheelEntry {
         var onReached: ((UInt64) -> Void)?
         override func deadlineReached(now: UInt64) { self.onReached?(now) }
     }
 
     @Test(arguments: 0..<40)
     func the_wheel_does_what_a_list_of_deadlines_does(seed: Int) {
-        var random = FastGenerator(seed: UInt64(seed))
-        let run = Run(now: UInt64(random.below(1 << 40)))
+        var random = FastRandomGenerator(seed: UInt64(seed))
+        let run = Run(now: UInt64(random.nextIntBelow(1 << 40)))
         for _ in 0..<4_000 { run.step(&random) }
         run.finish()
-        #expect(run.faults == [])
+        #expect(run.errors == [])
     }
 
     /// One random sequence of operations.
@@ -31,7 +32,7 @@ import Testing
         /// The model's deadline for each entry.
         var deadlines: [UInt64?]
         var now: UInt64
-        var faults: [String] = []
+        var errors: [String] = []
         /// What a callback does, drawn before time advances.
         var reaction: (Int) -> Void = { _ in }
 
@@ -44,9 +45,9 @@ import Testing
             }
         }
 
-        func step(_ random: inout FastGenerator) {
-            let index = random.below(self.entries.count)
-            switch random.below(10) {
+        func step(_ random: inout FastRandomGenerator) {
+            let index = random.nextIntBelow(self.entries.count)
+            switch random.nextIntBelow(10) {
             case 0...4:
                 self.set(index, after: Self.delay(&random))
             case 5:
@@ -58,23 +59,23 @@ import Testing
             default:
                 self.drawReaction(&random)
                 // Usually a short step, and sometimes more than a full revolution.
-                self.advance(by: random.chance(95) ? UInt64(random.below(30_000_000)) : Self.delay(&random))
+                self.advance(by: random.chance(95) ? UInt64(random.nextIntBelow(30_000_000)) : Self.delay(&random))
             }
         }
 
         func finish() {
             self.reaction = { _ in }
             for _ in 0..<8_000 { self.advance(by: Self.tick) }
-            if self.deadlines.contains(where: { $0 != nil }) { self.faults.append("something was never reached") }
+            if self.deadlines.contains(where: { $0 != nil }) { self.errors.append("something was never reached") }
             for entry in self.entries { self.wheel.remove(entry) }
         }
 
-        private static func delay(_ random: inout FastGenerator) -> UInt64 {
-            switch random.below(4) {
-            case 0: UInt64(random.below(20_000_000))
-            case 1: UInt64(random.below(1_000)) * Self.tick
-            case 2: TimerWheel.slotCount * Self.tick - 30_000_000 + UInt64(random.below(60_000_000))
-            default: UInt64(random.below(60_000_000_000))
+        private static func delay(_ random: inout FastRandomGenerator) -> UInt64 {
+            switch random.nextIntBelow(4) {
+            case 0: UInt64(random.nextIntBelow(20_000_000))
+            case 1: UInt64(random.nextIntBelow(1_000)) * Self.tick
+            case 2: TimerWheel.slotCount * Self.tick - 30_000_000 + UInt64(random.nextIntBelow(60_000_000))
+            default: UInt64(random.nextIntBelow(60_000_000_000))
             }
         }
 
@@ -83,10 +84,10 @@ import Testing
             self.wheel.setDeadline(self.entries[index], now: self.now, after: delay)
         }
 
-        private func drawReaction(_ random: inout FastGenerator) {
-            let other = random.below(self.entries.count)
+        private func drawReaction(_ random: inout FastRandomGenerator) {
+            let other = random.nextIntBelow(self.entries.count)
             let delay = Self.delay(&random)
-            switch random.below(5) {
+            switch random.nextIntBelow(5) {
             case 0: self.reaction = { [unowned self] in self.set($0, after: delay) }
             case 1: self.reaction = { [unowned self] _ in self.set(other, after: delay) }
             case 2:
@@ -109,7 +110,7 @@ import Testing
             for (index, deadline) in self.deadlines.enumerated() {
                 // No pending deadline may be two ticks overdue.
                 if let deadline, self.now >= deadline + 2 * Self.tick {
-                    self.faults.append("\(index) is late: \(self.now - deadline)")
+                    self.errors.append("\(index) is late: \(self.now - deadline)")
                     self.deadlines[index] = nil
                 }
             }
@@ -117,10 +118,10 @@ import Testing
 
         private func reached(_ index: Int, _ now: UInt64) {
             guard let deadline = self.deadlines[index] else {
-                self.faults.append("\(index) was reached without a deadline")
+                self.errors.append("\(index) was reached without a deadline")
                 return
             }
-            if now < deadline { self.faults.append("\(index) was reached too early: \(deadline - now)") }
+            if now < deadline { self.errors.append("\(index) was reached too early: \(deadline - now)") }
             self.deadlines[index] = nil
             self.reaction(index)
         }

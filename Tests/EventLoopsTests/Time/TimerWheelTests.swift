@@ -12,7 +12,7 @@ import Testing
     private static let horizon = TimerWheel.slotCount * TimerWheel.tickNanoseconds
 
     /// Records when its deadline fires and runs an optional callback.
-    final class Entry: TimedObject {
+    final class Entry: TimerWheelEntry {
         var reached: [UInt64] = []
         var then: ((Entry, UInt64) -> Void)?
 
@@ -57,10 +57,10 @@ import Testing
         let wheel = self.wheel()
         let entry = Entry()
         wheel.setDeadline(entry, now: 0, after: 10 * Self.tick)
-        let linked = entry.linkedTick
+        let linked = entry.wheelSlotTick
         for now in 1...9 {
             wheel.setDeadline(entry, now: UInt64(now) * Self.tick, after: 10 * Self.tick)
-            #expect(entry.linkedTick == linked)
+            #expect(entry.wheelSlotTick == linked)
         }
         for now in 1...19 { wheel.advance(now: UInt64(now) * Self.tick) }
         #expect(entry.reached.isEmpty)
@@ -85,7 +85,7 @@ import Testing
         wheel.setDeadline(entry, now: 0, after: 2 * Self.tick)
         wheel.clearDeadline(entry)
         wheel.advance(now: 10 * Self.tick)
-        #expect(entry.reached.isEmpty && entry.linkedTick == .max)
+        #expect(entry.reached.isEmpty && entry.wheelSlotTick == .max)
         wheel.setDeadline(entry, now: 10 * Self.tick, after: 50 * Self.tick)
         wheel.clearDeadline(entry)
         wheel.setDeadline(entry, now: 11 * Self.tick, after: Self.tick)
@@ -98,7 +98,7 @@ import Testing
         let entries = (0..<5).map { _ in Entry() }
         for entry in entries { wheel.setDeadline(entry, now: 0, after: 3 * Self.tick) }
         for index in [2, 0, 4] { wheel.remove(entries[index]) }
-        #expect(entries.map { $0.linkedTick == .max } == [true, false, true, false, true])
+        #expect(entries.map { $0.wheelSlotTick == .max } == [true, false, true, false, true])
         wheel.advance(now: 10 * Self.tick)
         #expect(entries.map(\.reached.count) == [0, 1, 0, 1, 0])
         wheel.remove(entries[1])
@@ -116,7 +116,7 @@ import Testing
             let served = entries.map(\.reached.count)
             // The victim is reached only if it came first.
             #expect(served.enumerated().allSatisfy { $0.offset == victim ? $0.element <= 1 : $0.element == 1 })
-            #expect(entries.allSatisfy { $0.linkedTick == .max })
+            #expect(entries.allSatisfy { $0.wheelSlotTick == .max })
             for entry in entries { entry.then = nil }
         }
     }
@@ -128,7 +128,7 @@ import Testing
         wheel.setDeadline(first, now: 0, after: Self.tick)
         wheel.setDeadline(later, now: 0, after: 5 * Self.tick)
         wheel.advance(now: 20 * Self.tick)
-        #expect(first.reached.count == 1 && later.reached.isEmpty && later.linkedTick == .max)
+        #expect(first.reached.count == 1 && later.reached.isEmpty && later.wheelSlotTick == .max)
     }
 
     @Test func callbacks_may_set_deadlines_anew() {
@@ -225,7 +225,7 @@ import Testing
     @Test func sockets_are_served_while_deadlines_are_late() async throws {
         let eventLoop = MultiThreadedEventLoopGroup.singleton.next()
         var descriptors: [CInt] = [0, 0]
-        #expect(pipe(&descriptors) == 0)
+        try #require(pipe(&descriptors) == 0)
         let (input, output) = (descriptors[0], descriptors[1])
         defer { close(output) }
         let read = eventLoop.makePromise(of: Void.self)

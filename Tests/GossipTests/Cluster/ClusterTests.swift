@@ -119,7 +119,7 @@ import Testing
     @Test func dead_member_counts_are_dropped_and_reset_on_restart() {
         var network = cluster(4, seed: 3)
         let key = BackendKey(rawValue: 1)
-        network.nodes[2].report = LoadReport(counts: [.init(key: key, inFlight: 7)], inFlight: 7)
+        network.nodes[2].report = LoadReport(backendCounts: [.init(key: key, inFlight: 7)], inFlight: 7)
         network.run(for: .seconds(2))
         let old = network.nodes[2].identity
         for index in [0, 1, 3] { #expect(network.nodes[index].loads[old]?[key] == 7) }
@@ -127,7 +127,7 @@ import Testing
         network.run(for: .seconds(5))
         for index in [0, 1, 3] { #expect(network.nodes[index].loads[old] == nil) }
         network.add("n2", seeds: [0], at: 2)
-        network.nodes[4].report = LoadReport(counts: [.init(key: key, inFlight: 2)], inFlight: 2)
+        network.nodes[4].report = LoadReport(backendCounts: [.init(key: key, inFlight: 2)], inFlight: 2)
         network.run(for: .seconds(2))
         for index in [0, 1, 3] { #expect(network.nodes[index].loads[network.nodes[4].identity]?[key] == 2) }
     }
@@ -138,7 +138,7 @@ import Testing
             let healthReport = HealthReport(
                 key: BackendKey(rawValue: UInt64(index)),
                 isUp: index != 2,
-                streak: 4,
+                consecutiveResults: 4,
                 ageMilliseconds: 50
             )
             network.deliver(.healthReports([healthReport]), to: index)
@@ -158,7 +158,7 @@ import Testing
     @Test func in_a_quiet_cluster_everybody_agrees_and_packets_are_few() {
         var network = cluster(10, seed: 2, sendsLoad: false)
         network.run(for: .seconds(10))
-        #expect(Set(network.nodes.map(\.machine.digest.members)).count == 1)
+        #expect(Set(network.nodes.map(\.machine.digest.membersHash)).count == 1)
         network.packets = 0
         network.run(for: .seconds(10))
         // Each node sends two probes, two acks and one digest per second.

@@ -10,14 +10,14 @@ import Testing
         state: .dead,
         address: GossipTestNetwork.address(3),
         metadata: MemberMetadata(host: "h", instance: 2, zone: "z", version: "1.0", isReady: true, isDraining: true),
-        accuser: 0xDEAD_BEEF_0123_4567,
+        accuserHash: 0xDEAD_BEEF_0123_4567,
         ageSeconds: 70_000
     )
 
     @Test(arguments: MemberState.allCases) func member_record_round_trips(state: MemberState) {
         var record = record
         record.state = state
-        #expect(DecodedGossipMessage.all(.payload { $0.member(record) }) == [.member(record)])
+        #expect(DecodedGossipMessage.all(.payload { $0.writeMember(record) }) == [.member(record)])
     }
 
     @Test func a_record_of_the_longest_names_fits_into_a_packet_with_a_ping() {
@@ -30,11 +30,11 @@ import Testing
             zone: long,
             version: String(repeating: "v", count: 64)
         )
-        record.incarnation = PayloadFormat.maxAccusedIncarnation
+        record.incarnation = GossipWireFormat.maxSuspectOrDeadIncarnation
         let ping = Ping(sequence: .max, target: Ping.Target(nameHash: .max, epoch: .max))
-        var writer = PayloadWriter(limit: GossipSettings().maxPayload)
-        writer.ping(ping)
-        let isIn = writer.member(record)
+        var writer = PayloadWriter(maxBytes: GossipSettings().maxUDPPayloadBytes)
+        writer.writePing(ping)
+        let isIn = writer.writeMember(record)
         #expect(isIn)
         #expect(DecodedGossipMessage.all(writer.bytes) == [.ping(ping), .member(record)])
     }
@@ -44,22 +44,22 @@ import Testing
         (bytes[0], bytes[1], bytes[15]) = (0xFE, 0x80, 1)
         var record = record
         record.address = try #require(PeerAddress(bytes: bytes, port: 1, scope: 4))
-        let read = DecodedGossipMessage.all(.payload { $0.member(record) }).first?.member
+        let read = DecodedGossipMessage.all(.payload { $0.writeMember(record) }).first?.member
         #expect(read?.address == PeerAddress(bytes: bytes, port: 1))
     }
 
     @Test func small_messages_round_trip() {
-        let ping = Ping(sequence: 1 << 40, target: Ping.Target(nameHash: 5, epoch: 6), wantsRecord: true)
+        let ping = Ping(sequence: 1 << 40, target: Ping.Target(nameHash: 5, epoch: 6), wantsMemberRecord: true)
         let request = PingRequest(sequence: 9, target: ping.target, waitMilliseconds: 250)
-        let digest = Digest(members: 1, overrides: .max)
+        let digest = GossipStateDigest(membersHash: 1, overridesHash: .max)
         let payload = [UInt8].payload { writer in
-            writer.ping(ping)
-            writer.writeResponse(.ack, sequence: 7)
-            writer.writeResponse(.nack, sequence: 8)
-            writer.pingRequest(request)
-            writer.digest(digest, isResponse: true)
+            writer.writePing(ping)
+            writer.writeProbeResponse(.ack, sequence: 7)
+            writer.writeProbeResponse(.nack, sequence: 8)
+            writer.writePingRequest(request)
+            writer.writeDigest(digest, isResponse: true)
             writer.writeTCPPing(ping.target)
-            writer.writeTransferHeader(.stateRequest, 5)
+            writer.writeStateTransferHeader(.stateRequest, flags: 5)
         }
         #expect(
             DecodedGossipMessage.all(payload) == [
@@ -76,7 +76,7 @@ import Testing
                 subject: .init(pool: "p", backend: "b:1", property: property),
                 value: value,
                 time: HybridTime(milliseconds: 1_700_000_000_000, counter: 3),
-                origin: "lb-1",
+                originNodeName: "lb-1",
                 expiry: expiry
             )
             #expect(DecodedGossipMessage.all(.payload { $0.override(backendOverride) }) == [.override(backendOverride)])
@@ -85,61 +85,66 @@ import Testing
 
     @Test func load_round_trips() {
         let report = LoadReport(
-            counts: [
+            backendCounts: [
                 .init(key: BackendKey(rawValue: .max), inFlight: .max), .init(key: .init(rawValue: 0), inFlight: 0),
             ],
-            rates: [.init(key: PoolKey(rawValue: 3), milliPerSecond: 1_500)],
+            poolRates: [.init(key: PoolKey(rawValue: 3), milliPicksPerSecond: 1_500)],
             inFlight: 5,
-            connections: 6,
-            accepted: .max
+            sharedSocketConnections: 6,
+            acceptCounter: .max
         )
-        let healthReport = HealthReport(key: BackendKey(rawValue: 8), isUp: true, streak: .max, ageMilliseconds: .max)
-        let part = LoadMessage(sequence: 77, wantsRelay: true, report: report, healthReports: [healthReport])
-        #expect(DecodedGossipMessage.all(.payload { $0.load(part) }) == [.load(part)])
+        let healthReport = HealthReport(
+            key: BackendKey(rawValue: 8),
+            isUp: true,
+            consecutiveResults: .max,
+            ageMilliseconds: .max
+        )
+        let part = LoadReportMessage(sequence: 77, wantsRelay: true, report: report, healthReports: [healthReport])
+        #expect(DecodedGossipMessage.all(.payload { $0.writeLoadReport(part) }) == [.load(part)])
         let owner = MemberIdentity(name: "x", epoch: 1)
         #expect(
-            DecodedGossipMessage.all(.payload { _ = $0.healthReports([healthReport], of: owner) }) == [
+            DecodedGossipMessage.all(.payload { _ = $0.writeHealthReports([healthReport], of: owner) }) == [
                 .healthReports(owner, [healthReport])
             ]
         )
     }
 
     @Test func a_message_that_does_not_fit_is_left_out_whole() {
-        var writer = PayloadWriter(limit: 40)
-        writer.writeResponse(.ack, sequence: 1)
+        var writer = PayloadWriter(maxBytes: 40)
+        writer.writeProbeResponse(.ack, sequence: 1)
         let before = writer.bytes
-        let isIn = writer.member(record)
+        let isIn = writer.writeMember(record)
         #expect(!isIn)
         #expect(writer.bytes == before)
-        writer.writeResponse(.nack, sequence: 2)
+        writer.writeProbeResponse(.nack, sequence: 2)
         #expect(DecodedGossipMessage.all(writer.bytes) == [.ack(1), .nack(2)])
     }
 
     @Test func hundreds_of_messages_fit_into_one_payload() {
         let payload = [UInt8].payload { writer in
-            for sequence in 0..<1_000 { writer.writeResponse(.ack, sequence: UInt64(sequence)) }
+            for sequence in 0..<1_000 { writer.writeProbeResponse(.ack, sequence: UInt64(sequence)) }
         }
         #expect(DecodedGossipMessage.all(payload) == (0..<1_000).map { .ack(UInt64($0)) })
     }
 
     @Test func unknown_kinds_are_skipped_by_their_length() {
-        var payload: [UInt8] = [PayloadFormat.version, 200, 3, 1, 2, 3]
-        payload += [UInt8].payload { $0.writeResponse(.ack, sequence: 4) }.dropFirst()
+        var payload: [UInt8] = [GossipWireFormat.version, 200, 3, 1, 2, 3]
+        payload += [UInt8].payload { $0.writeProbeResponse(.ack, sequence: 4) }.dropFirst()
         #expect(DecodedGossipMessage.all(payload) == [.unreadable(200), .ack(4)])
     }
 
     @Test func unknown_trailing_fields_are_skipped() {
-        var payload = [UInt8].payload { $0.writeResponse(.ack, sequence: 4) }
+        var payload = [UInt8].payload { $0.writeProbeResponse(.ack, sequence: 4) }
         payload[2] += 2
         payload += [9, 9]
-        payload += [UInt8].payload { $0.writeResponse(.nack, sequence: 5) }.dropFirst()
+        payload += [UInt8].payload { $0.writeProbeResponse(.nack, sequence: 5) }.dropFirst()
         #expect(DecodedGossipMessage.all(payload) == [.ack(4), .nack(5)])
     }
 
     @Test func a_bad_record_does_not_spoil_the_others() {
-        var bad = [UInt8].payload { $0.member(record) }
+        var bad = [UInt8].payload { $0.writeMember(record) }
         bad[3] = 9
-        let payload = bad + [UInt8].payload { $0.member(record) }.dropFirst()
+        let payload = bad + [UInt8].payload { $0.writeMember(record) }.dropFirst()
         #expect(DecodedGossipMessage.all(payload) == [.unreadable(MessageKind.member.rawValue), .member(record)])
     }
 
@@ -149,8 +154,8 @@ import Testing
     }
 
     @Test(arguments: 1...600) func padding_fills_up_to_the_size(size: Int) {
-        var writer = PayloadWriter(limit: 1_100)
-        writer.writeResponse(.ack, sequence: 1)
+        var writer = PayloadWriter(maxBytes: 1_100)
+        writer.writeProbeResponse(.ack, sequence: 1)
         writer.pad(to: size)
         #expect(writer.bytes.count <= max(size, 4) && writer.bytes.count >= min(size, max(4, size - 2)))
         #expect(DecodedGossipMessage.all(writer.bytes).first == .ack(1))
@@ -158,15 +163,15 @@ import Testing
 
     @Test(arguments: [0, 1, 127, 128, 16_383, 16_384, UInt64(UInt32.max), .max - 1, .max])
     func varint_size_matches_encoding(value: UInt64) {
-        let payload = [UInt8].payload { $0.writeResponse(.ack, sequence: value) }
+        let payload = [UInt8].payload { $0.writeProbeResponse(.ack, sequence: value) }
         #expect(payload.count == 3 + PayloadWriter.varintSize(of: value))
         #expect(DecodedGossipMessage.all(payload) == [.ack(value)])
     }
 
     @Test func overlong_varints_and_false_lengths_are_rejected() {
-        let long = [PayloadFormat.version, 2, 11] + [UInt8](repeating: 0xFF, count: 10) + [1]
+        let long = [GossipWireFormat.version, 2, 11] + [UInt8](repeating: 0xFF, count: 10) + [1]
         #expect(DecodedGossipMessage.all(long) == [.unreadable(2)])
-        var reader = PayloadReader([PayloadFormat.version, 2, 5, 1])
+        var reader = PayloadReader([GossipWireFormat.version, 2, 5, 1])
         let next = reader?.nextMessageKind()
         #expect(next == nil)
         #expect(reader?.isTruncated == true)
@@ -174,7 +179,7 @@ import Testing
         let lying = [UInt8].payload { writer in
             let mark = writer.beginMessage(.load)
             for value in [0, 1, 0, 0, 0, 1 << 20] as [UInt64] { writer.writeVarint(value) }
-            writer.end(mark)
+            writer.endMessage(startingAt: mark)
         }
         #expect(DecodedGossipMessage.all(lying) == [.unreadable(MessageKind.load.rawValue)])
     }
@@ -186,14 +191,14 @@ import Testing
                     subject: .init(pool: String(repeating: "é", count: 200), backend: "b", property: .weight),
                     value: 1,
                     time: HybridTime(milliseconds: 1),
-                    origin: "o"
+                    originNodeName: "o"
                 )
             )
         }
         #expect(
             DecodedGossipMessage.all(long).first?.backendOverride?.subject.pool == String(repeating: "é", count: 127)
         )
-        var broken = [UInt8].payload { $0.member(record) }
+        var broken = [UInt8].payload { $0.writeMember(record) }
         let name = broken.firstIndex(of: UInt8(ascii: "l")) ?? 0
         broken[name] = 0xFF
         #expect(DecodedGossipMessage.all(broken) == [.unreadable(MessageKind.member.rawValue)])

@@ -5,25 +5,31 @@ import Testing
 @Suite("Backend uptime encoding")
 struct HealthReportCodingTests {
     private func healthReport(_ key: UInt64, upFor: UInt32?) -> HealthReport {
-        HealthReport(key: .init(rawValue: key), isUp: true, streak: 2, ageMilliseconds: 40, upForMilliseconds: upFor)
+        HealthReport(
+            key: .init(rawValue: key),
+            isUp: true,
+            consecutiveResults: 2,
+            ageMilliseconds: 40,
+            upForMilliseconds: upFor
+        )
     }
 
     private func body(_ healthReports: [HealthReport]) throws -> [UInt8] {
-        var writer = PayloadWriter(limit: 1_200)
-        writer.load(LoadMessage(sequence: 3, healthReports: healthReports))
+        var writer = PayloadWriter(maxBytes: 1_200)
+        writer.writeLoadReport(LoadReportMessage(sequence: 3, healthReports: healthReports))
         var reader = try #require(PayloadReader(writer.bytes))
         _ = reader.nextMessageKind()
-        return reader.body
+        return reader.currentMessageBody
     }
 
-    private func read(_ body: [UInt8]) throws -> LoadMessage? {
-        var writer = PayloadWriter(limit: 1_200)
+    private func read(_ body: [UInt8]) throws -> LoadReportMessage? {
+        var writer = PayloadWriter(maxBytes: 1_200)
         let mark = writer.beginMessage(.load)
         writer.writeBytes(body[...])
-        writer.end(mark)
+        writer.endMessage(startingAt: mark)
         var reader = try #require(PayloadReader(writer.bytes))
         _ = reader.nextMessageKind()
-        return reader.load()
+        return reader.readLoadReport()
     }
 
     @Test(
@@ -36,11 +42,11 @@ struct HealthReportCodingTests {
         #expect(part?.healthReports == healthReports)
         // In a transfer as well.
         let owner = MemberIdentity(name: "one", epoch: 7)
-        var writer = PayloadWriter(limit: 1_200)
-        _ = writer.healthReports(healthReports, of: owner)
+        var writer = PayloadWriter(maxBytes: 1_200)
+        _ = writer.writeHealthReports(healthReports, of: owner)
         var reader = try #require(PayloadReader(writer.bytes))
         _ = reader.nextMessageKind()
-        let (identity, read) = (reader.identity(), reader.healthReports())
+        let (identity, read) = (reader.readIdentity(), reader.readHealthReports())
         #expect(identity == owner && read == healthReports)
     }
 
@@ -67,23 +73,28 @@ struct HealthReportCodingTests {
 
     @Test("uptimes advance in repeated and forwarded reports")
     func ages() {
-        var own = LocalLoad()
-        own.update([self.healthReport(1, upFor: 500), self.healthReport(2, upFor: .max)], now: .seconds(10), max: 10)
+        var own = LoadReportMessageBuilder()
+        own.update(
+            [self.healthReport(1, upFor: 500), self.healthReport(2, upFor: .max)],
+            now: .seconds(10),
+            maxCount: 10
+        )
         #expect(own.healthReports(now: .seconds(12)).map(\.upForMilliseconds) == [2_500, UInt32.max])
         var table = HealthReportTable()
         let withUptime = [self.healthReport(1, upFor: 500), self.healthReport(2, upFor: nil)]
-        _ = table.receive(withUptime, now: .seconds(1), max: 10, after: nil)
+        _ = table.merge(withUptime, now: .seconds(1), maxCount: 10, preferringDirectFor: nil)
         let fresh = table.recentReports(now: .seconds(4), within: .seconds(5))
         #expect(fresh.map(\.upForMilliseconds) == [3_500, nil])
     }
 
     @Test("packets stay within the size limit for any uptime")
     func limit() throws {
-        var own = LocalLoad()
-        own.update((0..<500 as Range<UInt64>).map { self.healthReport($0, upFor: .max) }, now: .zero, max: 1_000)
-        for part in own.tick(now: .seconds(1), refreshPeriod: .zero, limit: 1_100, wantsRelay: false) {
-            var writer = PayloadWriter(limit: 1_100)
-            let isIn = writer.load(part)
+        var own = LoadReportMessageBuilder()
+        own.update((0..<500 as Range<UInt64>).map { self.healthReport($0, upFor: .max) }, now: .zero, maxCount: 1_000)
+        for part in own.nextMessages(now: .seconds(1), refreshPeriod: .zero, maxMessageBytes: 1_100, wantsRelay: false)
+        {
+            var writer = PayloadWriter(maxBytes: 1_100)
+            let isIn = writer.writeLoadReport(part)
             #expect(isIn && !part.healthReports.isEmpty)
         }
     }

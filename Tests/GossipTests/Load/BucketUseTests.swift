@@ -4,15 +4,15 @@ import Testing
 
 @Suite("Rate limit bucket usage in load reports")
 struct BucketUseTests {
-    private func uses(_ count: Int) -> [LoadReport.BucketUse] {
-        (0..<count).map { .init(key: BucketKey(rawValue: UInt64($0)), microseconds: UInt64($0) << 20) }
+    private func uses(_ count: Int) -> [LoadReport.RateLimitBucketUsage] {
+        (0..<count).map { .init(key: RateLimitBucketID(rawValue: UInt64($0)), refillMicroseconds: UInt64($0) << 20) }
     }
 
-    private func report(_ uses: [LoadReport.BucketUse], backends: Int = 1) -> LoadReport {
+    private func report(_ uses: [LoadReport.RateLimitBucketUsage], backends: Int = 1) -> LoadReport {
         var report = LoadReport(
-            counts: (0..<backends).map { .init(key: BackendKey(rawValue: UInt64($0)), inFlight: 9) }
+            backendCounts: (0..<backends).map { .init(key: BackendKey(rawValue: UInt64($0)), inFlight: 9) }
         )
-        report.bucketUses = uses
+        report.rateLimitUsage = uses
         return report
     }
 
@@ -22,26 +22,32 @@ struct BucketUseTests {
             HealthReport(
                 key: .init(rawValue: UInt64($0)),
                 isUp: true,
-                streak: 2,
+                consecutiveResults: 2,
                 ageMilliseconds: 40,
                 upForMilliseconds: upFor
             )
         }
-        let most = [LoadReport.BucketUse(key: BucketKey(rawValue: .max), microseconds: .max)]
-        let part = LoadMessage(sequence: 3, report: self.report(self.uses(5) + most), healthReports: healthReports)
-        #expect(DecodedGossipMessage.all(.payload { $0.load(part) }) == [.load(part)])
+        let most = [LoadReport.RateLimitBucketUsage(key: RateLimitBucketID(rawValue: .max), refillMicroseconds: .max)]
+        let part = LoadReportMessage(
+            sequence: 3,
+            report: self.report(self.uses(5) + most),
+            healthReports: healthReports
+        )
+        #expect(DecodedGossipMessage.all(.payload { $0.writeLoadReport(part) }) == [.load(part)])
     }
 
     @Test("older releases can read the preceding fields")
     func compatible() throws {
-        func body(_ uses: [LoadReport.BucketUse]) throws -> [UInt8] {
-            let payload = [UInt8].payload { $0.load(LoadMessage(sequence: 3, report: self.report(uses))) }
+        func body(_ uses: [LoadReport.RateLimitBucketUsage]) throws -> [UInt8] {
+            let payload = [UInt8].payload {
+                $0.writeLoadReport(LoadReportMessage(sequence: 3, report: self.report(uses)))
+            }
             var reader = try #require(PayloadReader(payload))
             _ = reader.nextMessageKind()
-            return reader.body
+            return reader.currentMessageBody
         }
-        let (untold, told) = (try body([]), try body(self.uses(2)))
-        #expect(told.starts(with: untold) && told.count > untold.count)
+        let (unreported, reported) = (try body([]), try body(self.uses(2)))
+        #expect(reported.starts(with: unreported) && reported.count > unreported.count)
     }
 
     @Test("each use is sent once to every member")
@@ -49,13 +55,13 @@ struct BucketUseTests {
         var harness = GossipHarness.running(2)
         let effects = harness.step(.load(self.report(self.uses(7))))
         for member in 1...2 {
-            #expect(effects.sent(to: member).compactMap(\.load).flatMap(\.report.bucketUses) == self.uses(7))
+            #expect(effects.sent(to: member).compactMap(\.load).flatMap(\.report.rateLimitUsage) == self.uses(7))
         }
         // Sending health reports may resend the previous load.
         harness.now += .seconds(2)
-        let healthReport = HealthReport(key: .init(rawValue: 1), isUp: true, streak: 1, ageMilliseconds: 0)
+        let healthReport = HealthReport(key: .init(rawValue: 1), isUp: true, consecutiveResults: 1, ageMilliseconds: 0)
         let later = harness.step(.healthReports([healthReport])).sent(to: 1).compactMap(\.load)
-        #expect(!later.isEmpty && later.allSatisfy { $0.report.bucketUses.isEmpty })
+        #expect(!later.isEmpty && later.allSatisfy { $0.report.rateLimitUsage.isEmpty })
     }
 
     @Test("balancing data takes priority, and packets stay within the size limit")
@@ -63,9 +69,11 @@ struct BucketUseTests {
         var harness = GossipHarness.running(1)
         let effects = harness.step(.load(self.report(self.uses(64), backends: 200)))
         let parts = effects.sent(to: 1).compactMap(\.load)
-        #expect(parts.first?.report.counts.isEmpty == false && parts.first?.report.bucketUses.isEmpty == true)
-        #expect(parts.flatMap(\.report.bucketUses) == self.uses(64))
-        #expect(parts.flatMap(\.report.counts).count == 200)
+        #expect(
+            parts.first?.report.backendCounts.isEmpty == false && parts.first?.report.rateLimitUsage.isEmpty == true
+        )
+        #expect(parts.flatMap(\.report.rateLimitUsage) == self.uses(64))
+        #expect(parts.flatMap(\.report.backendCounts).count == 200)
         #expect(effects.sizes.allSatisfy { $0 <= 1_100 })
     }
 }

@@ -6,15 +6,21 @@ import Testing
 struct ClientCountTests {
     private func counts(_ total: Int, count: UInt32 = 9) -> [LoadReport.ClientCount] {
         (0..<total).map {
-            .init(key: ClientCountKey(rawValue: UInt64($0)), count: count, wantsCounts: $0.isMultiple(of: 2))
+            .init(
+                key: ConnectionLimitClientID(rawValue: UInt64($0)),
+                count: count,
+                wantsPeerCounts: $0.isMultiple(of: 2)
+            )
         }
     }
 
     private func report(_ counts: [LoadReport.ClientCount], uses: Int = 0, backends: Int = 1) -> LoadReport {
         var report = LoadReport(
-            counts: (0..<backends).map { .init(key: BackendKey(rawValue: UInt64($0)), inFlight: 9) }
+            backendCounts: (0..<backends).map { .init(key: BackendKey(rawValue: UInt64($0)), inFlight: 9) }
         )
-        report.bucketUses = (0..<uses).map { .init(key: BucketKey(rawValue: UInt64($0)), microseconds: 8) }
+        report.rateLimitUsage = (0..<uses).map {
+            .init(key: RateLimitBucketID(rawValue: UInt64($0)), refillMicroseconds: 8)
+        }
         report.clientCounts = counts
         return report
     }
@@ -22,27 +28,31 @@ struct ClientCountTests {
     @Test("client counts round-trip with and without the preceding fields", arguments: [0, 3], [0, 2])
     func roundTrip(healthReports: Int, uses: Int) {
         let healthReports = (0..<healthReports).map {
-            HealthReport(key: .init(rawValue: UInt64($0)), isUp: true, streak: 2, ageMilliseconds: 40)
+            HealthReport(key: .init(rawValue: UInt64($0)), isUp: true, consecutiveResults: 2, ageMilliseconds: 40)
         }
-        let most = [LoadReport.ClientCount(key: ClientCountKey(rawValue: .max), count: .max, wantsCounts: true)]
-        let part = LoadMessage(
+        let most = [
+            LoadReport.ClientCount(key: ConnectionLimitClientID(rawValue: .max), count: .max, wantsPeerCounts: true)
+        ]
+        let part = LoadReportMessage(
             sequence: 3,
             report: self.report(self.counts(5) + most, uses: uses),
             healthReports: healthReports
         )
-        #expect(DecodedGossipMessage.all(.payload { $0.load(part) }) == [.load(part)])
+        #expect(DecodedGossipMessage.all(.payload { $0.writeLoadReport(part) }) == [.load(part)])
     }
 
     @Test("older releases can read the preceding fields")
     func compatible() throws {
         func body(_ counts: [LoadReport.ClientCount]) throws -> [UInt8] {
-            let payload = [UInt8].payload { $0.load(LoadMessage(sequence: 3, report: self.report(counts, uses: 2))) }
+            let payload = [UInt8].payload {
+                $0.writeLoadReport(LoadReportMessage(sequence: 3, report: self.report(counts, uses: 2)))
+            }
             var reader = try #require(PayloadReader(payload))
             _ = reader.nextMessageKind()
-            return reader.body
+            return reader.currentMessageBody
         }
-        let (untold, told) = (try body([]), try body(self.counts(2)))
-        #expect(told.starts(with: untold) && told.count > untold.count)
+        let (unreported, reported) = (try body([]), try body(self.counts(2)))
+        #expect(reported.starts(with: unreported) && reported.count > unreported.count)
     }
 
     @Test("a removed client is sent as 0, and packets stay within the size limit")
@@ -51,11 +61,11 @@ struct ClientCountTests {
         let effects = harness.step(.load(self.report(self.counts(90), backends: 200)))
         let parts = effects.sent(to: 1).compactMap(\.load)
         #expect(Set(parts.flatMap(\.report.clientCounts).map(\.key.rawValue)).count == 90)
-        #expect(parts.flatMap(\.report.counts).count == 200)
+        #expect(parts.flatMap(\.report.backendCounts).count == 200)
         #expect(effects.sizes.allSatisfy { $0 <= 1_100 })
         harness.now += .milliseconds(100)
         let later = harness.step(.load(self.report([], backends: 200))).sent(to: 1).compactMap(\.load)
-        let told = later.flatMap(\.report.clientCounts)
-        #expect(told.count == 90 && told.allSatisfy { $0.count == 0 && !$0.wantsCounts })
+        let reported = later.flatMap(\.report.clientCounts)
+        #expect(reported.count == 90 && reported.allSatisfy { $0.count == 0 && !$0.wantsPeerCounts })
     }
 }

@@ -5,19 +5,19 @@ import Testing
 @Suite struct LoadTests {
     private func report(_ values: [Int], inFlight: UInt32 = 0) -> LoadReport {
         LoadReport(
-            counts: values.enumerated().map { index, value in
+            backendCounts: values.enumerated().map { index, value in
                 .init(key: BackendKey(rawValue: UInt64(index)), inFlight: UInt32(value))
             },
-            rates: [.init(key: PoolKey(rawValue: 1), milliPerSecond: 5)],
+            poolRates: [.init(key: PoolKey(rawValue: 1), milliPicksPerSecond: 5)],
             inFlight: inFlight,
-            connections: 2,
-            accepted: 3
+            sharedSocketConnections: 2,
+            acceptCounter: 3
         )
     }
 
     @Test func each_load_report_goes_directly_to_all_live_members() {
         var harness = GossipHarness.running(5)
-        harness.deliver(1) { $0.member(GossipHarness.record(5, .left, 1)) }
+        harness.deliver(1) { $0.writeMember(GossipHarness.record(5, .left, 1)) }
         let effects = harness.step(.load(report([1, 2], inFlight: 9)))
         let loads = effects.filter { if case .send = $0 { true } else { false } }
         #expect(Set(loads.destinations) == Set((1...4).map(GossipHarness.address)))
@@ -35,7 +35,7 @@ import Testing
         values[17] = 4
         values[33] = 90
         let part = harness.step(.load(report(values))).sent(to: 1).compactMap(\.load).first
-        let named = part?.report.counts.map { Int($0.key.rawValue) } ?? []
+        let named = part?.report.backendCounts.map { Int($0.key.rawValue) } ?? []
         #expect(Set(named).isSuperset(of: [17, 33]))
         #expect(named.count <= 8)
         // The largest change comes first.
@@ -52,12 +52,12 @@ import Testing
         }
         harness.recorded = []
         for _ in 0..<10 {
-            harness.deliver(1) { $0.load(LoadMessage(sequence: 1)) }
+            harness.deliver(1) { $0.writeLoadReport(LoadReportMessage(sequence: 1)) }
             harness.advance(.milliseconds(100))
             let effects = harness.step(.load(report(values)))
             #expect(effects.sizes.allSatisfy { $0 <= 1_100 })
         }
-        let named = harness.recorded.sent(to: 1).compactMap(\.load).flatMap(\.report.counts)
+        let named = harness.recorded.sent(to: 1).compactMap(\.load).flatMap(\.report.backendCounts)
         #expect(Set(named.map(\.key.rawValue)) == Set(values.map(UInt64.init)))
         #expect(named.allSatisfy { UInt64($0.inFlight) == $0.key.rawValue })
         // A little more than once each.
@@ -99,7 +99,7 @@ import Testing
             harness.advance(.milliseconds(100))
             harness.step(.load(last))
         }
-        return harness.recorded.sent(to: 1).compactMap(\.load).flatMap(\.report.counts)
+        return harness.recorded.sent(to: 1).compactMap(\.load).flatMap(\.report.backendCounts)
             .filter { $0.key.rawValue == backend }.map(\.inFlight)
     }
 
@@ -110,48 +110,61 @@ import Testing
             harness.step(.load(report(values)))
             harness.advance(.milliseconds(100))
         }
-        harness.deliver(2) { $0.member(GossipHarness.record(2)) }
+        harness.deliver(2) { $0.writeMember(GossipHarness.record(2)) }
         let part = harness.step(.load(report(values))).sent(to: 2).compactMap(\.load).first
-        #expect(part?.report.counts.count == 60)
+        #expect(part?.report.backendCounts.count == 60)
     }
 
     @Test func only_what_a_packet_names_is_reported_and_older_packets_are_ignored() {
         var harness = GossipHarness.running(2)
-        let first = LoadMessage(sequence: 5, report: report([7]))
-        #expect(harness.deliver(1) { $0.load(first) }.loads.map(\.report) == [report([7])])
-        #expect(harness.deliver(1) { $0.load(LoadMessage(sequence: 4, report: report([8]))) } == [])
+        let first = LoadReportMessage(sequence: 5, report: report([7]))
+        #expect(harness.deliver(1) { $0.writeLoadReport(first) }.loads.map(\.report) == [report([7])])
+        #expect(harness.deliver(1) { $0.writeLoadReport(LoadReportMessage(sequence: 4, report: report([8]))) } == [])
         // Another part of the same tick.
-        #expect(harness.deliver(1) { $0.load(LoadMessage(sequence: 5, report: report([1]))) }.loads.count == 1)
+        #expect(
+            harness.deliver(1) { $0.writeLoadReport(LoadReportMessage(sequence: 5, report: report([1]))) }.loads.count
+                == 1
+        )
         // Sequence numbers are per sender and reset on restart.
         #expect(
-            harness.deliver(2) { $0.load(LoadMessage(sequence: 1)) }.loads.map(\.from) == [GossipHarness.identity(2)]
+            harness.deliver(2) { $0.writeLoadReport(LoadReportMessage(sequence: 1)) }.loads.map(\.from) == [
+                GossipHarness.identity(2)
+            ]
         )
         let restarted = harness.deliver(1, epoch: 9) { writer in
-            writer.member(GossipHarness.record(1, .alive, 0, epoch: 9))
-            writer.load(LoadMessage(sequence: 1, report: report([2])))
+            writer.writeMember(GossipHarness.record(1, .alive, 0, epoch: 9))
+            writer.writeLoadReport(LoadReportMessage(sequence: 1, report: report([2])))
         }
         #expect(restarted.gone == [GossipHarness.identity(1)])
         #expect(restarted.loads.map(\.from.epoch) == [GossipHarness.wallStart + 9])
-        #expect(harness.deliver(1) { $0.load(LoadMessage(sequence: 900, report: report([9]))) }.loads.isEmpty)
+        #expect(
+            harness.deliver(1) { $0.writeLoadReport(LoadReportMessage(sequence: 900, report: report([9]))) }.loads
+                .isEmpty
+        )
     }
 
     @Test func a_dead_members_late_load_is_not_reported() {
         var harness = GossipHarness.running(2)
         harness.advance(.seconds(1))
-        harness.deliver(2) { $0.member(GossipHarness.record(1, .dead, 0)) }
-        #expect(harness.deliver(1) { $0.load(LoadMessage(sequence: 8, report: report([5]))) }.loads.isEmpty)
-        harness.deliver(1) { $0.member(GossipHarness.record(1, .alive, 1)) }
-        #expect(harness.deliver(1) { $0.load(LoadMessage(sequence: 9, report: report([5]))) }.loads.count == 1)
+        harness.deliver(2) { $0.writeMember(GossipHarness.record(1, .dead, 0)) }
+        #expect(
+            harness.deliver(1) { $0.writeLoadReport(LoadReportMessage(sequence: 8, report: report([5]))) }.loads.isEmpty
+        )
+        harness.deliver(1) { $0.writeMember(GossipHarness.record(1, .alive, 1)) }
+        #expect(
+            harness.deliver(1) { $0.writeLoadReport(LoadReportMessage(sequence: 9, report: report([5]))) }.loads.count
+                == 1
+        )
     }
 
     @Test func load_from_unknown_sender_only_triggers_a_record_request() {
         var harness = GossipHarness.running(1)
         let effects = harness.deliver(9) { writer in
-            writer.load(LoadMessage(sequence: 8, report: report([5])))
+            writer.writeLoadReport(LoadReportMessage(sequence: 8, report: report([5])))
             writer.pad(to: 200)
         }
         #expect(effects.loads.isEmpty)
-        #expect(effects.sent(to: 9).first?.ping?.wantsRecord == true)
+        #expect(effects.sent(to: 9).first?.ping?.wantsMemberRecord == true)
         #expect(effects.sizes.allSatisfy { $0 <= 200 })
     }
 
@@ -160,14 +173,14 @@ import Testing
         harness.step(
             .healthReports(
                 (0..<16_000).map {
-                    HealthReport(key: BackendKey(rawValue: $0), isUp: true, streak: 3, ageMilliseconds: 9)
+                    HealthReport(key: BackendKey(rawValue: $0), isUp: true, consecutiveResults: 3, ageMilliseconds: 9)
                 }
             )
         )
         for tick in 1...5 {
             harness.advance(.milliseconds(100))
             let parts = harness.step(.load(report([tick]))).sent(to: 1).compactMap(\.load)
-            #expect(parts.flatMap(\.report.counts).map(\.inFlight) == [UInt32(tick)])
+            #expect(parts.flatMap(\.report.backendCounts).map(\.inFlight) == [UInt32(tick)])
             #expect(parts.count == 4 && parts.allSatisfy { $0.healthReports.count > 30 })
         }
     }
@@ -176,7 +189,12 @@ import Testing
         var harness = GossipHarness.running(1)
         func healthReports(_ down: Int?) -> [HealthReport] {
             (0..<40).map {
-                HealthReport(key: .init(rawValue: UInt64($0)), isUp: $0 != down, streak: 2, ageMilliseconds: 100)
+                HealthReport(
+                    key: .init(rawValue: UInt64($0)),
+                    isUp: $0 != down,
+                    consecutiveResults: 2,
+                    ageMilliseconds: 100
+                )
             }
         }
         harness.step(.healthReports(healthReports(nil)))
@@ -202,15 +220,17 @@ import Testing
     @Test func health_reports_are_sent_even_without_load() {
         var harness = GossipHarness.running(1)
         harness.now += .seconds(2)
-        let healthReport = HealthReport(key: .init(rawValue: 1), isUp: true, streak: 1, ageMilliseconds: 0)
+        let healthReport = HealthReport(key: .init(rawValue: 1), isUp: true, consecutiveResults: 1, ageMilliseconds: 0)
         let messages = harness.step(.healthReports([healthReport])).sent(to: 1)
         #expect(messages.compactMap(\.load).first?.healthReports == [healthReport])
     }
 
     @Test func health_reports_that_come_are_reported_with_their_owner() {
         var harness = GossipHarness.running(1)
-        let healthReport = HealthReport(key: .init(rawValue: 1), isUp: true, streak: 1, ageMilliseconds: 40)
-        let effects = harness.deliver(1) { $0.load(LoadMessage(sequence: 1, healthReports: [healthReport])) }
+        let healthReport = HealthReport(key: .init(rawValue: 1), isUp: true, consecutiveResults: 1, ageMilliseconds: 40)
+        let effects = harness.deliver(1) {
+            $0.writeLoadReport(LoadReportMessage(sequence: 1, healthReports: [healthReport]))
+        }
         #expect(effects.contains(.healthReports(from: GossipHarness.identity(1), [healthReport])))
     }
 }

@@ -8,12 +8,12 @@ import Testing
 @Suite struct RelayTests {
     @Test func segments_are_about_the_square_root_and_relays_rotate() {
         let harness = GossipHarness.running(99)
-        var plan = RelayPlan()
-        plan.update(harness.machine.table)
-        #expect(plan.segmentPeers.count == 9)
+        var plan = LoadReportRelayPlan()
+        plan.update(harness.machine.memberTable)
+        #expect(plan.recipientMemberSlots.count == 9)
         var relays: Set<Int> = []
         for tick in 0..<10 {
-            let now = plan.relays(tick: UInt64(tick))
+            let now = plan.relayMemberSlots(tick: UInt64(tick))
             #expect(now.count == 10)
             relays.formUnion(now)
         }
@@ -24,7 +24,7 @@ import Testing
         var harness = GossipHarness.running(63)
         let effects = harness.step(.load(LoadReport(inFlight: 1)))
         #expect(effects.destinations.count == 63)
-        harness.deliver(64) { $0.member(GossipHarness.record(64)) }
+        harness.deliver(64) { $0.writeMember(GossipHarness.record(64)) }
         let relayed = harness.step(.load(LoadReport(inFlight: 1)))
         #expect(relayed.messages.compactMap(\.load).count <= 9)
         #expect(relayed.messages.compactMap(\.load).allSatisfy { $0.wantsRelay })
@@ -32,19 +32,19 @@ import Testing
 
     @Test func relay_forwards_each_report_once_on_its_next_tick() {
         var harness = GossipHarness.running(80)
-        let part = LoadMessage(
+        let part = LoadReportMessage(
             sequence: 3,
             wantsRelay: true,
-            report: LoadReport(counts: [.init(key: BackendKey(rawValue: 5), inFlight: 6)], inFlight: 6)
+            report: LoadReport(backendCounts: [.init(key: BackendKey(rawValue: 5), inFlight: 6)], inFlight: 6)
         )
         for index in 1...4 {
-            let effects = harness.deliver(index) { $0.load(part) }
+            let effects = harness.deliver(index) { $0.writeLoadReport(part) }
             #expect(effects.loads.map(\.from) == [GossipHarness.identity(index)])
             #expect(effects.destinations == [])
         }
         let effects = harness.step(.load(LoadReport()))
         let handed = effects.messages.filter { if case .relayedLoad = $0 { true } else { false } }
-        let neighbours = harness.machine.relayPlan.segmentPeers
+        let neighbours = harness.machine.relayPlan.recipientMemberSlots
         let copies = handed.filter {
             if case .relayedLoad(GossipHarness.identity(2), part) = $0 { true } else { false }
         }
@@ -54,7 +54,7 @@ import Testing
         let again = harness.step(.load(LoadReport()))
         #expect(!again.messages.contains(.relayedLoad(GossipHarness.identity(2), part)))
         // Relayed load is not relayed again.
-        harness.deliver(9) { $0.relayedLoad(origin: GossipHarness.identity(30), body: body(of: part)) }
+        harness.deliver(9) { $0.writeRelayedLoadReport(origin: GossipHarness.identity(30), body: body(of: part)) }
         let third = harness.step(.load(LoadReport()))
         #expect(
             !third.messages.contains {
@@ -63,30 +63,35 @@ import Testing
         )
     }
 
-    private func body(of part: LoadMessage) -> [UInt8] {
-        var reader = PayloadReader(.payload { $0.load(part) })
+    private func body(of part: LoadReportMessage) -> [UInt8] {
+        var reader = PayloadReader(.payload { $0.writeLoadReport(part) })
         _ = reader?.nextMessageKind()
-        return reader?.body ?? []
+        return reader?.currentMessageBody ?? []
     }
 
     @Test func relayed_load_keeps_origin_and_order_but_does_not_prove_liveness() {
         var harness = GossipHarness.running(3)
-        let slot = harness.machine.table.slot(of: "m3") ?? 0
-        let heard = harness.machine.table.entries[slot].lastSeenAt
+        let slot = harness.machine.memberTable.slot(ofMemberNamed: "m3") ?? 0
+        let lastSeen = harness.machine.memberTable.entries[slot].lastSeenAt
         harness.advance(.milliseconds(100))
         func relayed(_ sequence: UInt64, of index: Int) -> [GossipEffect] {
-            let part = LoadMessage(sequence: sequence, wantsRelay: true, report: LoadReport(inFlight: 4))
-            return harness.deliver(1) { $0.relayedLoad(origin: GossipHarness.identity(index), body: body(of: part)) }
+            let part = LoadReportMessage(sequence: sequence, wantsRelay: true, report: LoadReport(inFlight: 4))
+            return harness.deliver(1) {
+                $0.writeRelayedLoadReport(origin: GossipHarness.identity(index), body: body(of: part))
+            }
         }
         #expect(relayed(5, of: 3).loads.map(\.from) == [GossipHarness.identity(3)])
         #expect(relayed(4, of: 3).loads.isEmpty)
-        #expect(harness.machine.table.entries[slot].lastSeenAt == heard)
+        #expect(harness.machine.memberTable.entries[slot].lastSeenAt == lastSeen)
         // Load from an unknown member, a departed member or this node is ignored.
         #expect(relayed(9, of: 44).loads.isEmpty)
-        harness.deliver(1) { $0.member(GossipHarness.record(3, .left, 1)) }
+        harness.deliver(1) { $0.writeMember(GossipHarness.record(3, .left, 1)) }
         #expect(relayed(9, of: 3).loads.isEmpty)
-        let own = LoadMessage(sequence: 1, report: LoadReport(inFlight: 4))
-        #expect(harness.deliver(1) { $0.relayedLoad(origin: GossipHarness.own, body: body(of: own)) }.loads.isEmpty)
+        let own = LoadReportMessage(sequence: 1, report: LoadReport(inFlight: 4))
+        #expect(
+            harness.deliver(1) { $0.writeRelayedLoadReport(origin: GossipHarness.own, body: body(of: own)) }.loads
+                .isEmpty
+        )
     }
 
     @Test func a_hundred_members_know_everyones_load_within_ticks_for_far_fewer_packets() {
@@ -128,7 +133,7 @@ import Testing
 
     private func report(_ index: Int, _ offset: Int) -> LoadReport {
         LoadReport(
-            counts: (0..<20).map { .init(key: BackendKey(rawValue: UInt64($0)), inFlight: UInt32($0 + offset)) },
+            backendCounts: (0..<20).map { .init(key: BackendKey(rawValue: UInt64($0)), inFlight: UInt32($0 + offset)) },
             inFlight: UInt32(index)
         )
     }

@@ -40,16 +40,16 @@ import Testing
 
     @Test func members_follow_the_record_of_a_member_and_not_the_source_of_its_packets() {
         var harness = GossipHarness.running(1)
-        for place in [7, 8, 7] {
-            harness.deliver(1, from: GossipHarness.address(place)) {
-                $0.ping(Ping(sequence: 5, target: GossipHarness.ownTarget))
-                $0.member(GossipHarness.record(1))
+        for addressIndex in [7, 8, 7] {
+            harness.deliver(1, from: GossipHarness.address(addressIndex)) {
+                $0.writePing(Ping(sequence: 5, target: GossipHarness.ownTarget))
+                $0.writeMember(GossipHarness.record(1))
             }
             #expect(loadAddressees(&harness) == [GossipHarness.address(1)])
         }
         var record = GossipHarness.record(1, .alive, 1)
         record.address = GossipHarness.address(8)
-        harness.deliver(1, from: GossipHarness.address(7)) { $0.member(record) }
+        harness.deliver(1, from: GossipHarness.address(7)) { $0.writeMember(record) }
         #expect(loadAddressees(&harness) == [GossipHarness.address(8)])
         #expect(harness.recorded.gone.isEmpty)
     }
@@ -58,16 +58,16 @@ import Testing
         var network = GossipTestNetwork(seed: 5)
         for index in 0..<4 { network.add("n\(index)", seeds: [0]) }
         #expect(network.run(atMost: .seconds(5)) { $0.isConverged } != nil)
-        let place = GossipTestNetwork.address(20)
-        network.move(3, to: [place])
+        let newAddress = GossipTestNetwork.address(20)
+        network.move(3, to: [newAddress])
         network.isUDPBlocked = { $0 == 3 || $1 == 3 }
-        network.deliver(.addresses([place]), to: 3)
+        network.deliver(.addresses([newAddress]), to: 3)
         network.run(for: .milliseconds(900))
         network.isUDPBlocked = { _, _ in false }
         let time = network.run(atMost: .seconds(10)) { network in
             (0..<3).allSatisfy { index in
                 let member = network.nodes[index].view?.members.first { $0.identity == network.nodes[3].identity }
-                return member?.address == place && member?.state == .alive
+                return member?.address == newAddress && member?.state == .alive
             }
         }
         #expect(try #require(time) < .seconds(4))
@@ -78,32 +78,32 @@ import Testing
     ) throws {
         let six = try #require(Self.six)
         var harness = GossipHarness.running(0, settings: Self.settings(versions))
-        harness.deliver(1) { $0.member(Self.record()) }
+        harness.deliver(1) { $0.writeMember(Self.record()) }
         #expect(loadAddressees(&harness) == [versions == .v6 ? six : GossipHarness.address(1)])
         let member = harness.recorded.views.last?.members.first
-        #expect(member?.address == GossipHarness.address(1) && member?.otherAddresses == [six])
+        #expect(member?.address == GossipHarness.address(1) && member?.alternateAddresses == [six])
     }
 
     @Test func a_member_that_does_not_respond_at_one_address_is_reached_at_the_other() throws {
         let six = try #require(Self.six)
         var harness = GossipHarness.running(0)
-        harness.deliver(1) { $0.member(Self.record()) }
+        harness.deliver(1) { $0.writeMember(Self.record()) }
         let ping = harness.advance(.seconds(2)) { [$0].sent(to: six).contains { $0.ping != nil } }.sent(to: six).last?
             .ping
         let sequence = try #require(ping).sequence
-        harness.deliver(1, from: six) { $0.writeResponse(.ack, sequence: sequence) }
+        harness.deliver(1, from: six) { $0.writeProbeResponse(.ack, sequence: sequence) }
         #expect(loadAddressees(&harness) == [six])
         // The address stays in use while the member advertises it.
-        harness.deliver(1, from: six) { $0.member(Self.record(1)) }
+        harness.deliver(1, from: six) { $0.writeMember(Self.record(1)) }
         #expect(loadAddressees(&harness) == [six])
-        harness.deliver(1) { $0.member(Self.record(2, others: [])) }
+        harness.deliver(1) { $0.writeMember(Self.record(2, others: [])) }
         #expect(loadAddressees(&harness) == [GossipHarness.address(1)])
     }
 
     @Test func send_failure_switches_to_the_alternate_address() throws {
         let six = try #require(Self.six)
         var harness = GossipHarness.running(1)
-        harness.deliver(1) { $0.member(Self.record(1)) }
+        harness.deliver(1) { $0.writeMember(Self.record(1)) }
         harness.step(.sendFailed(to: GossipHarness.address(1)))
         #expect(loadAddressees(&harness) == [six])
     }
@@ -112,25 +112,27 @@ import Testing
         let six = try #require(Self.six)
         var harness = GossipHarness.running(2)
         func others() -> [PeerAddress]? {
-            harness.machine.table.slot(of: "m1").map { harness.machine.table.entries[$0].alternateAddresses }
+            harness.machine.memberTable.slot(ofMemberNamed: "m1").map {
+                harness.machine.memberTable.entries[$0].alternateAddresses
+            }
         }
         // The record as an older release forwards it.
-        harness.deliver(2) { $0.member(Self.record(1, others: nil)) }
+        harness.deliver(2) { $0.writeMember(Self.record(1, others: nil)) }
         #expect(others() == [])
         let digest = harness.machine.digest
-        harness.deliver(1) { $0.member(Self.record(1)) }
+        harness.deliver(1) { $0.writeMember(Self.record(1)) }
         #expect(others() == [six])
         #expect(harness.machine.digest == digest)
-        harness.deliver(2) { $0.member(Self.record(1, others: nil)) }
-        harness.deliver(2) { $0.member(Self.record(2, others: nil)) }
+        harness.deliver(2) { $0.writeMember(Self.record(1, others: nil)) }
+        harness.deliver(2) { $0.writeMember(Self.record(2, others: nil)) }
         #expect(others() == [six])
-        harness.deliver(1) { $0.member(Self.record(2, others: [])) }
+        harness.deliver(1) { $0.writeMember(Self.record(2, others: [])) }
         #expect(others() == [])
     }
 
     @Test func alternate_addresses_follow_the_older_fields() {
-        let known = [UInt8].payload { $0.member(Self.record(others: nil)) }
-        let whole = [UInt8].payload { $0.member(Self.record()) }
+        let known = [UInt8].payload { $0.writeMember(Self.record(others: nil)) }
+        let whole = [UInt8].payload { $0.writeMember(Self.record()) }
         // Version, kind and length come before the body.
         #expect(whole.dropFirst(3).starts(with: known.dropFirst(3)))
         for size in known.count + 1..<whole.count {

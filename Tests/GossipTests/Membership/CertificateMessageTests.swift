@@ -8,7 +8,7 @@ import Testing
     private func running(understanding numbers: UInt8...) -> GossipHarness {
         var harness = GossipHarness.running(numbers.count)
         for (index, number) in numbers.enumerated() {
-            harness.deliver(index + 1) { $0.load(LoadMessage(protocolNumber: number, sequence: 1)) }
+            harness.deliver(index + 1) { $0.writeLoadReport(LoadReportMessage(protocolNumber: number, sequence: 1)) }
         }
         harness.recorded = []
         return harness
@@ -16,12 +16,12 @@ import Testing
 
     @Test func hash_is_broadcast_to_members_that_support_it() {
         var harness = running(understanding: 6, 5, 7)
-        var told: Set<PeerAddress> = []
+        var notified: Set<PeerAddress> = []
         for effect in harness.step(.certificates(digest: 77)) {
             guard case .send(let payload, let address) = effect else { continue }
-            if DecodedGossipMessage.all(payload).contains(.certificateDigest(77)) { told.insert(address) }
+            if DecodedGossipMessage.all(payload).contains(.certificateDigest(77)) { notified.insert(address) }
         }
-        #expect(told == [GossipHarness.address(1), GossipHarness.address(3)])
+        #expect(notified == [GossipHarness.address(1), GossipHarness.address(3)])
     }
 
     @Test func hash_is_repeated_with_digests() {
@@ -40,7 +40,7 @@ import Testing
     @Test func another_members_hash_is_passed_on() {
         var harness = running(understanding: 6)
         let payload: [UInt8] = [
-            PayloadFormat.version, MessageKind.certificateDigest.rawValue, 8, 1, 0, 0, 0, 0, 0, 0, 0,
+            GossipWireFormat.version, MessageKind.certificateDigest.rawValue, 8, 1, 0, 0, 0, 0, 0, 0, 0,
         ]
         let effects = harness.step(
             .packet(payload: payload, sender: GossipHarness.identity(1), source: GossipHarness.address(1))
@@ -50,7 +50,7 @@ import Testing
 
     @Test func request_reaches_the_member_and_returns_its_response() throws {
         var harness = running(understanding: 6, 5)
-        let effects = harness.step(.requestCertificates(of: "m1", question: [1, 2, 3]))
+        let effects = harness.step(.requestCertificates(of: "m1", request: [1, 2, 3]))
         guard
             case .exchange(let id, let address, let request)? = effects.first(where: {
                 if case .exchange = $0 { true } else { false }
@@ -74,7 +74,7 @@ import Testing
 
     @Test(arguments: ["m2", "nobody", "own"]) func older_unknown_and_local_members_are_not_queried(name: String) {
         var harness = running(understanding: 6, 5)
-        let effects = harness.step(.requestCertificates(of: name, question: []))
+        let effects = harness.step(.requestCertificates(of: name, request: []))
         #expect(effects.contains(.certificates(nil, of: name)))
         #expect(!effects.contains { if case .exchange = $0 { true } else { false } })
     }

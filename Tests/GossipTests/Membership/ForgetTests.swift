@@ -21,7 +21,7 @@ import Testing
     @Test func dead_member_gets_a_backdated_leave_in_the_same_epoch() {
         var harness = GossipHarness.running(3)
         harness.advance(.seconds(1))
-        harness.deliver(1) { $0.member(GossipHarness.record(2, .dead, 4, accuser: 1)) }
+        harness.deliver(1) { $0.writeMember(GossipHarness.record(2, .dead, 4, accuser: 1)) }
         let effects = harness.step(.forgetMember("m2"))
         for index in 1...3 where index != 2 { #expect(effects.sent(to: index) == [.member(record(.left, 4))]) }
         #expect(names(harness) == ["m1", "m3", "own"])
@@ -29,7 +29,7 @@ import Testing
 
     @Test func departed_member_gets_a_later_epoch() {
         var harness = GossipHarness.running(3)
-        harness.deliver(1) { $0.member(GossipHarness.record(2, .left, 4)) }
+        harness.deliver(1) { $0.writeMember(GossipHarness.record(2, .left, 4)) }
         let effects = harness.step(.forgetMember("m2"))
         #expect(effects.sent(to: 1) == [.member(record(.left, 0, epoch: 1))])
         #expect(names(harness) == ["m1", "m3", "own"])
@@ -38,7 +38,7 @@ import Testing
     @Test func live_local_and_unknown_members_cannot_be_forgotten() {
         var harness = GossipHarness.running(2)
         harness.advance(.seconds(1))
-        harness.deliver(1) { $0.member(GossipHarness.record(2, .suspect, 0, accuser: 1)) }
+        harness.deliver(1) { $0.writeMember(GossipHarness.record(2, .suspect, 0, accuser: 1)) }
         for name in ["m1", "m2", "own", "nobody"] { #expect(harness.step(.forgetMember(name)) == []) }
         #expect(harness.state(1) == .alive && harness.state(2) == .suspect)
     }
@@ -46,20 +46,20 @@ import Testing
     @Test(arguments: [MemberState.dead, .left]) func receivers_hide_the_member(state: MemberState) {
         var harness = GossipHarness.running(2)
         harness.advance(.seconds(1))
-        harness.deliver(1) { $0.member(GossipHarness.record(2, state, 4)) }
+        harness.deliver(1) { $0.writeMember(GossipHarness.record(2, state, 4)) }
         #expect(names(harness) == ["m1", "m2", "own"])
-        harness.deliver(1) { $0.member(state == .dead ? record(.left, 4) : record(.left, 0, epoch: 1)) }
+        harness.deliver(1) { $0.writeMember(state == .dead ? record(.left, 4) : record(.left, 0, epoch: 1)) }
         #expect(names(harness) == ["m1", "own"])
         // Late packets and transfers change nothing.
-        harness.deliver(1) { $0.member(GossipHarness.record(2, state, 4)) }
-        _ = harness.ask(1) { writer in
-            writer.writeTransferHeader(.stateRequest, 1)
-            writer.member(GossipHarness.record(2, state, 4))
+        harness.deliver(1) { $0.writeMember(GossipHarness.record(2, state, 4)) }
+        _ = harness.sendRequest(1) { writer in
+            writer.writeStateTransferHeader(.stateRequest, flags: 1)
+            writer.writeMember(GossipHarness.record(2, state, 4))
         }
         #expect(names(harness) == ["m1", "own"])
         harness.recorded = []
         harness.advance(.seconds(62))
-        #expect(harness.machine.table.slot(of: "m2") == nil)
+        #expect(harness.machine.memberTable.slot(ofMemberNamed: "m2") == nil)
         #expect(
             !harness.recorded.sent(to: 2).contains { $0.ping != nil }
                 && !harness.recorded.exchanges.contains { $0.to == GossipHarness.address(2) }
@@ -71,16 +71,16 @@ import Testing
         for age in [86_390, 86_399] as [UInt64] {
             var late = record(.left, 4)
             late.ageSeconds = age
-            harness.deliver(1) { $0.member(late) }
-            #expect(harness.machine.table.slot(of: "m2") == nil)
+            harness.deliver(1) { $0.writeMember(late) }
+            #expect(harness.machine.memberTable.slot(ofMemberNamed: "m2") == nil)
         }
-        harness.deliver(1) { $0.member(record(.left, 4)) }
+        harness.deliver(1) { $0.writeMember(record(.left, 4)) }
         #expect(harness.state(2) == .left)
     }
 
     @Test func live_member_is_notified_and_kept() {
         var harness = GossipHarness.running(2)
-        let effects = harness.deliver(1) { $0.member(record(.left, 0)) }
+        let effects = harness.deliver(1) { $0.writeMember(record(.left, 0)) }
         #expect(harness.state(2) == .alive)
         #expect(effects.sent(to: 2) == [.member(record(.left, 0))])
         #expect(effects.gone.isEmpty)
@@ -116,7 +116,7 @@ import Testing
                 #expect(!isShown("n5")(network) && !isShown("n6")(network))
             }
             for index in network.up {
-                #expect(network.nodes[index].machine.table.count == 6)
+                #expect(network.nodes[index].machine.memberTable.count == 6)
                 #expect(network.nodes[index].machine.digest == network.nodes[0].machine.digest)
             }
         }

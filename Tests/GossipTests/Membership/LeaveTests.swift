@@ -24,8 +24,8 @@ import Testing
         var harness = GossipHarness.running(4)
         harness.step(.leave)
         let ping = Ping(sequence: 1, target: GossipHarness.ownTarget)
-        #expect(harness.deliver(1) { $0.ping(ping) }.sent(to: 1) == [.member(harness.machine.localRecord)])
-        #expect(harness.deliver(1) { $0.ping(ping) } == [])
+        #expect(harness.deliver(1) { $0.writePing(ping) }.sent(to: 1) == [.member(harness.machine.localRecord)])
+        #expect(harness.deliver(1) { $0.writePing(ping) } == [])
     }
 
     @Test func leave_is_not_a_failure_and_restart_rejoins_immediately() {

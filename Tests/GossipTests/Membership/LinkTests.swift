@@ -106,20 +106,20 @@ import Testing
         var record = GossipHarness.record(1)
         record.address = try #require(PeerAddress(bytes: [0xFD] + [UInt8](repeating: 1, count: 15), port: 7_946))
         for _ in 0..<30 {
-            harness.deliver(1) { $0.member(record) }
+            harness.deliver(1) { $0.writeMember(record) }
             harness.advance(.seconds(1))
         }
-        let fault = GossipLogEvent.blocked(.ipVersionMismatch, with: GossipHarness.identity(1), isEverywhere: false)
-        #expect(harness.recorded.notes.count { $0 == fault } == 1)
+        let failure = GossipLogEvent.blocked(.ipVersionMismatch, with: GossipHarness.identity(1), isEverywhere: false)
+        #expect(harness.recorded.notes.count { $0 == failure } == 1)
     }
 
     @Test func only_members_can_report_a_closed_port() {
         var harness = GossipHarness.running(1)
         var record = harness.machine.localRecord
         record.isTCPBlocked = true
-        harness.deliver(5) { $0.member(record) }
+        harness.deliver(5) { $0.writeMember(record) }
         #expect(harness.recorded.notes == [])
-        for _ in 0..<3 { harness.deliver(1) { $0.member(record) } }
+        for _ in 0..<3 { harness.deliver(1) { $0.writeMember(record) } }
         #expect(harness.recorded.notes == [.inboundTCPBlocked(to: GossipHarness.identity(1))])
         #expect(harness.machine.localRecord.incarnation == 0)
     }

@@ -19,7 +19,7 @@ import Testing
         harness.advance(.milliseconds(501))
         var record = GossipHarness.record(1, .suspect, 2, accuser: 2)
         record.metadata.isDraining = true
-        harness.deliver(2) { $0.member(record) }
+        harness.deliver(2) { $0.writeMember(record) }
         let member = harness.recorded.views.last?.members.first
         #expect(member?.metadata.isDraining == true && member?.state == .suspect)
     }
@@ -31,7 +31,7 @@ import Testing
         record.address = try #require(PeerAddress(bytes: bytes, port: 7_946))
         let source = try #require(PeerAddress(bytes: bytes, port: 7_946, scope: 3))
         var harness = GossipHarness.running(0)
-        harness.deliver(1, from: source) { $0.member(record) }
+        harness.deliver(1, from: source) { $0.writeMember(record) }
         #expect(harness.recorded.views.last?.members.first?.address.scope == 3)
     }
 

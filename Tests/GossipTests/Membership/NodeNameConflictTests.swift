@@ -5,12 +5,13 @@ import Testing
 
 /// Name conflicts between two live nodes: the later epoch wins everywhere, without flapping.
 @Suite struct NodeNameConflictTests {
-    private func sameNameRecord(epoch: UInt64, at place: Int = 50, _ state: MemberState = .alive) -> MemberRecord {
+    private func sameNameRecord(epoch: UInt64, at addressIndex: Int = 50, _ state: MemberState = .alive) -> MemberRecord
+    {
         MemberRecord(
             identity: MemberIdentity(name: "own", epoch: epoch),
             incarnation: 0,
             state: state,
-            address: GossipHarness.address(place),
+            address: GossipHarness.address(addressIndex),
             metadata: MemberMetadata(host: "other")
         )
     }
@@ -19,20 +20,24 @@ import Testing
 
     @Test func older_node_reports_the_conflict_once_and_stops_announcing() {
         var harness = GossipHarness.running(3)
-        let effects = harness.deliver(1) { $0.member(younger) }
+        let effects = harness.deliver(1) { $0.writeMember(younger) }
         let taken = GossipEffect.nameConflict(by: younger.identity, at: younger.address)
         #expect(effects.contains(taken))
-        #expect(effects.views.last?.local == GossipHarness.own)
+        #expect(effects.views.last?.localIdentity == GossipHarness.own)
         #expect(effects.views.last?.members.first { $0.identity.name == "own" }?.identity == younger.identity)
         for _ in 0..<100 {
-            harness.deliver(1) { $0.member(younger) }
+            harness.deliver(1) { $0.writeMember(younger) }
             harness.step(
-                .packet(payload: .payload { $0.member(younger) }, sender: younger.identity, source: younger.address)
+                .packet(
+                    payload: .payload { $0.writeMember(younger) },
+                    sender: younger.identity,
+                    source: younger.address
+                )
             )
             harness.step(.load(LoadReport(inFlight: 9)))
             harness.step(.metadata(MemberMetadata(host: "new", isReady: true)))
             for index in 1...3 {
-                harness.deliver(index) { $0.ping(Ping(sequence: 1, target: .anyNode, wantsRecord: true)) }
+                harness.deliver(index) { $0.writePing(Ping(sequence: 1, target: .anyNode, wantsMemberRecord: true)) }
             }
             harness.advance(.milliseconds(100))
         }
@@ -44,9 +49,9 @@ import Testing
 
     @Test func older_node_keeps_observing() {
         var harness = GossipHarness.running(3)
-        harness.deliver(1) { $0.member(younger) }
+        harness.deliver(1) { $0.writeMember(younger) }
         harness.recorded = []
-        harness.deliver(2) { $0.member(GossipHarness.record(3, .left, 1)) }
+        harness.deliver(2) { $0.writeMember(GossipHarness.record(3, .left, 1)) }
         #expect(harness.recorded.views.last?.liveMembers.map(\.identity.name) == ["m1", "m2", "own"])
     }
 
@@ -54,7 +59,7 @@ import Testing
         var harness = GossipHarness.running(1)
         let older = sameNameRecord(epoch: GossipHarness.wallStart - 5)
         let payload = [UInt8].payload { writer in
-            writer.member(older)
+            writer.writeMember(older)
             writer.pad(to: 300)
         }
         let effects = harness.step(.packet(payload: payload, sender: older.identity, source: older.address))
@@ -67,19 +72,19 @@ import Testing
         var harness = GossipHarness.running(2)
         let younger = GossipHarness.record(1, .alive, 0, epoch: 9)
         #expect(
-            harness.deliver(1, from: GossipHarness.address(60), epoch: 9) { $0.member(younger) }.gone == [
+            harness.deliver(1, from: GossipHarness.address(60), epoch: 9) { $0.writeMember(younger) }.gone == [
                 GossipHarness.identity(1)
             ]
         )
         let views = harness.recorded.views.count
         for _ in 0..<20 {
             let effects = harness.deliver(1) { writer in
-                writer.member(GossipHarness.record(1, .alive, 100))
-                writer.load(LoadMessage(sequence: 1, report: LoadReport(inFlight: 3)))
+                writer.writeMember(GossipHarness.record(1, .alive, 100))
+                writer.writeLoadReport(LoadReportMessage(sequence: 1, report: LoadReport(inFlight: 3)))
                 writer.pad(to: 300)
             }
             #expect(effects.loads.isEmpty)
-            harness.deliver(2) { $0.member(GossipHarness.record(1, .alive, 100)) }
+            harness.deliver(2) { $0.writeMember(GossipHarness.record(1, .alive, 100)) }
             harness.advance(.milliseconds(10))
         }
         #expect(harness.recorded.views.count == views)
@@ -89,39 +94,39 @@ import Testing
 
     @Test func older_node_is_notified_once_its_packet_is_large_enough() {
         var harness = GossipHarness.running(2)
-        let place = GossipHarness.address(70)
+        let otherAddress = GossipHarness.address(70)
         let younger = GossipHarness.record(1, .alive, 0, epoch: 9)
-        harness.deliver(1, epoch: 9) { $0.member(younger) }
+        harness.deliver(1, epoch: 9) { $0.writeMember(younger) }
         harness.recorded = []
         for _ in 0..<20 {
-            harness.deliver(1, from: place) { $0.load(LoadMessage(sequence: 1)) }
+            harness.deliver(1, from: otherAddress) { $0.writeLoadReport(LoadReportMessage(sequence: 1)) }
             harness.advance(.milliseconds(100))
         }
-        #expect(!harness.recorded.sent(to: place).contains(.member(younger)))
-        harness.deliver(1, from: place) { writer in
-            writer.digest(Digest(members: 1, overrides: 1), isResponse: false)
+        #expect(!harness.recorded.sent(to: otherAddress).contains(.member(younger)))
+        harness.deliver(1, from: otherAddress) { writer in
+            writer.writeDigest(GossipStateDigest(membersHash: 1, overridesHash: 1), isResponse: false)
             writer.pad(to: 1_100)
         }
-        #expect(harness.recorded.sent(to: place).contains(.member(younger)))
+        #expect(harness.recorded.sent(to: otherAddress).contains(.member(younger)))
     }
 
     @Test func older_node_is_notified_when_its_packet_is_dropped() {
         var harness = GossipHarness.running(2)
-        let place = GossipHarness.address(70)
+        let otherAddress = GossipHarness.address(70)
         let younger = GossipHarness.record(1, .alive, 0, epoch: 9)
-        harness.deliver(1, epoch: 9) { $0.member(younger) }
+        harness.deliver(1, epoch: 9) { $0.writeMember(younger) }
         harness.recorded = []
         func silence(of sender: MemberIdentity, size: Int, from source: PeerAddress) {
-            harness.step(.packet(payload: PaddingPayload.bytes(size: size), sender: sender, source: source))
+            harness.step(.packet(payload: PaddingOnlyPayload.payload(size: size), sender: sender, source: source))
         }
-        silence(of: GossipHarness.identity(1), size: 20, from: place)
-        #expect(harness.recorded.sent(to: place) == [])
-        silence(of: GossipHarness.identity(1), size: 1_000, from: place)
-        silence(of: GossipHarness.identity(1), size: 1_000, from: place)
-        #expect(harness.recorded.sent(to: place) == [.member(younger)])
+        silence(of: GossipHarness.identity(1), size: 20, from: otherAddress)
+        #expect(harness.recorded.sent(to: otherAddress) == [])
+        silence(of: GossipHarness.identity(1), size: 1_000, from: otherAddress)
+        silence(of: GossipHarness.identity(1), size: 1_000, from: otherAddress)
+        #expect(harness.recorded.sent(to: otherAddress) == [.member(younger)])
         // A member with its latest known epoch gets no response.
         silence(of: GossipHarness.identity(2), size: 1_000, from: GossipHarness.address(2))
-        #expect(harness.recorded.destinations == [place])
+        #expect(harness.recorded.destinations == [otherAddress])
         let sameNameRecord = sameNameRecord(epoch: GossipHarness.wallStart - 5)
         silence(of: sameNameRecord.identity, size: 1_000, from: sameNameRecord.address)
         #expect(harness.recorded.sent(to: sameNameRecord.address) == [.member(harness.machine.localRecord)])
@@ -131,7 +136,7 @@ import Testing
         for state in [MemberState.alive, .dead] {
             var harness = GossipHarness.running(1)
             let former = sameNameRecord(epoch: GossipHarness.wallStart + 5, at: 0, state)
-            let effects = harness.deliver(1) { $0.member(former) }
+            let effects = harness.deliver(1) { $0.writeMember(former) }
             #expect(effects.contains(.staleEpoch(by: former.identity)))
             #expect(!effects.contains { if case .nameConflict = $0 { true } else { false } })
         }
@@ -140,11 +145,11 @@ import Testing
     @Test(arguments: [MemberState.left, .dead]) func the_name_is_free_again_when_its_holder_is_gone(state: MemberState)
     {
         var harness = GossipHarness.running(3)
-        harness.deliver(1) { $0.member(younger) }
-        harness.deliver(1) { $0.member(sameNameRecord(epoch: GossipHarness.wallStart + 5, state)) }
+        harness.deliver(1) { $0.writeMember(younger) }
+        harness.deliver(1) { $0.writeMember(sameNameRecord(epoch: GossipHarness.wallStart + 5, state)) }
         let outlived = GossipEffect.staleEpoch(by: younger.identity)
         for index in 0..<40 {
-            harness.deliver(1) { $0.load(LoadMessage(sequence: 1)) }
+            harness.deliver(1) { $0.writeLoadReport(LoadReportMessage(sequence: 1)) }
             harness.advance(.seconds(1))
             if index == 20 { #expect(harness.recorded.contains(outlived) == (state == .left)) }
         }
@@ -154,25 +159,27 @@ import Testing
     @Test func two_that_began_in_the_same_millisecond_notice_it() {
         var harness = GossipHarness.running(3)
         let twin = sameNameRecord(epoch: GossipHarness.wallStart)
-        #expect(harness.deliver(1) { $0.member(twin) }.contains(.nameConflict(by: GossipHarness.own, at: twin.address)))
+        #expect(
+            harness.deliver(1) { $0.writeMember(twin) }.contains(.nameConflict(by: GossipHarness.own, at: twin.address))
+        )
         // Records of this node have its current address, or a previous one with a lower incarnation.
         harness = GossipHarness.running(3)
         let former = harness.machine.localRecord
         harness.step(.addresses([GossipHarness.address(60)]))
         let present = harness.machine.localRecord
-        let effects = [former, present].flatMap { record in harness.deliver(1) { $0.member(record) } }
+        let effects = [former, present].flatMap { record in harness.deliver(1) { $0.writeMember(record) } }
         #expect(!effects.contains { if case .nameConflict = $0 { true } else { false } })
     }
 
     @Test(arguments: [0, 1, 7, 8, 100, 499, 500, 512, 3_000, 60_000, 86_400_000] as [UInt64])
     func older_node_is_identified_at_any_start_offset(after: UInt64) {
         for moment in GossipHarness.wallStart..<GossipHarness.wallStart + 8 {
-            let older = MemberIdentity(name: "own", epoch: MemberIdentity.epoch(beginningAt: moment))
-            let newcomer = MemberIdentity(name: "own", epoch: MemberIdentity.epoch(beginningAt: moment + after))
+            let older = MemberIdentity(name: "own", epoch: MemberIdentity.epoch(forProcessStartedAt: moment))
+            let newcomer = MemberIdentity(name: "own", epoch: MemberIdentity.epoch(forProcessStartedAt: moment + after))
             #expect(older.epoch - moment <= 1 && !newcomer.hasReclaimedName(from: older))
             var epochs: Set<UInt64> = []
             for random in UInt64.max - 99...UInt64.max {
-                let again = newcomer.reclaimingIdentity(random: random)
+                let again = newcomer.identityForReclaimingName(random: random)
                 #expect(again.epoch > newcomer.epoch && again.hasReclaimedName(from: newcomer))
                 epochs.insert(again.epoch)
             }

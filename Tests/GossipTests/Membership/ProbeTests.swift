@@ -17,7 +17,7 @@ import Testing
             let effects = harness.advance(.milliseconds(50))
             for other in 1...9 where other != index {
                 if let ping = effects.sent(to: other).compactMap(\.ping).first {
-                    harness.deliver(other) { $0.writeResponse(.ack, sequence: ping.sequence) }
+                    harness.deliver(other) { $0.writeProbeResponse(.ack, sequence: ping.sequence) }
                 }
             }
             if let ping = effects.sent(to: index).compactMap(\.ping).first { return ping }
@@ -33,7 +33,7 @@ import Testing
             for index in 1...6 {
                 guard let ping = effects.sent(to: index).compactMap(\.ping).first else { continue }
                 order.append(index)
-                harness.deliver(index) { $0.writeResponse(.ack, sequence: ping.sequence) }
+                harness.deliver(index) { $0.writeProbeResponse(.ack, sequence: ping.sequence) }
             }
         }
         #expect(order.count >= 22)
@@ -47,17 +47,17 @@ import Testing
         var harness = GossipHarness.running(1)
         let wrong = Ping(sequence: 4, target: GossipHarness.target(2))
         let right = Ping(sequence: 5, target: GossipHarness.ownTarget)
-        let other = harness.deliver(1) { $0.ping(wrong) }.messages
+        let other = harness.deliver(1) { $0.writePing(wrong) }.messages
         #expect(other.first == .member(harness.machine.localRecord))
         #expect(other.compactMap(\.ack) == [])
-        #expect(harness.deliver(1) { $0.ping(right) }.messages.first == .ack(5))
+        #expect(harness.deliver(1) { $0.writePing(right) }.messages.first == .ack(5))
     }
 
     @Test func recently_seen_member_is_not_probed() {
         var harness = GossipHarness.running(2)
         for _ in 0..<90 {
-            harness.deliver(1) { $0.load(LoadMessage(sequence: 1)) }
-            harness.deliver(2) { $0.load(LoadMessage(sequence: 1)) }
+            harness.deliver(1) { $0.writeLoadReport(LoadReportMessage(sequence: 1)) }
+            harness.deliver(2) { $0.writeLoadReport(LoadReportMessage(sequence: 1)) }
             harness.advance(.milliseconds(100))
         }
         #expect(harness.recorded.messages.compactMap(\.ping).isEmpty)
@@ -90,14 +90,16 @@ import Testing
         let ping = try ping(1, &harness)
         harness.advance(.milliseconds(250))
         let helper = try #require((2...5).first { !harness.recorded.sent(to: $0).isEmpty })
-        harness.deliver(helper) { $0.writeResponse(.ack, sequence: ping.sequence) }
-        #expect(!harness.machine.probes.contains { $0.memberSlot == harness.machine.table.slot(of: "m1") })
+        harness.deliver(helper) { $0.writeProbeResponse(.ack, sequence: ping.sequence) }
+        #expect(
+            !harness.machine.probes.contains { $0.memberSlot == harness.machine.memberTable.slot(ofMemberNamed: "m1") }
+        )
     }
 
     @Test func an_ack_of_a_member_that_was_not_asked_counts_for_nothing() throws {
         var harness = GossipHarness.running(5)
         let ping = try ping(1, &harness)
-        harness.deliver(2) { $0.writeResponse(.ack, sequence: ping.sequence) }
+        harness.deliver(2) { $0.writeProbeResponse(.ack, sequence: ping.sequence) }
         #expect(harness.machine.probes.contains { $0.sequence == ping.sequence })
     }
 
@@ -108,12 +110,14 @@ import Testing
             harness.advance(.seconds(3)) { if case .exchange = $0 { true } else { false } }
             let exchange = try #require(harness.recorded.exchanges.first)
             let response = [UInt8].payload { writer in
-                writer.end(writer.beginMessage(.streamAck))
-                writer.member(GossipHarness.record(1))
+                writer.endMessage(startingAt: writer.beginMessage(.streamAck))
+                writer.writeMember(GossipHarness.record(1))
             }
             harness.step(.exchangeEnded(id: exchange.id, response: response, sender: GossipHarness.identity(1)))
             #expect(harness.state(1) == .alive)
-            let view = try #require(harness.machine.table.slot(of: "m1").map { harness.machine.table.entries[$0] })
+            let view = try #require(
+                harness.machine.memberTable.slot(ofMemberNamed: "m1").map { harness.machine.memberTable.entries[$0] }
+            )
             #expect(view.isTCPOnly)
             #expect(harness.recorded.notes.contains(.tcpOnly(GossipHarness.identity(1))) == (round == 0))
         }
@@ -121,21 +125,25 @@ import Testing
         harness.recorded = []
         harness.advance(.seconds(3), until: Self.isSend)
         let ping = try #require(harness.recorded.sent(to: 1).compactMap(\.ping).last)
-        let effects = harness.deliver(1) { $0.writeResponse(.ack, sequence: ping.sequence) }
+        let effects = harness.deliver(1) { $0.writeProbeResponse(.ack, sequence: ping.sequence) }
         #expect(effects.views.last?.members.first { $0.identity.name == "m1" }?.isTCPOnly == false)
     }
 
     @Test func indirect_prober_forwards_the_ack() throws {
         var harness = GossipHarness.running(2)
         let request = PingRequest(sequence: 900, target: GossipHarness.target(2), waitMilliseconds: 400)
-        let ping = try #require(harness.deliver(1) { $0.pingRequest(request) }.sent(to: 2).compactMap(\.ping).first)
-        #expect(harness.deliver(2) { $0.writeResponse(.ack, sequence: ping.sequence) }.sent(to: 1).first == .ack(900))
+        let ping = try #require(
+            harness.deliver(1) { $0.writePingRequest(request) }.sent(to: 2).compactMap(\.ping).first
+        )
+        #expect(
+            harness.deliver(2) { $0.writeProbeResponse(.ack, sequence: ping.sequence) }.sent(to: 1).first == .ack(900)
+        )
     }
 
     @Test func indirect_prober_sends_a_nack_in_time() {
         var harness = GossipHarness.running(2)
         let request = PingRequest(sequence: 900, target: GossipHarness.target(2), waitMilliseconds: 400)
-        harness.deliver(1) { $0.pingRequest(request) }
+        harness.deliver(1) { $0.writePingRequest(request) }
         harness.recorded = []
         harness.advance(.milliseconds(399))
         #expect(harness.recorded.sent(to: 1).contains(.nack(900)))
@@ -147,13 +155,13 @@ import Testing
     @Test func ping_request_from_unknown_sender_is_ignored() {
         var harness = GossipHarness.running(2)
         let request = PingRequest(sequence: 900, target: GossipHarness.target(2), waitMilliseconds: 400)
-        #expect(harness.deliver(8) { $0.pingRequest(request) }.sent(to: 2) == [])
+        #expect(harness.deliver(8) { $0.writePingRequest(request) }.sent(to: 2) == [])
     }
 
     @Test func next_ping_carries_the_suspicion() throws {
         var harness = GossipHarness.running(4)
         harness.advance(.milliseconds(600))
-        let effects = harness.deliver(2) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: 2)) }
+        let effects = harness.deliver(2) { $0.writeMember(GossipHarness.record(1, .suspect, 0, accuser: 2)) }
         let messages = effects.sent(to: 1)
         #expect(messages.contains { $0.ping?.target == GossipHarness.target(1) })
         #expect(messages.contains(.member(GossipHarness.record(1, .suspect, 0, accuser: 2))))
@@ -163,7 +171,7 @@ import Testing
         var harness = GossipHarness.running(20)
         for tick in 0..<30 {
             for index in 1...20 where index < 18 || tick < 20 {
-                harness.deliver(index) { $0.load(LoadMessage(sequence: UInt64(tick))) }
+                harness.deliver(index) { $0.writeLoadReport(LoadReportMessage(sequence: UInt64(tick))) }
             }
             harness.recorded = tick == 20 ? [] : harness.recorded
             harness.advance(.milliseconds(100))

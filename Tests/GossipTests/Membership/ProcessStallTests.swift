@@ -7,10 +7,10 @@ import Testing
 @Suite struct ProcessStallTests {
     @Test func stall_resets_probes_and_suspicions() {
         var harness = GossipHarness.running(8)
-        for index in 1...8 { harness.deliver(index) { $0.load(LoadMessage(sequence: 1)) } }
+        for index in 1...8 { harness.deliver(index) { $0.writeLoadReport(LoadReportMessage(sequence: 1)) } }
         harness.advance(.milliseconds(800))
         for index in 2...6 {
-            harness.deliver(index) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: index)) }
+            harness.deliver(index) { $0.writeMember(GossipHarness.record(1, .suspect, 0, accuser: index)) }
         }
         #expect(!harness.machine.probes.isEmpty)
         harness.now += .seconds(5)
@@ -20,7 +20,7 @@ import Testing
         #expect(harness.state(1) == .suspect)
         #expect(harness.recorded.notes == [])
         #expect(harness.machine.localHealth.multiplier > 1)
-        harness.deliver(1) { $0.member(GossipHarness.record(1, .alive, 1)) }
+        harness.deliver(1) { $0.writeMember(GossipHarness.record(1, .alive, 1)) }
         #expect(harness.state(1) == .alive)
     }
 
@@ -46,7 +46,7 @@ import Testing
         harness.recorded = []
         harness.step(.timer)
         #expect(harness.machine.probes.first?.stage == .direct)
-        harness.deliver(1) { $0.writeResponse(.ack, sequence: probe.sequence) }
+        harness.deliver(1) { $0.writeProbeResponse(.ack, sequence: probe.sequence) }
         #expect(!harness.machine.probes.contains { $0.sequence == probe.sequence })
         #expect(harness.recorded.exchanges.isEmpty && harness.machine.localHealth.multiplier == 1)
     }

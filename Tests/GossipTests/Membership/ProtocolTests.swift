@@ -5,8 +5,8 @@ import Testing
 
 /// How nodes learn each other's protocol numbers.
 @Suite struct ProtocolTests {
-    private func load(_ number: UInt8, _ sequence: UInt64 = 1) -> LoadMessage {
-        LoadMessage(protocolNumber: number, sequence: sequence, wantsRelay: true)
+    private func load(_ number: UInt8, _ sequence: UInt64 = 1) -> LoadReportMessage {
+        LoadReportMessage(protocolNumber: number, sequence: sequence, wantsRelay: true)
     }
 
     private func number(of index: Int, in harness: GossipHarness) -> UInt8? {
@@ -17,8 +17,8 @@ import Testing
         number: UInt8,
         wantsRelay: Bool
     ) {
-        let part = LoadMessage(protocolNumber: number, sequence: 3, wantsRelay: wantsRelay)
-        let payload = [UInt8].payload { $0.load(part) }
+        let part = LoadReportMessage(protocolNumber: number, sequence: 3, wantsRelay: wantsRelay)
+        let payload = [UInt8].payload { $0.writeLoadReport(part) }
         #expect(DecodedGossipMessage.all(payload) == [.load(part)])
         // The flags follow the version, kind and length. The first release reads and sets only the lowest bit.
         #expect(payload[3] & 1 == (wantsRelay ? 1 : 0))
@@ -27,58 +27,60 @@ import Testing
 
     @Test func direct_and_relayed_load_carry_the_protocol_number() {
         var harness = GossipHarness.running(2)
-        harness.deliver(1) { $0.load(load(2)) }
+        harness.deliver(1) { $0.writeLoadReport(load(2)) }
         #expect(number(of: 1, in: harness) == 2)
         #expect(number(of: 2, in: harness) == nil)
-        var reader = PayloadReader(.payload { $0.load(load(3)) })
+        var reader = PayloadReader(.payload { $0.writeLoadReport(load(3)) })
         _ = reader?.nextMessageKind()
-        harness.deliver(1) { $0.relayedLoad(origin: GossipHarness.identity(2), body: reader?.body ?? []) }
+        harness.deliver(1) {
+            $0.writeRelayedLoadReport(origin: GossipHarness.identity(2), body: reader?.currentMessageBody ?? [])
+        }
         #expect(number(of: 2, in: harness) == 3)
         // Repeating the number publishes no new view.
-        #expect(harness.deliver(1) { $0.load(load(2, 2)) }.views.isEmpty)
+        #expect(harness.deliver(1) { $0.writeLoadReport(load(2, 2)) }.views.isEmpty)
     }
 
     @Test func common_protocol_is_the_minimum_of_live_members() {
         var harness = GossipHarness.running(0)
-        #expect(harness.machine.table.commonProtocol == GossipProtocol.current)
-        harness.deliver(1) { $0.member(GossipHarness.record(1)) }
+        #expect(harness.machine.memberTable.minProtocolVersion == GossipProtocolVersion.current)
+        harness.deliver(1) { $0.writeMember(GossipHarness.record(1)) }
         // The member's protocol number is not known yet.
-        #expect(harness.recorded.views.last?.commonProtocol == 1)
-        harness.deliver(1) { $0.load(load(GossipProtocol.current + 1)) }
-        #expect(harness.recorded.views.last?.commonProtocol == GossipProtocol.current)
+        #expect(harness.recorded.views.last?.minProtocolVersion == 1)
+        harness.deliver(1) { $0.writeLoadReport(load(GossipProtocolVersion.current + 1)) }
+        #expect(harness.recorded.views.last?.minProtocolVersion == GossipProtocolVersion.current)
         harness.deliver(2) { writer in
-            writer.member(GossipHarness.record(2))
-            writer.load(load(1))
+            writer.writeMember(GossipHarness.record(2))
+            writer.writeLoadReport(load(1))
         }
-        #expect(harness.recorded.views.last?.commonProtocol == 1)
-        harness.deliver(2) { $0.member(GossipHarness.record(2, .left, 1)) }
-        #expect(harness.recorded.views.last?.commonProtocol == GossipProtocol.current)
+        #expect(harness.recorded.views.last?.minProtocolVersion == 1)
+        harness.deliver(2) { $0.writeMember(GossipHarness.record(2, .left, 1)) }
+        #expect(harness.recorded.views.last?.minProtocolVersion == GossipProtocolVersion.current)
     }
 
     @Test func restart_resets_the_protocol_number() {
         var harness = GossipHarness.running(1)
-        harness.deliver(1) { $0.load(load(2)) }
-        harness.deliver(1, epoch: 9) { $0.member(GossipHarness.record(1, epoch: 9)) }
+        harness.deliver(1) { $0.writeLoadReport(load(2)) }
+        harness.deliver(1, epoch: 9) { $0.writeMember(GossipHarness.record(1, epoch: 9)) }
         #expect(number(of: 1, in: harness) == nil)
-        harness.deliver(1, epoch: 9) { $0.load(load(1)) }
+        harness.deliver(1, epoch: 9) { $0.writeLoadReport(load(1)) }
         #expect(number(of: 1, in: harness) == 1)
     }
 
     @Test func state_transfer_carries_the_protocol_number() {
         var harness = GossipHarness.running(2)
-        let (response, _) = harness.ask(1) { $0.writeTransferHeader(.stateRequest, 0) }
+        let (response, _) = harness.sendRequest(1) { $0.writeStateTransferHeader(.stateRequest, flags: 0) }
         #expect(response?.first == .stateResponse([]))
-        #expect(number(of: 1, in: harness) == GossipProtocol.current)
+        #expect(number(of: 1, in: harness) == GossipProtocolVersion.current)
         // A request of the first release has no second byte.
-        _ = harness.ask(2) { writer in
+        _ = harness.sendRequest(2) { writer in
             let mark = writer.beginMessage(.stateRequest)
             writer.writeByte(0)
-            writer.end(mark)
+            writer.endMessage(startingAt: mark)
         }
         #expect(number(of: 2, in: harness) == 1)
         // A TCP probe carries no protocol number.
-        _ = harness.ask(1) { $0.writeTCPPing(.anyNode) }
-        #expect(number(of: 1, in: harness) == GossipProtocol.current)
+        _ = harness.sendRequest(1) { $0.writeTCPPing(.anyNode) }
+        #expect(number(of: 1, in: harness) == GossipProtocolVersion.current)
     }
 
     @Test func members_know_one_anothers_numbers_within_a_second() {
@@ -87,7 +89,7 @@ import Testing
         network.isUDPBlocked = { $0 == 4 || $1 == 4 }
         let time = network.run(atMost: .seconds(20)) { network in
             network.nodes.allSatisfy {
-                $0.view?.liveMembers.count == 5 && $0.view?.commonProtocol == GossipProtocol.current
+                $0.view?.liveMembers.count == 5 && $0.view?.minProtocolVersion == GossipProtocolVersion.current
             }
         }
         #expect(time != nil)

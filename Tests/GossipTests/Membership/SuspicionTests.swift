@@ -9,14 +9,14 @@ import Testing
     /// The time from an accusation until the suspect is declared dead, with this many immediate confirmations.
     private func timeToDeath(_ confirmations: Int, of count: Int = 8) -> Duration? {
         var harness = GossipHarness.running(count)
-        for index in 2...count { harness.deliver(index) { $0.load(LoadMessage(sequence: 1)) } }
+        for index in 2...count { harness.deliver(index) { $0.writeLoadReport(LoadReportMessage(sequence: 1)) } }
         harness.advance(.milliseconds(501))
         for index in 2...2 + confirmations {
-            harness.deliver(index) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: index)) }
+            harness.deliver(index) { $0.writeMember(GossipHarness.record(1, .suspect, 0, accuser: index)) }
         }
         let start = harness.now
         for _ in 0..<800 {
-            for index in 2...count { harness.deliver(index) { $0.load(LoadMessage(sequence: 1)) } }
+            for index in 2...count { harness.deliver(index) { $0.writeLoadReport(LoadReportMessage(sequence: 1)) } }
             // Exclude this node's own probe results.
             harness.machine.probes = []
             harness.advance(.milliseconds(10))
@@ -48,9 +48,9 @@ import Testing
     @Test func the_same_accuser_twice_is_one_accusation() {
         var harness = GossipHarness.running(8)
         harness.advance(.milliseconds(501))
-        for _ in 0..<5 { harness.deliver(2) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: 2)) } }
+        for _ in 0..<5 { harness.deliver(2) { $0.writeMember(GossipHarness.record(1, .suspect, 0, accuser: 2)) } }
         #expect(harness.machine.suspicions.first?.accuserHashes.count == 1)
-        harness.deliver(3) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: 3)) }
+        harness.deliver(3) { $0.writeMember(GossipHarness.record(1, .suspect, 0, accuser: 3)) }
         #expect(harness.machine.suspicions.first?.accuserHashes.count == 2)
     }
 
@@ -58,19 +58,19 @@ import Testing
         var harness = GossipHarness.running(9)
         harness.advance(.milliseconds(501))
         for index in 2...9 {
-            harness.deliver(index) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: index)) }
+            harness.deliver(index) { $0.writeMember(GossipHarness.record(1, .suspect, 0, accuser: index)) }
         }
         harness.recorded = []
         harness.advance(.milliseconds(400))
         let accusers = Set(
-            harness.recorded.messages.compactMap(\.member).filter { $0.state == .suspect }.map(\.accuser)
+            harness.recorded.messages.compactMap(\.member).filter { $0.state == .suspect }.map(\.accuserHash)
         )
         #expect(accusers == Set((2...5).map { HashMixer.hash("m\($0)") }))
     }
 
     @Test func accusation_of_a_recently_seen_member_is_only_forwarded_to_it() {
         var harness = GossipHarness.running(3)
-        let effects = harness.deliver(2) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: 2)) }
+        let effects = harness.deliver(2) { $0.writeMember(GossipHarness.record(1, .suspect, 0, accuser: 2)) }
         #expect(harness.state(1) == .alive)
         #expect(effects.sent(to: 1) == [.member(GossipHarness.record(1, .suspect, 0, accuser: 2))])
     }
@@ -79,11 +79,11 @@ import Testing
         var harness = GossipHarness.running(8)
         harness.advance(.milliseconds(501))
         for index in 2...6 {
-            harness.deliver(index) { $0.member(GossipHarness.record(1, .suspect, 0, accuser: index)) }
+            harness.deliver(index) { $0.writeMember(GossipHarness.record(1, .suspect, 0, accuser: index)) }
         }
         #expect(harness.state(1) == .suspect)
         for _ in 0..<30 {
-            harness.deliver(1) { $0.load(LoadMessage(sequence: 1)) }
+            harness.deliver(1) { $0.writeLoadReport(LoadReportMessage(sequence: 1)) }
             harness.advance(.milliseconds(100))
         }
         #expect(harness.state(1) == .alive)
@@ -93,9 +93,9 @@ import Testing
     @Test func refutation_clears_the_suspect_everywhere() {
         var harness = GossipHarness.running(3)
         harness.advance(.milliseconds(501))
-        harness.deliver(2) { $0.member(GossipHarness.record(1, .suspect, 4, accuser: 2)) }
+        harness.deliver(2) { $0.writeMember(GossipHarness.record(1, .suspect, 4, accuser: 2)) }
         harness.recorded = []
-        harness.deliver(1) { $0.member(GossipHarness.record(1, .alive, 5)) }
+        harness.deliver(1) { $0.writeMember(GossipHarness.record(1, .alive, 5)) }
         harness.advance(.milliseconds(300))
         #expect(harness.state(1) == .alive)
         #expect(harness.recorded.messages.compactMap(\.member).contains(GossipHarness.record(1, .alive, 5)))
@@ -108,9 +108,9 @@ import Testing
         var own = harness.machine.localRecord
         own.state = state
         own.incarnation = incarnation
-        own.accuser = HashMixer.hash("m2")
+        own.accuserHash = HashMixer.hash("m2")
         let accusation = own
-        let effects = harness.deliver(2) { $0.member(accusation) }
+        let effects = harness.deliver(2) { $0.writeMember(accusation) }
         var objection = harness.machine.localRecord
         objection.incarnation = incarnation + 1
         #expect(harness.machine.localRecord == objection)
@@ -118,7 +118,7 @@ import Testing
         #expect(effects.notes == [.refuted(accuser: "m2")])
         #expect(harness.machine.localHealth.multiplier == 2)
         // A repeated accusation is stale.
-        #expect(harness.deliver(2) { $0.member(accusation) }.notes == [])
+        #expect(harness.deliver(2) { $0.writeMember(accusation) }.notes == [])
         #expect(harness.machine.localRecord == objection)
     }
 
@@ -126,25 +126,27 @@ import Testing
         var harness = GossipHarness.running(1)
         var accusation = harness.machine.localRecord
         accusation.state = .dead
-        accusation.incarnation = PayloadFormat.maxAccusedIncarnation
-        harness.deliver(1) { $0.member(accusation) }
+        accusation.incarnation = GossipWireFormat.maxSuspectOrDeadIncarnation
+        harness.deliver(1) { $0.writeMember(accusation) }
         let own = harness.machine.localRecord
-        #expect(own.incarnation == PayloadFormat.maxAccusedIncarnation + 1)
-        #expect(DecodedGossipMessage.all(.payload { $0.member(own) }) == [.member(own)])
+        #expect(own.incarnation == GossipWireFormat.maxSuspectOrDeadIncarnation + 1)
+        #expect(DecodedGossipMessage.all(.payload { $0.writeMember(own) }) == [.member(own)])
         accusation.incarnation += 1
         #expect(
-            DecodedGossipMessage.all(.payload { $0.member(accusation) }) == [.unreadable(MessageKind.member.rawValue)]
+            DecodedGossipMessage.all(.payload { $0.writeMember(accusation) }) == [
+                .unreadable(MessageKind.member.rawValue)
+            ]
         )
     }
 
     @Test func the_dead_are_remembered_for_a_while_and_then_forgotten() {
         var settings = GossipSettings()
-        settings.deadRetention = .seconds(30)
+        settings.deadMemberRetention = .seconds(30)
         var harness = GossipHarness.running(2, settings: settings)
         harness.advance(.seconds(1))
-        harness.deliver(2) { $0.member(GossipHarness.record(1, .left, 1)) }
+        harness.deliver(2) { $0.writeMember(GossipHarness.record(1, .left, 1)) }
         for _ in 0..<25 {
-            harness.deliver(2) { $0.load(LoadMessage(sequence: 1)) }
+            harness.deliver(2) { $0.writeLoadReport(LoadReportMessage(sequence: 1)) }
             harness.advance(.seconds(1))
         }
         #expect(harness.state(1) == .left)
@@ -154,7 +156,7 @@ import Testing
         // Stale records from peers do not bring the member back.
         var record = GossipHarness.record(1, .left, 1)
         record.ageSeconds = 31
-        harness.deliver(2) { $0.member(record) }
+        harness.deliver(2) { $0.writeMember(record) }
         #expect(harness.state(1) == nil)
     }
 }

@@ -9,7 +9,7 @@ import Testing
 
     private func addition(_ value: UInt32?, at milliseconds: Int64, of origin: String = "m1") -> BackendOverride {
         let time = HybridTime(milliseconds: UInt64(Int64(GossipHarness.wallStart) + milliseconds))
-        return BackendOverride(subject: subject, value: value, time: time, origin: origin)
+        return BackendOverride(subject: subject, value: value, time: time, originNodeName: origin)
     }
 
     /// A running node whose peers have announced these protocol numbers.
@@ -17,7 +17,7 @@ import Testing
         var harness = GossipHarness.running(numbers.count)
         for (index, number) in numbers.enumerated() {
             guard let number else { continue }
-            harness.deliver(index + 1) { $0.load(LoadMessage(protocolNumber: number, sequence: 1)) }
+            harness.deliver(index + 1) { $0.writeLoadReport(LoadReportMessage(protocolNumber: number, sequence: 1)) }
         }
         harness.recorded = []
         return harness
@@ -26,32 +26,40 @@ import Testing
     @Test func addition_is_applied_saved_broadcast_and_repeated_with_load() throws {
         var harness = running(understanding: 4, 4)
         let effects = harness.step(.setOverride(subject, value: 5, expiry: nil))
-        let made = try #require(effects.views.last?.overrides.first)
-        #expect(made.value == 5 && made.origin == "own" && made.time.milliseconds == GossipHarness.wallStart)
-        #expect(effects.kept == [[made]])
-        for index in 1...2 { #expect(effects.sent(to: index) == [.addition(made)]) }
-        #expect(harness.step(.load(LoadReport())).sent(to: 1).first == .addition(made))
+        let created = try #require(effects.views.last?.overrides.first)
+        #expect(
+            created.value == 5 && created.originNodeName == "own"
+                && created.time.milliseconds == GossipHarness.wallStart
+        )
+        #expect(effects.kept == [[created]])
+        for index in 1...2 { #expect(effects.sent(to: index) == [.addition(created)]) }
+        #expect(harness.step(.load(LoadReport())).sent(to: 1).first == .addition(created))
         #expect(harness.step(.load(LoadReport())).messages.compactMap(\.addition).isEmpty)
     }
 
     @Test func last_writer_wins_and_tombstones_are_retained() {
         var harness = running(understanding: 4)
-        harness.deliver(1) { $0.backendOverride(addition(1, at: -10)) }
-        #expect(harness.deliver(1) { $0.backendOverride(addition(BackendOverride.removed, at: -11)) } == [])
-        let later = harness.deliver(1) { $0.backendOverride(addition(BackendOverride.removed, at: -10, of: "z")) }
-        #expect(later.views.last?.overrides.map(\.value) == [BackendOverride.removed])
+        harness.deliver(1) { $0.writeBackendOverride(addition(1, at: -10)) }
+        #expect(
+            harness.deliver(1) { $0.writeBackendOverride(addition(BackendOverride.removedFromPoolValue, at: -11)) }
+                == []
+        )
+        let later = harness.deliver(1) {
+            $0.writeBackendOverride(addition(BackendOverride.removedFromPoolValue, at: -10, of: "z"))
+        }
+        #expect(later.views.last?.overrides.map(\.value) == [BackendOverride.removedFromPoolValue])
         let effects = harness.step(.setOverride(subject, value: nil, expiry: nil))
         #expect(effects.views.map(\.overrides) == [[]])
         #expect(effects.kept.last?.map(\.value) == [nil])
-        #expect(harness.deliver(1) { $0.backendOverride(addition(1, at: -5)) } == [])
+        #expect(harness.deliver(1) { $0.writeBackendOverride(addition(1, at: -5)) } == [])
     }
 
     @Test func both_kinds_of_overrides_have_one_clock() throws {
         var harness = running(understanding: 4)
-        harness.deliver(1) { $0.backendOverride(addition(BackendOverride.removed, at: 600_000)) }
+        harness.deliver(1) { $0.writeBackendOverride(addition(BackendOverride.removedFromPoolValue, at: 600_000)) }
         let weight = BackendOverride.Subject(pool: "web", backend: "b", property: .weight)
-        let made = harness.step(.setOverride(weight, value: 1, expiry: nil)).views.last?.overrides.last
-        #expect(made?.time == HybridTime(milliseconds: GossipHarness.wallStart + 600_000, counter: 1))
+        let created = harness.step(.setOverride(weight, value: 1, expiry: nil)).views.last?.overrides.last
+        #expect(created?.time == HybridTime(milliseconds: GossipHarness.wallStart + 600_000, counter: 1))
     }
 
     @Test func addition_expires() {
@@ -65,12 +73,16 @@ import Testing
     @Test func older_release_is_sent_no_additions() throws {
         // The third member has not announced a protocol number.
         var harness = running(understanding: 3, 4, nil)
-        harness.step(.setOverride(subject, value: BackendOverride.removed, expiry: nil))
+        harness.step(.setOverride(subject, value: BackendOverride.removedFromPoolValue, expiry: nil))
         for sequence in 2..<200 as Range<UInt64> {
             for (index, number) in [(1, 3), (2, 4)] as [(Int, UInt8)] {
-                harness.deliver(index) { $0.load(LoadMessage(protocolNumber: number, sequence: sequence)) }
+                harness.deliver(index) {
+                    $0.writeLoadReport(LoadReportMessage(protocolNumber: number, sequence: sequence))
+                }
             }
-            harness.deliver(3) { $0.digest(Digest(members: sequence, overrides: 0), isResponse: false) }
+            harness.deliver(3) {
+                $0.writeDigest(GossipStateDigest(membersHash: sequence, overridesHash: 0), isResponse: false)
+            }
             harness.step(.load(LoadReport()))
             harness.advance(.milliseconds(50))
         }
@@ -79,7 +91,9 @@ import Testing
             #expect(messages.contains { if case .digest = $0 { true } else { false } })
             #expect(messages.compactMap(\.addition).isEmpty)
             #expect(
-                !messages.contains { if case .digest(let digest, _) = $0 { digest.additions != nil } else { false } }
+                !messages.contains {
+                    if case .digest(let digest, _) = $0 { digest.additionsHash != nil } else { false }
+                }
             )
             for exchange in harness.recorded.exchanges where exchange.to == GossipHarness.address(index) {
                 #expect(exchange.request.compactMap(\.addition).isEmpty)
@@ -88,15 +102,18 @@ import Testing
         #expect(!harness.recorded.sent(to: 2).compactMap(\.addition).isEmpty)
         let old = [UInt8].payload { writer in
             let mark = writer.beginMessage(.stateRequest)
-            writer.writeByte(TransferSections.all.rawValue)
+            writer.writeByte(StateTransferContentFlags.all.rawValue)
             writer.writeByte(3)
-            writer.end(mark)
+            writer.endMessage(startingAt: mark)
         }
         let response = harness.machine.respond(now: harness.moment, request: old, sender: GossipHarness.identity(1))
-            .answer
+            .response
         #expect(DecodedGossipMessage.all(try #require(response)).compactMap(\.addition).isEmpty)
         let today = try #require(
-            harness.ask(2) { $0.writeTransferHeader(.stateRequest, TransferSections.all.rawValue) }.answer
+            harness.sendRequest(2) {
+                $0.writeStateTransferHeader(.stateRequest, flags: StateTransferContentFlags.all.rawValue)
+            }
+            .response
         )
         #expect(today.compactMap(\.addition).count == 1)
     }
@@ -105,17 +122,17 @@ import Testing
         var harness = running(understanding: 3)
         // Let the membership updates drain. Peers keep sending, since silence would create more updates.
         for sequence in 2..<100 as Range<UInt64> {
-            harness.deliver(1) { $0.load(LoadMessage(protocolNumber: 3, sequence: sequence)) }
+            harness.deliver(1) { $0.writeLoadReport(LoadReportMessage(protocolNumber: 3, sequence: sequence)) }
             harness.advance(.milliseconds(50))
         }
-        harness.step(.setOverride(subject, value: BackendOverride.removed, expiry: nil))
-        #expect(harness.machine.timers.nextUpdateRoundAt == nil && !harness.machine.updates.isEmpty)
-        harness.deliver(1) { $0.load(LoadMessage(protocolNumber: 4, sequence: 100)) }
+        harness.step(.setOverride(subject, value: BackendOverride.removedFromPoolValue, expiry: nil))
+        #expect(harness.machine.timers.nextUpdateRoundAt == nil && !harness.machine.updateQueue.isEmpty)
+        harness.deliver(1) { $0.writeLoadReport(LoadReportMessage(protocolNumber: 4, sequence: 100)) }
         #expect(harness.machine.timers.nextUpdateRoundAt != nil)
     }
 
     @Test func unknown_operation_is_ignored() {
-        var payload = [UInt8].payload { $0.backendOverride(addition(BackendOverride.removed, at: 0)) }
+        var payload = [UInt8].payload { $0.writeBackendOverride(addition(BackendOverride.removedFromPoolValue, at: 0)) }
         // Version, kind and length come before the flags.
         payload[3] = 9 << 2 | 1
         var harness = running(understanding: 4)
@@ -126,13 +143,13 @@ import Testing
     }
 
     @Test(
-        arguments: [nil, BackendOverride.removed, 0, 256] as [UInt32?],
+        arguments: [nil, BackendOverride.removedFromPoolValue, 0, 256] as [UInt32?],
         [nil, 9] as [UInt64?]
     )
     func addition_round_trips(value: UInt32?, expiry: UInt64?) {
         var addition = addition(value, at: 3)
         addition.expiry = expiry
-        #expect(DecodedGossipMessage.all(.payload { $0.backendOverride(addition) }) == [.addition(addition)])
+        #expect(DecodedGossipMessage.all(.payload { $0.writeBackendOverride(addition) }) == [.addition(addition)])
     }
 
     @Test func full_store_rejects_additions_but_evicts_tombstones() {
@@ -143,10 +160,10 @@ import Testing
             let subject = BackendOverride.Subject(pool: "web", backend: "10.0.0.\(index):80", property: .presence)
             return harness.step(.setOverride(subject, value: value, expiry: nil))
         }
-        for index in 1...3 { _ = decide(index, BackendOverride.removed) }
-        #expect(decide(4, BackendOverride.removed).notes == [.limitReached("additions")])
+        for index in 1...3 { _ = decide(index, BackendOverride.removedFromPoolValue) }
+        #expect(decide(4, BackendOverride.removedFromPoolValue).notes == [.limitReached(.additions)])
         _ = decide(2, nil)
-        let kept = decide(4, BackendOverride.removed).kept.last?.map(\.subject.backend)
+        let kept = decide(4, BackendOverride.removedFromPoolValue).kept.last?.map(\.subject.backend)
         #expect(kept == ["10.0.0.1:80", "10.0.0.3:80", "10.0.0.4:80"])
     }
 
@@ -183,28 +200,28 @@ import Testing
         network.isTCPBlocked = network.isUDPBlocked
         network.run(for: .seconds(30))
         let other = BackendOverride.Subject(pool: "web", backend: "10.0.0.8:8000", property: .presence)
-        network.deliver(.setOverride(subject, value: BackendOverride.removed, expiry: nil), to: 0)
+        network.deliver(.setOverride(subject, value: BackendOverride.removedFromPoolValue, expiry: nil), to: 0)
         network.run(for: .seconds(1))
         network.deliver(.setOverride(subject, value: 2, expiry: nil), to: 5)
-        network.deliver(.setOverride(other, value: BackendOverride.removed, expiry: nil), to: 1)
+        network.deliver(.setOverride(other, value: BackendOverride.removedFromPoolValue, expiry: nil), to: 1)
         network.run(for: .seconds(5))
         #expect(network.nodes[7].additions.count == 1)
         network.isUDPBlocked = { _, _ in false }
         network.isTCPBlocked = network.isUDPBlocked
         let healed = network.run(atMost: .seconds(10)) { network in
-            network.nodes.allSatisfy { $0.additions.map(\.value) == [2, BackendOverride.removed] }
+            network.nodes.allSatisfy { $0.additions.map(\.value) == [2, BackendOverride.removedFromPoolValue] }
         }
         #expect(healed != nil)
     }
 
     @Test func a_node_knows_the_additions_when_it_has_joined() throws {
         var network = try cluster(3, seed: 4)
-        network.deliver(.setOverride(subject, value: BackendOverride.removed, expiry: nil), to: 2)
+        network.deliver(.setOverride(subject, value: BackendOverride.removedFromPoolValue, expiry: nil), to: 2)
         network.run(for: .seconds(1))
         let late = network.add("late", seeds: [0])
         let time = network.run(atMost: .seconds(5)) { $0.nodes[late].isJoined }
         #expect(time != nil)
-        #expect(network.nodes[late].additions.map(\.value) == [BackendOverride.removed])
+        #expect(network.nodes[late].additions.map(\.value) == [BackendOverride.removedFromPoolValue])
     }
 
     @Test func saved_additions_spread_on_join_unless_cleared() throws {
@@ -225,10 +242,10 @@ import Testing
         var network = try cluster(4, seed: 6)
         network.isTCPBlocked = { $0 == 3 || $1 == 3 }
         network.isUDPBlocked = network.isTCPBlocked
-        network.deliver(.setOverride(subject, value: BackendOverride.removed, expiry: nil), to: 0)
+        network.deliver(.setOverride(subject, value: BackendOverride.removedFromPoolValue, expiry: nil), to: 0)
         network.run(for: .seconds(2))
         network.isUDPBlocked = { _, _ in false }
-        let time = network.run(atMost: .seconds(20), until: isEverywhere(BackendOverride.removed))
+        let time = network.run(atMost: .seconds(20), until: isEverywhere(BackendOverride.removedFromPoolValue))
         #expect(time != nil)
     }
 }

@@ -10,14 +10,14 @@ import Testing
                 subject: .init(pool: "web", backend: "one", property: .weight),
                 value: number.isMultiple(of: 5) ? nil : number,
                 time: HybridTime(milliseconds: UInt64(number % 3), counter: number % 2),
-                origin: number < 6 ? "a" : "b"
+                originNodeName: number < 6 ? "a" : "b"
             )
         }
         func merge(_ stored: BackendOverride, _ received: BackendOverride) -> BackendOverride {
-            received.supersedes(over: stored) ? received : stored
+            received.supersedes(stored) ? received : stored
         }
         for a in overrides {
-            #expect(!a.supersedes(over: a))
+            #expect(!a.supersedes(a))
             for b in overrides {
                 #expect(merge(a, b) == merge(b, a))
                 #expect(overrides.allSatisfy { merge(merge(a, b), $0) == merge(a, merge(b, $0)) })

@@ -19,7 +19,7 @@ import Testing
             subject: subject,
             value: value,
             time: HybridTime(milliseconds: UInt64(Int64(GossipHarness.wallStart) + milliseconds)),
-            origin: origin,
+            originNodeName: origin,
             expiry: expiry
         )
     }
@@ -27,12 +27,15 @@ import Testing
     @Test func override_is_applied_saved_broadcast_and_repeated_with_load() throws {
         var harness = GossipHarness.running(4)
         let effects = harness.step(.setOverride(subject, value: 5, expiry: nil))
-        let made = try #require(effects.views.last?.overrides.first)
-        #expect(made.value == 5 && made.origin == "own" && made.time.milliseconds == GossipHarness.wallStart)
-        #expect(effects.kept == [[made]])
-        for index in 1...4 { #expect(effects.sent(to: index) == [.override(made)]) }
+        let created = try #require(effects.views.last?.overrides.first)
+        #expect(
+            created.value == 5 && created.originNodeName == "own"
+                && created.time.milliseconds == GossipHarness.wallStart
+        )
+        #expect(effects.kept == [[created]])
+        for index in 1...4 { #expect(effects.sent(to: index) == [.override(created)]) }
         let load = harness.step(.load(LoadReport()))
-        for index in 1...4 { #expect(load.sent(to: index).first == .override(made)) }
+        for index in 1...4 { #expect(load.sent(to: index).first == .override(created)) }
         let next = harness.step(.load(LoadReport()))
         #expect(next.messages.compactMap(\.backendOverride).isEmpty)
     }
@@ -52,8 +55,8 @@ import Testing
         harness.deliver(1) { $0.override(backendOverride(1, at: 600_000)) }
         let effects = harness.step(.setOverride(subject, value: 2, expiry: nil))
         #expect(effects.views.last?.overrides.map(\.value) == [2])
-        let made = effects.views.last?.overrides.first?.time
-        #expect(made == HybridTime(milliseconds: GossipHarness.wallStart + 600_000, counter: 1))
+        let created = effects.views.last?.overrides.first?.time
+        #expect(created == HybridTime(milliseconds: GossipHarness.wallStart + 600_000, counter: 1))
         // Timestamps keep advancing when the wall clock goes back.
         harness.wallOffset = -5_000_000
         let other = BackendOverride.Subject(pool: "p", backend: "c", property: .drain)
@@ -64,12 +67,12 @@ import Testing
     @Test func a_clock_far_ahead_does_not_pull_the_others_with_it_and_can_be_overruled() {
         var harness = GossipHarness.running(1)
         let effects = harness.deliver(1) { $0.override(backendOverride(1, at: 900 * Int64(hour))) }
-        #expect(effects.notes == [.limitReached("clock skew of member m1")])
+        #expect(effects.notes == [.clockSkew(member: "m1")])
         let other = BackendOverride.Subject(pool: "p", backend: "c", property: .drain)
-        let made = harness.step(.setOverride(other, value: 1, expiry: nil)).views.last?.overrides.last?.time
+        let created = harness.step(.setOverride(other, value: 1, expiry: nil)).views.last?.overrides.last?.time
         #expect(
-            made == HybridTime(milliseconds: GossipHarness.wallStart, counter: 0)
-                || made?.milliseconds == GossipHarness.wallStart
+            created == HybridTime(milliseconds: GossipHarness.wallStart, counter: 0)
+                || created?.milliseconds == GossipHarness.wallStart
         )
         let overruled = harness.step(.setOverride(subject, value: 2, expiry: nil))
         #expect(overruled.views.last?.overrides.first?.value == 2)
@@ -77,7 +80,7 @@ import Testing
 
     @Test func clearing_leaves_an_expiring_tombstone() {
         var settings = GossipSettings()
-        settings.tombstoneRetention = .seconds(20)
+        settings.overrideTombstoneRetention = .seconds(20)
         var harness = GossipHarness.running(0, settings: settings)
         harness.step(.setOverride(subject, value: 5, expiry: nil))
         harness.advance(.seconds(1))
@@ -85,7 +88,7 @@ import Testing
         #expect(effects.views.last?.overrides == [])
         #expect(effects.kept.last?.map(\.value) == [nil])
         // An older override is not resurrected.
-        harness.deliver(1) { $0.member(GossipHarness.record(1)) }
+        harness.deliver(1) { $0.writeMember(GossipHarness.record(1)) }
         harness.deliver(1) { $0.override(backendOverride(5, at: 500)) }
         #expect(harness.recorded.views.last?.overrides == [])
         harness.recorded = []
@@ -98,14 +101,14 @@ import Testing
     }
 
     @Test func fast_clock_does_not_expire_overrides_permanently() {
-        var store = OverrideStore(maxCount: 10, retention: 1_000_000)
-        let made = backendOverride(1, at: 0, expiry: GossipHarness.wallStart + 5_000)
-        #expect(store.store(made, wall: GossipHarness.wallStart + 9_000) == .stored)
-        #expect(store.takeActiveIfChanged(wall: GossipHarness.wallStart + 9_000) == [])
-        store.expire(wall: GossipHarness.wallStart + 9_001)
-        #expect(store.takeActiveIfChanged(wall: GossipHarness.wallStart + 9_001) == nil)
-        store.expire(wall: GossipHarness.wallStart + 1_000)
-        #expect(store.takeActiveIfChanged(wall: GossipHarness.wallStart + 1_000) == [made])
+        var store = BackendOverrideStore(maxOverridesPerKind: 10, retentionMilliseconds: 1_000_000)
+        let created = backendOverride(1, at: 0, expiry: GossipHarness.wallStart + 5_000)
+        #expect(store.store(created, at: GossipHarness.wallStart + 9_000) == .stored)
+        #expect(store.takeActiveIfChanged(at: GossipHarness.wallStart + 9_000) == [])
+        store.expire(at: GossipHarness.wallStart + 9_001)
+        #expect(store.takeActiveIfChanged(at: GossipHarness.wallStart + 9_001) == nil)
+        store.expire(at: GossipHarness.wallStart + 1_000)
+        #expect(store.takeActiveIfChanged(at: GossipHarness.wallStart + 1_000) == [created])
     }
 
     @Test func override_expires_on_all_nodes() {
@@ -115,7 +118,7 @@ import Testing
         #expect(harness.recorded.views.last?.overrides.map(\.expiry) == [expiry])
         harness.recorded = []
         for _ in 0..<6 {
-            harness.deliver(1) { $0.load(LoadMessage(sequence: 1)) }
+            harness.deliver(1) { $0.writeLoadReport(LoadReportMessage(sequence: 1)) }
             harness.advance(.seconds(1))
         }
         #expect(harness.recorded.views.first { $0.overrides == [] } != nil)
@@ -127,17 +130,19 @@ import Testing
         var harness = GossipHarness.running(1)
         // The sender's clock is a quarter of an hour behind, and ten minutes are left.
         let behind = GossipHarness.wallStart - hour / 4
-        let told = backendOverride(0, at: 0, expiry: behind + hour / 6)
-        harness.deliver(1) { $0.override(told, wall: behind) }
+        let reported = backendOverride(0, at: 0, expiry: behind + hour / 6)
+        harness.deliver(1) { $0.override(reported, wall: behind) }
         let held = try #require(harness.recorded.views.last?.overrides.first)
         #expect(held.expiry == harness.moment.wallMilliseconds + hour / 6)
         // The remaining TTL is forwarded, including in state requests.
         harness.advance(.seconds(60))
         let payload = harness.machine.respond(
             now: harness.moment,
-            request: .payload { $0.writeTransferHeader(.stateRequest, TransferSections.all.rawValue) },
+            request: .payload {
+                $0.writeStateTransferHeader(.stateRequest, flags: StateTransferContentFlags.all.rawValue)
+            },
             sender: GossipHarness.identity(1)
-        ).answer
+        ).response
         var reader = try #require(PayloadReader(payload ?? []))
         var passedOn: BackendOverride?
         while let kind = reader.nextMessageKind() {
@@ -156,8 +161,8 @@ import Testing
             effects.exchanges.first?.request.contains(.override(backendOverride(5, at: -90_000, of: "own"))) == true
         )
         let response = [UInt8].payload { writer in
-            writer.writeTransferHeader(.stateResponse, 7)
-            writer.member(GossipHarness.record(1))
+            writer.writeStateTransferHeader(.stateResponse, flags: 7)
+            writer.writeMember(GossipHarness.record(1))
             writer.override(backendOverride(8, at: -50_000))
         }
         let joined = harness.step(
@@ -178,7 +183,7 @@ import Testing
         }
         for index in 1...3 { _ = decide(index, 1) }
         let rejected = decide(4, 1)
-        #expect(rejected.notes == [.limitReached("overrides")])
+        #expect(rejected.notes == [.limitReached(.overrides)])
         #expect(rejected.kept == [])
         _ = decide(2, nil)
         #expect(decide(4, 1).kept.last?.map(\.subject.backend) == ["1", "3", "4"])
@@ -188,7 +193,7 @@ import Testing
         var harness = GossipHarness.running(0)
         let long = BackendOverride.Subject(pool: String(repeating: "x", count: 256), backend: "b", property: .drain)
         let effects = harness.step(.setOverride(long, value: 1, expiry: nil))
-        #expect(effects == [.log(.limitReached("pool or backend name length"))])
+        #expect(effects == [.log(.limitReached(.nameLength))])
     }
 
     @Test func an_override_reaches_everybody_fast_in_spite_of_loss() {

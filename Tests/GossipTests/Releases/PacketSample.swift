@@ -11,70 +11,78 @@ struct PacketSample: Equatable {
     static let request = SealedMessageID(sender: MemberIdentity(name: "lb-2", epoch: 1_700_000_000_456), counter: 7)
 
     var name: String
-    var kind: SealKind
+    var kind: SealedMessageKind
     var payload: [UInt8]
 
     static let all: [PacketSample] = [
         sample("ping") {
-            $0.ping(Ping(sequence: 1 << 40, target: target, wantsRecord: true))
-            $0.member(record(.alive))
+            $0.writePing(Ping(sequence: 1 << 40, target: target, wantsMemberRecord: true))
+            $0.writeMember(record(.alive))
             $0.pad(to: 160)
         },
         sample("ping-request") {
-            $0.pingRequest(PingRequest(sequence: 9, target: target, waitMilliseconds: 250))
+            $0.writePingRequest(PingRequest(sequence: 9, target: target, waitMilliseconds: 250))
         },
         sample("answers") {
-            $0.writeResponse(.ack, sequence: 7)
-            $0.writeResponse(.nack, sequence: 8)
-            $0.digest(Digest(members: 0x0102_0304_0506_0708, overrides: .max), isResponse: true)
+            $0.writeProbeResponse(.ack, sequence: 7)
+            $0.writeProbeResponse(.nack, sequence: 8)
+            $0.writeDigest(GossipStateDigest(membersHash: 0x0102_0304_0506_0708, overridesHash: .max), isResponse: true)
         },
         sample("news") {
-            for state in [MemberState.suspect, .dead, .left] { $0.member(record(state)) }
+            for state in [MemberState.suspect, .dead, .left] { $0.writeMember(record(state)) }
             for backendOverride in overrides { $0.override(backendOverride) }
         },
-        sample("load") { $0.load(load) },
-        sample("idle-load") { $0.load(LoadMessage(sequence: 1)) },
+        sample("load") { $0.writeLoadReport(load) },
+        sample("idle-load") { $0.writeLoadReport(LoadReportMessage(sequence: 1)) },
         sample("relayed-load") {
-            $0.relayedLoad(origin: request.sender, body: body { $0.load(load) })
+            $0.writeRelayedLoadReport(origin: request.sender, body: body { $0.writeLoadReport(load) })
         },
         sample("state-request", .request) { state(.stateRequest, &$0) },
         sample("state-answer", .response) { state(.stateResponse, &$0) },
         sample("stream-ping", .request) { $0.writeTCPPing(target) },
         sample("stream-answer", .response) {
             let mark = $0.beginMessage(.streamAck)
-            $0.end(mark)
-            $0.member(record(.alive))
+            $0.endMessage(startingAt: mark)
+            $0.writeMember(record(.alive))
         },
         sample("additions") {
-            $0.backendOverride(backendOverride(.presence, 3, expiry: 1_800_000_000_000), wall: 1_700_000_000_000)
-            $0.backendOverride(backendOverride(.presence, BackendOverride.removed))
-            $0.backendOverride(backendOverride(.presence, nil))
-            $0.digest(Digest(members: 1, overrides: 2, additions: 3), isResponse: false)
+            $0.writeBackendOverride(
+                backendOverride(.presence, 3, expiry: 1_800_000_000_000),
+                wallMilliseconds: 1_700_000_000_000
+            )
+            $0.writeBackendOverride(backendOverride(.presence, BackendOverride.removedFromPoolValue))
+            $0.writeBackendOverride(backendOverride(.presence, nil))
+            $0.writeDigest(GossipStateDigest(membersHash: 1, overridesHash: 2, additionsHash: 3), isResponse: false)
         },
         sample("second-address") {
             var member = record(.left)
             member.alternateAddresses = [GossipTestNetwork.address(4)]
             member.isTCPBlocked = true
-            $0.member(member)
+            $0.writeMember(member)
         },
         sample("client-counts") {
-            var part = LoadMessage(sequence: 2)
+            var part = LoadReportMessage(sequence: 2)
             part.report.clientCounts = [
-                LoadReport.ClientCount(key: ClientCountKey(rawValue: 5), count: 300, wantsCounts: true)
+                LoadReport.ClientCount(key: ConnectionLimitClientID(rawValue: 5), count: 300, wantsPeerCounts: true)
             ]
-            $0.load(part)
+            $0.writeLoadReport(part)
         },
-        sample("path-request", .request) { $0.connectivityRequest(ConnectivityRequest(survey: 11, names: [12, 13])) },
+        sample("path-request", .request) {
+            $0.writeConnectivityRequest(ConnectivityRequest(surveyID: 11, memberNameHashes: [12, 13]))
+        },
         sample("path-response", .response) {
-            $0.connectivityResponse(ConnectivityResponse(isFinished: true, entries: paths))
+            $0.writeConnectivityResponse(ConnectivityResponse(isFinished: true, entries: paths))
         },
         sample("name-request", .request) {
-            for kind in PeerLookupResult.Question.Kind.allCases {
-                $0.writeLookupRequest(PeerLookupResult.Question(kind, of: "app.example"))
+            for kind in PeerServiceDiscoveryResult.Query.Kind.allCases {
+                $0.writeServiceDiscoveryRequest(PeerServiceDiscoveryResult.Query(kind, of: "app.example"))
             }
         },
         sample("name-response", .response) {
-            $0.writeLookupResponse(names, to: PeerLookupResult.Question(.services, of: "app.example"))
+            $0.writeServiceDiscoveryResponse(
+                names,
+                to: PeerServiceDiscoveryResult.Query(.services, of: "app.example")
+            )
         },
         opaque("certificate-digest", .packet, .certificateDigest),
         opaque("certificate-request", .request, .certificateRequest),
@@ -84,17 +92,17 @@ struct PacketSample: Equatable {
     ]
 
     /// A message whose body gossip passes to another module without interpreting it.
-    private static func opaque(_ name: String, _ kind: SealKind, _ message: MessageKind) -> PacketSample {
+    private static func opaque(_ name: String, _ kind: SealedMessageKind, _ message: MessageKind) -> PacketSample {
         sample(name, kind) {
             let mark = $0.beginMessage(message)
             $0.writeFixed64(0x0102_0304_0506_0708)
-            $0.end(mark)
+            $0.endMessage(startingAt: mark)
         }
     }
 
     private static func sample(
         _ name: String,
-        _ kind: SealKind = .packet,
+        _ kind: SealedMessageKind = .packet,
         _ write: (inout PayloadWriter) -> Void
     ) -> PacketSample {
         PacketSample(name: name, kind: kind, payload: .payload(write))
@@ -118,7 +126,7 @@ struct PacketSample: Equatable {
                 isReady: true,
                 isDraining: !isAccused
             ),
-            accuser: isAccused ? 0xDEAD_BEEF_0123_4567 : 0,
+            accuserHash: isAccused ? 0xDEAD_BEEF_0123_4567 : 0,
             ageSeconds: state == .dead ? 70_000 : 0
         )
     }
@@ -139,54 +147,69 @@ struct PacketSample: Equatable {
             ),
             value: value,
             time: HybridTime(milliseconds: 1_700_000_000_000, counter: 3),
-            origin: "lb-1",
+            originNodeName: "lb-1",
             expiry: expiry
         )
     }
 
     private static let paths: [ConnectivityResponse.Entry] = [
-        ConnectivityResponse.Entry(name: 12, result: ConnectivityResult(udp: true, tcp: false)),
-        ConnectivityResponse.Entry(name: 13, result: ConnectivityResult(udp: nil, tcp: true)),
+        ConnectivityResponse.Entry(
+            nameHash: 12,
+            result: ConnectivityResult(isUDPReachable: true, isTCPReachable: false)
+        ),
+        ConnectivityResponse.Entry(nameHash: 13, result: ConnectivityResult(isUDPReachable: nil, isTCPReachable: true)),
     ]
 
-    private static let names = PeerLookupResult(
+    private static let names = PeerServiceDiscoveryResult(
         age: .milliseconds(1_500),
         addresses: [[192, 0, 2, 1], [UInt8](repeating: 1, count: 16)],
         services: [
-            PeerLookupResult.Service(target: "a.test", port: 80, priority: 1, weight: 2, addresses: [[10, 0, 0, 1]])
+            PeerServiceDiscoveryResult.SRVEntry(
+                target: "a.test",
+                port: 80,
+                priority: 1,
+                weight: 2,
+                addresses: [[10, 0, 0, 1]]
+            )
         ],
-        text: Array("10.0.0.2:80".utf8)
+        backendListBody: Array("10.0.0.2:80".utf8)
     )
 
     private static let healthReports = [
-        HealthReport(key: BackendKey(rawValue: 8), isUp: true, streak: 9, ageMilliseconds: 10, upForMilliseconds: 11),
-        HealthReport(key: BackendKey(rawValue: .max), isUp: false, streak: .max, ageMilliseconds: .max),
+        HealthReport(
+            key: BackendKey(rawValue: 8),
+            isUp: true,
+            consecutiveResults: 9,
+            ageMilliseconds: 10,
+            upForMilliseconds: 11
+        ),
+        HealthReport(key: BackendKey(rawValue: .max), isUp: false, consecutiveResults: .max, ageMilliseconds: .max),
     ]
 
-    private static let load: LoadMessage = {
+    private static let load: LoadReportMessage = {
         var report = LoadReport(
-            counts: [.init(key: BackendKey(rawValue: 1 << 63), inFlight: 300)],
-            rates: [.init(key: PoolKey(rawValue: 3), milliPerSecond: 1_500)],
+            backendCounts: [.init(key: BackendKey(rawValue: 1 << 63), inFlight: 300)],
+            poolRates: [.init(key: PoolKey(rawValue: 3), milliPicksPerSecond: 1_500)],
             inFlight: 5,
-            connections: 6,
-            accepted: .max
+            sharedSocketConnections: 6,
+            acceptCounter: .max
         )
-        report.bucketUses = [.init(key: BucketKey(rawValue: 4), microseconds: 1 << 40)]
-        return LoadMessage(sequence: 77, wantsRelay: true, report: report, healthReports: healthReports)
+        report.rateLimitUsage = [.init(key: RateLimitBucketID(rawValue: 4), refillMicroseconds: 1 << 40)]
+        return LoadReportMessage(sequence: 77, wantsRelay: true, report: report, healthReports: healthReports)
     }()
 
-    /// A member's full state, as `GossipMachine.state` encodes it.
+    /// A member's full state, as `GossipStateMachine.state` encodes it.
     private static func state(_ kind: MessageKind, _ writer: inout PayloadWriter) {
-        writer.writeTransferHeader(kind, TransferSections.all.rawValue)
-        for state in [MemberState.alive, .suspect] { writer.member(record(state)) }
+        writer.writeStateTransferHeader(kind, flags: StateTransferContentFlags.all.rawValue)
+        for state in [MemberState.alive, .suspect] { writer.writeMember(record(state)) }
         for backendOverride in overrides { writer.override(backendOverride) }
-        _ = writer.healthReports(healthReports, of: sender)
+        _ = writer.writeHealthReports(healthReports, of: sender)
     }
 
     /// The body of a message.
     private static func body(_ write: (inout PayloadWriter) -> Void) -> [UInt8] {
         var reader = PayloadReader(.payload(write))
         _ = reader?.nextMessageKind()
-        return reader?.body ?? []
+        return reader?.currentMessageBody ?? []
     }
 }

@@ -4,12 +4,12 @@ import Testing
 
 /// The samples as sealed by a release, in lines such as `ping 0 415055…` (name, seal kind, bytes).
 struct RecordedPackets {
-    private let security: ClusterSecurity
+    private let security: GossipEncryptionMode
     private let lines: [String]
 
     /// Loads a release's sealed or insecure recordings.
     init(of release: Release, isSealed: Bool) throws {
-        let security: ClusterSecurity = isSealed ? .sealed(try release.ring("cluster")) : .insecure
+        let security: GossipEncryptionMode = isSealed ? .sealed(try release.ring("cluster")) : .insecure
         let file = "packets/\(isSealed ? "sealed" : "insecure").txt"
         try release.record(try PacketSample.all.map { try Self.line($0, security) }, in: file)
         self.security = security
@@ -20,7 +20,7 @@ struct RecordedPackets {
     func opened() throws -> [PacketSample] {
         try self.lines.map { line in
             let words = line.split(separator: " ").map(String.init)
-            let kind = try #require(UInt8(words[1]).flatMap(SealKind.init))
+            let kind = try #require(UInt8(words[1]).flatMap(SealedMessageKind.init))
             let bytes = stride(from: 0, to: words[2].count, by: 2).compactMap {
                 UInt8(words[2].dropFirst($0).prefix(2), radix: 16)
             }
@@ -41,7 +41,7 @@ struct RecordedPackets {
         return self.lines.filter { !today.contains($0) }
     }
 
-    private static func line(_ sample: PacketSample, _ security: ClusterSecurity) throws -> String {
+    private static func line(_ sample: PacketSample, _ security: GossipEncryptionMode) throws -> String {
         let sealer = try SealingSupport.sealer(PacketSample.sender, security)
         let bytes =
             switch sample.kind {
@@ -57,6 +57,6 @@ struct RecordedPackets {
 extension Release {
     /// The keys in a recorded key file.
     func ring(_ name: String) throws -> KeyRing {
-        try KeyFile.read(Array(self.text(of: "kept/\(name).key").utf8), file: name)
+        try ClusterKeyFile.parse(Array(self.text(of: "kept/\(name).key").utf8), fileName: name)
     }
 }

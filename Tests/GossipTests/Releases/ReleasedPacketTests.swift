@@ -25,7 +25,11 @@ struct ReleasedPacketTests {
         var harness = GossipHarness()
         harness.step(.start(seeds: []))
         _ = harness.machine.respond(now: harness.moment, request: state.payload, sender: PacketSample.sender)
-        let lines = ValueSnapshot.lines(of: harness.machine.digest, at: "digest")
+        let digest = harness.machine.digest
+        let lines =
+            ValueSnapshot.lines(of: digest.membersHash, at: "digest.members")
+            + ValueSnapshot.lines(of: digest.overridesHash, at: "digest.overrides")
+            + ValueSnapshot.lines(of: try #require(digest.additionsHash), at: "digest.additions")
         #expect(try release.missing(in: "packets/digest.txt", from: lines) == [])
     }
 

@@ -149,11 +149,11 @@ struct ReplayTests {
 
     @Test("a response is bound to its request")
     func bindsResponses() throws {
-        let asking = try Support.sealer(Support.receiver)
+        let requester = try Support.sealer(Support.receiver)
         let opener = try Support.opener()
         let respondingTo = try Support.sealer()
-        let first = try #require(asking.request([1]))
-        let second = try #require(asking.request([1]))
+        let first = try #require(requester.request([1]))
+        let second = try #require(requester.request([1]))
         let response = try #require(respondingTo.response([5], to: first.mark))
         #expect(opener.response(response, to: second.mark) == .dropped(.badSeal))
         let other = SealedMessageID(sender: MemberIdentity(name: "lb-3", epoch: 2_000), counter: first.mark.counter)

@@ -22,7 +22,7 @@ struct SealTests {
     func packetsHaveALimit(nameSize: Int) throws {
         let name = String(repeating: "n", count: nameSize)
         let sealer = try Support.sealer(MemberIdentity(name: name, epoch: 1))
-        let max = PacketSealer.maxPayload(name: name)
+        let max = GossipPacketEncryptor.maxUDPPayloadBytes(senderName: name)
         #expect(max >= 900)
         let largest = try #require(sealer.packet([UInt8](repeating: 7, count: max)))
         #expect(largest.count == 1_200)
@@ -94,7 +94,7 @@ struct SealTests {
     func namesReasons() throws {
         let opener = try Support.opener()
         let sealer = try Support.sealer()
-        let stranger = try Support.sealer(Support.sender, .sealed(Support.ring(99)))
+        let foreignSealer = try Support.sealer(Support.sender, .sealed(Support.ring(99)))
         let careless = try Support.sealer(Support.sender, .insecure)
         let packet = try #require(sealer.packet([1]))
         func changed(_ index: Int, to value: UInt8) -> [UInt8] {
@@ -111,7 +111,7 @@ struct SealTests {
         #expect(opener.packet(changed(10, to: 255)) == .dropped(.malformed))
         #expect(opener.packet(changed(11, to: 0xFF)) == .dropped(.malformed))
         #expect(opener.packet(try #require(careless.packet([1]))) == .dropped(.unsealed))
-        #expect(opener.packet(try #require(stranger.packet([1]))) == .dropped(.unknownKey))
+        #expect(opener.packet(try #require(foreignSealer.packet([1]))) == .dropped(.unknownKey))
         #expect(opener.packet(changed(packet.count - 1, to: 0)) == .dropped(.badSeal))
         #expect(opener.packet([UInt8](repeating: 65, count: 1_201)) == .dropped(.oversized))
         #expect(opener.packet(packet).payload == [1])
@@ -140,10 +140,10 @@ struct SealTests {
         let mark = try #require(opener.request(request.frame).mark)
         #expect(mark == request.mark)
         let response = try #require(own.response([4], to: mark))
-        let asking = try Support.opener(Support.sender, .insecure)
-        #expect(asking.response(response, to: request.mark).payload == [4])
+        let requester = try Support.opener(Support.sender, .insecure)
+        #expect(requester.response(response, to: request.mark).payload == [4])
         #expect(
-            asking.response(response, to: SealedMessageID(sender: Support.sender, counter: 5)) == .dropped(.badSeal)
+            requester.response(response, to: SealedMessageID(sender: Support.sender, counter: 5)) == .dropped(.badSeal)
         )
     }
 }

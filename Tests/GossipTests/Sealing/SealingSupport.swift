@@ -20,25 +20,32 @@ enum SealingSupport {
     static func sealer(
         _ own: MemberIdentity = sender,
         cluster: String = cluster,
-        _ security: ClusterSecurity? = nil
+        _ security: GossipEncryptionMode? = nil
     ) throws -> Sealer {
         let security = try security ?? .sealed(ring(0))
-        return Sealer(PacketSealer(localIdentity: own, cluster: cluster, security: security, maxTransfer: maxTransfer))
+        return Sealer(
+            GossipPacketEncryptor(
+                localIdentity: own,
+                cluster: cluster,
+                security: security,
+                maxTransferBytes: maxTransfer
+            )
+        )
     }
 
     static func opener(
         _ own: MemberIdentity = receiver,
         cluster: String = cluster,
-        _ security: ClusterSecurity? = nil,
-        maxSenders: Int = PacketOpener.maxSenders
+        _ security: GossipEncryptionMode? = nil,
+        maxSenders: Int = GossipPacketDecryptor.maxSenders
     ) throws -> Opener {
         let security = try security ?? .sealed(ring(0))
         return Opener(
-            PacketOpener(
+            GossipPacketDecryptor(
                 localIdentity: own,
                 cluster: cluster,
                 security: security,
-                maxTransfer: maxTransfer,
+                maxTransferBytes: maxTransfer,
                 maxSenders: maxSenders
             )
         )
@@ -46,11 +53,11 @@ enum SealingSupport {
 
     /// Wraps a sealer in a class, since `#expect` cannot call mutating methods.
     final class Sealer {
-        private var sealer: PacketSealer
+        private var sealer: GossipPacketEncryptor
 
-        init(_ sealer: PacketSealer) { self.sealer = sealer }
+        init(_ sealer: GossipPacketEncryptor) { self.sealer = sealer }
 
-        var keyID: KeyID? { sealer.keyID }
+        var keyID: ClusterKeyID? { sealer.keyID }
 
         func replaceKeys(_ ring: KeyRing) { sealer.replaceKeys(ring) }
         func packet(_ payload: [UInt8]) -> [UInt8]? { sealer.sealPacket(payload) }
@@ -62,20 +69,23 @@ enum SealingSupport {
 
     /// Wraps an opener in a class, since `#expect` cannot call mutating methods.
     final class Opener {
-        private var opener: PacketOpener
+        private var opener: GossipPacketDecryptor
 
-        init(_ opener: PacketOpener) { self.opener = opener }
+        init(_ opener: GossipPacketDecryptor) { self.opener = opener }
 
         var senderCount: Int { opener.senderCount }
 
         func replaceKeys(_ ring: KeyRing) { opener.replaceKeys(ring) }
-        func begin(as own: MemberIdentity) { opener.restart(as: own) }
-        func packet(_ bytes: [UInt8], now: Duration? = nil) -> PacketOpenResult { opener.openPacket(bytes, now: now) }
-        func request(_ bytes: [UInt8]) -> PacketOpenResult { opener.openRequest(bytes) }
-        func response(_ bytes: [UInt8], to request: SealedMessageID) -> PacketOpenResult {
+        func begin(as own: MemberIdentity) { opener.switchIdentity(to: own) }
+        func packet(_ bytes: [UInt8], now: Duration? = nil) -> PacketDecryptionResult {
+            opener.openPacket(bytes, now: now)
+        }
+        func request(_ bytes: [UInt8]) -> PacketDecryptionResult { opener.openRequest(bytes) }
+        func response(_ bytes: [UInt8], to request: SealedMessageID) -> PacketDecryptionResult {
             opener.openResponse(bytes, to: request)
         }
-        func precheck(_ bytes: [UInt8], as kind: SealKind, respondingTo request: SealedMessageID?) -> PacketDropReason?
+        func precheck(_ bytes: [UInt8], as kind: SealedMessageKind, respondingTo request: SealedMessageID?)
+            -> PacketDropReason?
         {
             opener.validateFrameHeader(bytes, as: kind, respondingTo: request)
         }
@@ -101,7 +111,7 @@ enum SealingSupport {
     }
 }
 
-extension PacketOpenResult {
+extension PacketDecryptionResult {
     /// The payload, when there is one.
     var payload: [UInt8]? {
         guard case .opened(let payload, _, _) = self else { return nil }

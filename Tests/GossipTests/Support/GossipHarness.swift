@@ -12,18 +12,18 @@ enum DecodedGossipMessage: Equatable {
     case member(MemberRecord)
     case override(BackendOverride)
     case addition(BackendOverride)
-    case load(LoadMessage)
-    case relayedLoad(MemberIdentity, LoadMessage)
-    case digest(Digest, isResponse: Bool)
-    case stateRequest(TransferSections)
-    case stateResponse(TransferSections)
+    case load(LoadReportMessage)
+    case relayedLoad(MemberIdentity, LoadReportMessage)
+    case digest(GossipStateDigest, isResponse: Bool)
+    case stateRequest(StateTransferContentFlags)
+    case stateResponse(StateTransferContentFlags)
     case streamPing(Ping.Target)
     case streamAck
     case healthReports(MemberIdentity, [HealthReport])
     case pathRequest(ConnectivityRequest)
     case pathResponse(ConnectivityResponse)
-    case nameRequest(PeerLookupResult.Question)
-    case nameResponse(PeerLookupResult.Question, PeerLookupResult)
+    case nameRequest(PeerServiceDiscoveryResult.Query)
+    case nameResponse(PeerServiceDiscoveryResult.Query, PeerServiceDiscoveryResult)
     case certificateDigest(UInt64)
     case certificates([UInt8], isResponse: Bool)
     case peerQuery([UInt8], isResponse: Bool)
@@ -41,37 +41,42 @@ enum DecodedGossipMessage: Equatable {
     private static func read(_ number: UInt8, _ reader: inout PayloadReader) -> DecodedGossipMessage? {
         guard let kind = MessageKind(rawValue: number) else { return nil }
         switch kind {
-        case .padding: return .padding(reader.remaining)
-        case .ping: return reader.ping().map(DecodedGossipMessage.ping)
+        case .padding: return .padding(reader.remainingByteCount)
+        case .ping: return reader.readPing().map(DecodedGossipMessage.ping)
         case .ack: return reader.readVarint().map(DecodedGossipMessage.ack)
         case .nack: return reader.readVarint().map(DecodedGossipMessage.nack)
-        case .pingRequest: return reader.pingRequest().map(DecodedGossipMessage.pingRequest)
-        case .member: return reader.memberHead().flatMap { reader.member(after: $0) }.map(DecodedGossipMessage.member)
+        case .pingRequest: return reader.readPingRequest().map(DecodedGossipMessage.pingRequest)
+        case .member:
+            return reader.readMemberHead().flatMap { reader.readMember(after: $0) }.map(DecodedGossipMessage.member)
         case .override: return reader.override().map(DecodedGossipMessage.override)
-        case .addition: return reader.backendOverride(.addition).map(DecodedGossipMessage.addition)
-        case .load: return reader.load().map(DecodedGossipMessage.load)
+        case .addition: return reader.readBackendOverride(.addition).map(DecodedGossipMessage.addition)
+        case .load: return reader.readLoadReport().map(DecodedGossipMessage.load)
         case .relayedLoad:
-            guard let identity = reader.identity(), let part = reader.load() else { return nil }
+            guard let identity = reader.readIdentity(), let part = reader.readLoadReport() else { return nil }
             return .relayedLoad(identity, part)
-        case .digest: return reader.digest().map { .digest($0.digest, isResponse: $0.isAnswer) }
-        case .stateRequest: return reader.readByte().map { .stateRequest(TransferSections(rawValue: $0)) }
-        case .stateResponse: return reader.readByte().map { .stateResponse(TransferSections(rawValue: $0)) }
-        case .streamPing: return reader.target().map(DecodedGossipMessage.streamPing)
+        case .digest: return reader.readDigest().map { .digest($0.digest, isResponse: $0.isResponse) }
+        case .stateRequest: return reader.readByte().map { .stateRequest(StateTransferContentFlags(rawValue: $0)) }
+        case .stateResponse: return reader.readByte().map { .stateResponse(StateTransferContentFlags(rawValue: $0)) }
+        case .streamPing: return reader.readTarget().map(DecodedGossipMessage.streamPing)
         case .streamAck: return .streamAck
         case .healthReports:
-            guard let identity = reader.identity(), let healthReports = reader.healthReports() else { return nil }
+            guard let identity = reader.readIdentity(), let healthReports = reader.readHealthReports() else {
+                return nil
+            }
             return .healthReports(identity, healthReports)
-        case .pathRequest: return reader.connectivityRequest().map(DecodedGossipMessage.pathRequest)
-        case .pathResponse: return reader.connectivityResponse().map(DecodedGossipMessage.pathResponse)
-        case .nameRequest: return reader.readLookupQuestion().map(DecodedGossipMessage.nameRequest)
+        case .pathRequest: return reader.readConnectivityRequest().map(DecodedGossipMessage.pathRequest)
+        case .pathResponse: return reader.readConnectivityResponse().map(DecodedGossipMessage.pathResponse)
+        case .nameRequest: return reader.readServiceDiscoveryQuery().map(DecodedGossipMessage.nameRequest)
         case .nameResponse:
-            guard let question = reader.readLookupQuestion(), let list = reader.readLookupResult() else { return nil }
-            return .nameResponse(question, list)
+            guard let query = reader.readServiceDiscoveryQuery(), let list = reader.readServiceDiscoveryResult()
+            else { return nil }
+            return .nameResponse(query, list)
         case .slotClaims, .slotGrants, .countUpdate, .outcomes: return nil
-        case .peerQuery, .peerQueryResponse: return .peerQuery(reader.body, isResponse: kind == .peerQueryResponse)
+        case .peerQuery, .peerQueryResponse:
+            return .peerQuery(reader.currentMessageBody, isResponse: kind == .peerQueryResponse)
         case .certificateDigest: return reader.readFixed64().map(DecodedGossipMessage.certificateDigest)
         case .certificateRequest, .certificateResponse:
-            return .certificates(reader.body, isResponse: kind == .certificateResponse)
+            return .certificates(reader.currentMessageBody, isResponse: kind == .certificateResponse)
         }
     }
 
@@ -83,13 +88,13 @@ enum DecodedGossipMessage: Equatable {
     }
     var addition: BackendOverride? { if case .addition(let addition) = self { addition } else { nil } }
     var isStreamPing: Bool { if case .streamPing = self { true } else { false } }
-    var load: LoadMessage? { if case .load(let part) = self { part } else { nil } }
+    var load: LoadReportMessage? { if case .load(let part) = self { part } else { nil } }
 }
 
 extension [UInt8] {
     /// A payload that a test writes.
     static func payload(limit: Int = 4 << 20, _ write: (inout PayloadWriter) -> Void) -> [UInt8] {
-        var writer = PayloadWriter(limit: limit)
+        var writer = PayloadWriter(maxBytes: limit)
         write(&writer)
         return writer.bytes
     }
@@ -99,13 +104,15 @@ extension PayloadWriter {
     /// Appends an override about a weight or a drain.
     @discardableResult
     mutating func override(_ backendOverride: BackendOverride, wall: UInt64? = nil) -> Bool {
-        self.backendOverride(backendOverride, wall: wall)
+        self.writeBackendOverride(backendOverride, wallMilliseconds: wall)
     }
 }
 
 extension PayloadReader {
     /// Reads an override about a weight or a drain.
-    mutating func override(wall: UInt64? = nil) -> BackendOverride? { backendOverride(.override, wall: wall) }
+    mutating func override(wall: UInt64? = nil) -> BackendOverride? {
+        readBackendOverride(.override, wallMilliseconds: wall)
+    }
 }
 
 /// Drives one gossip machine, with the test acting as all other members and the clock.
@@ -113,7 +120,7 @@ struct GossipHarness {
     static let wallStart: UInt64 = 1_700_000_000_000
     static let own = MemberIdentity(name: "own", epoch: wallStart)
 
-    var machine: GossipMachine
+    var machine: GossipStateMachine
     var now = Duration.zero
     /// The wall clock's offset from its start time plus the elapsed time.
     var wallOffset: Int64 = 0
@@ -125,7 +132,7 @@ struct GossipHarness {
     static let settings: GossipSettings = {
         var settings = GossipSettings()
         settings.linkCheckInterval = .seconds(1 << 40)
-        settings.discoveryTimeout = .zero
+        settings.peerDiscoveryTimeout = .zero
         return settings
     }()
 
@@ -134,7 +141,7 @@ struct GossipHarness {
         metadata: MemberMetadata = MemberMetadata(host: "h"),
         seed: UInt64 = 7
     ) {
-        machine = GossipMachine(
+        machine = GossipStateMachine(
             localIdentity: Self.own,
             address: Self.address(0),
             metadata: metadata,
@@ -152,7 +159,7 @@ struct GossipHarness {
     ) -> GossipHarness {
         var harness = GossipHarness(settings: settings, seed: seed)
         harness.step(.start(seeds: seeds))
-        for index in 0..<count { harness.deliver(index + 1) { $0.member(record(index + 1)) } }
+        for index in 0..<count { harness.deliver(index + 1) { $0.writeMember(record(index + 1)) } }
         harness.recorded = []
         return harness
     }
@@ -178,7 +185,7 @@ struct GossipHarness {
             state: state,
             address: address(index),
             metadata: MemberMetadata(host: "h\(index)"),
-            accuser: accuser.map { HashMixer.hash("m\($0)") } ?? 0
+            accuserHash: accuser.map { HashMixer.hash("m\($0)") } ?? 0
         )
     }
 
@@ -207,11 +214,11 @@ struct GossipHarness {
     }
 
     /// Delivers a request of `m<index>` over TCP.
-    mutating func ask(
+    mutating func sendRequest(
         _ index: Int,
         epoch: UInt64 = 0,
         _ write: (inout PayloadWriter) -> Void
-    ) -> (answer: [DecodedGossipMessage]?, effects: [GossipEffect]) {
+    ) -> (response: [DecodedGossipMessage]?, effects: [GossipEffect]) {
         let sender = MemberIdentity(name: "m\(index)", epoch: Self.wallStart + epoch)
         let (response, effects) = machine.respond(now: moment, request: .payload(write), sender: sender)
         return (response.map(DecodedGossipMessage.all), track(effects))
@@ -245,10 +252,10 @@ struct GossipHarness {
 
     /// The state of `m<index>` as the machine sees it.
     func state(_ index: Int) -> MemberState? {
-        machine.table.slot(of: "m\(index)").map { machine.table.entries[$0].state }
+        machine.memberTable.slot(ofMemberNamed: "m\(index)").map { machine.memberTable.entries[$0].state }
     }
     func incarnation(_ index: Int) -> UInt64? {
-        machine.table.slot(of: "m\(index)").map { machine.table.entries[$0].incarnation }
+        machine.memberTable.slot(ofMemberNamed: "m\(index)").map { machine.memberTable.entries[$0].incarnation }
     }
 }
 

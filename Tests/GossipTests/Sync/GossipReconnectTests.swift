@@ -7,14 +7,14 @@ import Testing
     @Test func dead_members_and_seeds_are_probed_round_robin() {
         var harness = GossipHarness.running(2, seeds: [GossipHarness.address(1), GossipHarness.address(30)])
         harness.advance(.seconds(1))
-        harness.deliver(2) { $0.member(GossipHarness.record(1, .dead, 0)) }
+        harness.deliver(2) { $0.writeMember(GossipHarness.record(1, .dead, 0)) }
         for _ in 0..<600 {
-            harness.deliver(2) { $0.load(LoadMessage(sequence: 1)) }
+            harness.deliver(2) { $0.writeLoadReport(LoadReportMessage(sequence: 1)) }
             harness.advance(.milliseconds(200))
         }
         harness.recorded = []
         for _ in 0..<120 {
-            harness.deliver(2) { $0.load(LoadMessage(sequence: 1)) }
+            harness.deliver(2) { $0.writeLoadReport(LoadReportMessage(sequence: 1)) }
             let effects = harness.advance(.milliseconds(200))
             for exchange in effects.exchanges {
                 harness.step(.exchangeEnded(id: exchange.id, response: nil, sender: nil))
@@ -23,10 +23,12 @@ import Testing
         // 24 seconds allow 16 attempts, 8 per target, a quarter of them over TCP.
         let dead = harness.recorded.sent(to: 1).compactMap(\.ping)
         let seed = harness.recorded.sent(to: 30).compactMap(\.ping)
-        #expect(dead.count == 6 && dead.allSatisfy { $0.target == GossipHarness.target(1) && $0.wantsRecord })
+        #expect(dead.count == 6 && dead.allSatisfy { $0.target == GossipHarness.target(1) && $0.wantsMemberRecord })
         #expect(seed.count == 6 && seed.allSatisfy { $0.target == .anyNode })
-        let told = harness.recorded.sent(to: 1).compactMap(\.member).filter { $0.identity == GossipHarness.identity(1) }
-        #expect(told.count == 6 && told.allSatisfy { $0.state == .dead && $0.ageSeconds >= 120 })
+        let reported = harness.recorded.sent(to: 1).compactMap(\.member).filter {
+            $0.identity == GossipHarness.identity(1)
+        }
+        #expect(reported.count == 6 && reported.allSatisfy { $0.state == .dead && $0.ageSeconds >= 120 })
         let streams = harness.recorded.exchanges.filter { $0.request.first?.isStreamPing == true }
         #expect(Set(streams.map(\.to)) == [GossipHarness.address(1), GossipHarness.address(30)])
         #expect(streams.count == 4)
@@ -34,11 +36,11 @@ import Testing
 
     @Test func members_that_died_long_ago_delay_neither_seeds_nor_members_that_lived_lately() {
         var harness = GossipHarness.running(2, seeds: [GossipHarness.address(30)])
-        for index in 100..<250 { harness.deliver(2) { $0.member(GossipHarness.record(index, .dead, 0)) } }
-        harness.deliver(2) { $0.member(GossipHarness.record(1, .dead, 0)) }
+        for index in 100..<250 { harness.deliver(2) { $0.writeMember(GossipHarness.record(index, .dead, 0)) } }
+        harness.deliver(2) { $0.writeMember(GossipHarness.record(1, .dead, 0)) }
         harness.recorded = []
         for _ in 0..<20 {
-            harness.deliver(2) { $0.load(LoadMessage(sequence: 1)) }
+            harness.deliver(2) { $0.writeLoadReport(LoadReportMessage(sequence: 1)) }
             harness.advance(.milliseconds(200))
         }
         // Four seconds allow two attempts on likely addresses and two on the rest.
@@ -49,10 +51,10 @@ import Testing
 
     @Test func departed_members_are_probed_briefly_and_live_seeds_never() {
         var harness = GossipHarness.running(2, seeds: [GossipHarness.address(2)])
-        harness.deliver(2) { $0.member(GossipHarness.record(1, .left, 1)) }
+        harness.deliver(2) { $0.writeMember(GossipHarness.record(1, .left, 1)) }
         harness.recorded = []
         for _ in 0..<100 {
-            harness.deliver(2) { $0.load(LoadMessage(sequence: 1)) }
+            harness.deliver(2) { $0.writeLoadReport(LoadReportMessage(sequence: 1)) }
             harness.advance(.milliseconds(200))
         }
         #expect(harness.recorded.sent(to: 1).contains { $0.ping != nil })
@@ -67,14 +69,14 @@ import Testing
     @Test func ping_is_padded_to_fit_the_response() throws {
         var harness = GossipHarness.running(1, seeds: [GossipHarness.address(30)])
         var other = GossipHarness.running(0, seed: 9)
-        var question: [UInt8]?
-        for _ in 0..<20 where question == nil {
-            harness.deliver(1) { $0.load(LoadMessage(sequence: 1)) }
+        var request: [UInt8]?
+        for _ in 0..<20 where request == nil {
+            harness.deliver(1) { $0.writeLoadReport(LoadReportMessage(sequence: 1)) }
             for case .send(let payload, GossipHarness.address(30)) in harness.advance(.milliseconds(200)) {
-                question = payload
+                request = payload
             }
         }
-        let payload = try #require(question)
+        let payload = try #require(request)
         #expect(payload.count > 1_000 && payload.count <= 1_100)
         // The receiver does not know the sender, but still returns its record within the request's size.
         let sender = MemberIdentity(name: "z", epoch: 1)
@@ -87,8 +89,8 @@ import Testing
         var harness = GossipHarness.running(2)
         harness.step(.start(seeds: []))
         harness.advance(.seconds(1))
-        harness.deliver(2) { $0.member(GossipHarness.record(1, .dead, 0)) }
-        let effects = harness.deliver(1) { $0.member(GossipHarness.record(1, .alive, 1)) }
+        harness.deliver(2) { $0.writeMember(GossipHarness.record(1, .dead, 0)) }
+        let effects = harness.deliver(1) { $0.writeMember(GossipHarness.record(1, .alive, 1)) }
         #expect(effects.exchanges.map(\.to) == [GossipHarness.address(1)])
         #expect(effects.exchanges.first?.request.first == .stateRequest(.all))
     }

@@ -6,8 +6,8 @@ import Testing
 @Suite struct JoinTests {
     private func response(_ write: (inout PayloadWriter) -> Void = { _ in }) -> [UInt8] {
         .payload { writer in
-            writer.writeTransferHeader(.stateResponse, 7)
-            writer.member(GossipHarness.record(1))
+            writer.writeStateTransferHeader(.stateResponse, flags: 7)
+            writer.writeMember(GossipHarness.record(1))
             write(&writer)
         }
     }
@@ -26,14 +26,14 @@ import Testing
         var harness = GossipHarness()
         let exchange = try #require(harness.step(.start(seeds: [GossipHarness.address(9)])).exchanges.first)
         #expect(!harness.recorded.contains(.joined))
-        let own = harness.machine.respond(now: harness.moment, request: [1], sender: GossipHarness.own).answer
+        let own = harness.machine.respond(now: harness.moment, request: [1], sender: GossipHarness.own).response
         #expect(own != nil)
         let effects = harness.step(.exchangeEnded(id: exchange.id, response: own, sender: GossipHarness.own))
         #expect(effects.contains(.joined) && effects.contains(.noPeersFound))
         // The address may be that of several nodes: a new connection leads to another one.
         let again = try #require(harness.advance(.seconds(2)).exchanges.first)
         #expect(again.to == GossipHarness.address(9) && again.request.first == .streamPing(.anyNode))
-        let response = [UInt8].payload { $0.member(GossipHarness.record(1)) }
+        let response = [UInt8].payload { $0.writeMember(GossipHarness.record(1)) }
         harness.step(.exchangeEnded(id: again.id, response: response, sender: GossipHarness.identity(1)))
         #expect(harness.state(1) == .alive)
     }
@@ -41,26 +41,26 @@ import Testing
     @Test func seeds_are_tried_concurrently_and_indefinitely() {
         var harness = GossipHarness()
         let seeds = (1...8).map(GossipHarness.address)
-        var asked = harness.step(.start(seeds: seeds)).exchanges
-        #expect(asked.map(\.to) == Array(seeds[..<3]))
-        #expect(asked.first?.request.first == .stateRequest(.all))
-        #expect(asked.first?.request.dropFirst().first == .member(harness.machine.localRecord))
+        var joinExchanges = harness.step(.start(seeds: seeds)).exchanges
+        #expect(joinExchanges.map(\.to) == Array(seeds[..<3]))
+        #expect(joinExchanges.first?.request.first == .stateRequest(.all))
+        #expect(joinExchanges.first?.request.dropFirst().first == .member(harness.machine.localRecord))
         // Dead seeds do not delay the others.
-        asked += joining(harness.advance(.milliseconds(250)))
-        #expect(asked.map(\.to) == seeds)
+        joinExchanges += joining(harness.advance(.milliseconds(250)))
+        #expect(joinExchanges.map(\.to) == seeds)
         #expect(joining(harness.advance(.seconds(1))).isEmpty)
         for _ in 0..<5 {
-            for exchange in asked { harness.step(.exchangeEnded(id: exchange.id, response: nil, sender: nil)) }
-            asked = joining(harness.advance(.seconds(2)))
-            #expect(asked.map(\.to) == seeds)
+            for exchange in joinExchanges { harness.step(.exchangeEnded(id: exchange.id, response: nil, sender: nil)) }
+            joinExchanges = joining(harness.advance(.seconds(2)))
+            #expect(joinExchanges.map(\.to) == seeds)
         }
         #expect(!harness.recorded.contains(.joined))
         #expect(harness.recorded.count { $0 == .noPeersFound } == 1)
     }
 
-    @Test func a_node_is_alone_only_when_nobody_answered_for_a_while() throws {
+    @Test func a_node_is_alone_only_when_nobody_responded_for_a_while() throws {
         var settings = GossipHarness.settings
-        settings.discoveryTimeout = .seconds(1)
+        settings.peerDiscoveryTimeout = .seconds(1)
         var harness = GossipHarness(settings: settings)
         var exchange = try #require(harness.step(.start(seeds: [GossipHarness.address(9)])).exchanges.first)
         // Refused at once: the other node may be about to start.
@@ -79,39 +79,39 @@ import Testing
     @Test(arguments: [[], [GossipHarness.address(0)], [GossipHarness.address(9)]])
     func node_without_other_seeds_joins_the_member_that_finds_it(seeds: [PeerAddress]) throws {
         var settings = GossipHarness.settings
-        settings.discoveryTimeout = .seconds(5)
+        settings.peerDiscoveryTimeout = .seconds(5)
         var harness = GossipHarness(settings: settings)
         harness.step(.start(seeds: seeds))
-        let own = harness.machine.respond(now: harness.moment, request: [1], sender: GossipHarness.own).answer
+        let own = harness.machine.respond(now: harness.moment, request: [1], sender: GossipHarness.own).response
         /// Advances time while the seed address leads back to this node.
         func pass(_ time: Duration) -> [(id: UInt64, to: PeerAddress, request: [DecodedGossipMessage])] {
-            var asked = joining(harness.advance(time))
-            for exchange in asked where exchange.to == GossipHarness.address(9) {
-                asked += joining(
+            var joinExchanges = joining(harness.advance(time))
+            for exchange in joinExchanges where exchange.to == GossipHarness.address(9) {
+                joinExchanges += joining(
                     harness.step(.exchangeEnded(id: exchange.id, response: own, sender: GossipHarness.own))
                 )
             }
-            return asked.filter { $0.to != GossipHarness.address(9) }
+            return joinExchanges.filter { $0.to != GossipHarness.address(9) }
         }
         for exchange in joining(harness.recorded) {
             harness.step(.exchangeEnded(id: exchange.id, response: own, sender: GossipHarness.own))
         }
         for _ in 0..<30 { #expect(pass(.milliseconds(100)).isEmpty) }
         #expect(!harness.recorded.contains(.joined))
-        harness.deliver(1) { $0.member(GossipHarness.record(1)) }
+        harness.deliver(1) { $0.writeMember(GossipHarness.record(1)) }
         var found: [(id: UInt64, to: PeerAddress, request: [DecodedGossipMessage])] = []
         while found.isEmpty, harness.now < .seconds(5) { found = pass(.milliseconds(100)) }
-        let asked = try #require(found.first)
-        #expect(asked.to == GossipHarness.address(1))
+        let joinExchange = try #require(found.first)
+        #expect(joinExchange.to == GossipHarness.address(1))
         let effects = harness.step(
-            .exchangeEnded(id: asked.id, response: response(), sender: GossipHarness.identity(1))
+            .exchangeEnded(id: joinExchange.id, response: response(), sender: GossipHarness.identity(1))
         )
         #expect(effects.contains(.joined) && !harness.recorded.contains(.noPeersFound))
     }
 
     @Test func silent_seed_does_not_prolong_the_discovery_timeout() {
         var settings = GossipHarness.settings
-        settings.discoveryTimeout = .seconds(5)
+        settings.peerDiscoveryTimeout = .seconds(5)
         var harness = GossipHarness(settings: settings)
         harness.step(.start(seeds: (9...200).map { GossipHarness.address($0) }))
         harness.advance(.milliseconds(4_900))
@@ -122,7 +122,7 @@ import Testing
 
     @Test func undiscovered_node_starts_a_new_cluster() {
         var settings = GossipHarness.settings
-        settings.discoveryTimeout = .seconds(5)
+        settings.peerDiscoveryTimeout = .seconds(5)
         var harness = GossipHarness(settings: settings)
         harness.step(.start(seeds: [GossipHarness.address(0)]))
         harness.advance(.milliseconds(4_900))
@@ -137,8 +137,8 @@ import Testing
         for second in 0..<30 {
             for index in 1...2 {
                 harness.deliver(index) { writer in
-                    writer.member(GossipHarness.record(index))
-                    if isReached, index == 2 { writer.load(LoadMessage(sequence: UInt64(second + 1))) }
+                    writer.writeMember(GossipHarness.record(index))
+                    if isReached, index == 2 { writer.writeLoadReport(LoadReportMessage(sequence: UInt64(second + 1))) }
                 }
             }
             harness.advance(.seconds(1))
@@ -157,7 +157,7 @@ import Testing
     @Test func where_all_seeds_are_down_a_node_joins_through_a_member_that_found_it() throws {
         var harness = GossipHarness()
         var exchange = try #require(harness.step(.start(seeds: [GossipHarness.address(9)])).exchanges.first)
-        harness.deliver(1) { $0.member(GossipHarness.record(1)) }
+        harness.deliver(1) { $0.writeMember(GossipHarness.record(1)) }
         exchange = try #require(
             harness.step(.exchangeEnded(id: exchange.id, response: nil, sender: nil)).exchanges.first
         )
@@ -183,19 +183,19 @@ import Testing
         var harness = GossipHarness()
         let exchange = try #require(harness.step(.start(seeds: [GossipHarness.address(1)])).exchanges.first)
         let key = BackendKey(rawValue: 4)
-        let healthReport = HealthReport(key: key, isUp: false, streak: 3, ageMilliseconds: 700)
+        let healthReport = HealthReport(key: key, isUp: false, consecutiveResults: 3, ageMilliseconds: 700)
         let backendOverride = BackendOverride(
             subject: .init(pool: "p", backend: "b", property: .drain),
             value: 1,
             time: HybridTime(milliseconds: GossipHarness.wallStart - 5),
-            origin: "m2"
+            originNodeName: "m2"
         )
         let payload = response { writer in
-            writer.member(GossipHarness.record(2))
-            writer.member(GossipHarness.record(3, .dead, 4))
+            writer.writeMember(GossipHarness.record(2))
+            writer.writeMember(GossipHarness.record(3, .dead, 4))
             writer.override(backendOverride)
-            _ = writer.healthReports([healthReport], of: GossipHarness.identity(2))
-            _ = writer.healthReports([healthReport], of: GossipHarness.identity(3))
+            _ = writer.writeHealthReports([healthReport], of: GossipHarness.identity(2))
+            _ = writer.writeHealthReports([healthReport], of: GossipHarness.identity(3))
         }
         let effects = harness.step(
             .exchangeEnded(id: exchange.id, response: payload, sender: GossipHarness.identity(1))
@@ -211,7 +211,7 @@ import Testing
     }
 
     @Test func malformed_response_is_a_failed_join() throws {
-        for payload: [UInt8] in [[], [9], [1], [1, 11, 200, 7], .payload { $0.member(GossipHarness.record(1)) }] {
+        for payload: [UInt8] in [[], [9], [1], [1, 11, 200, 7], .payload { $0.writeMember(GossipHarness.record(1)) }] {
             var harness = GossipHarness()
             let exchange = try #require(harness.step(.start(seeds: [GossipHarness.address(1)])).exchanges.first)
             let event = GossipEvent.exchangeEnded(id: exchange.id, response: payload, sender: GossipHarness.identity(1))
@@ -225,9 +225,9 @@ import Testing
     @Test func join_request_also_joins_the_receiver() {
         var harness = GossipHarness()
         harness.step(.start(seeds: [GossipHarness.address(1)]))
-        let (response, effects) = harness.ask(1) { writer in
-            writer.writeTransferHeader(.stateRequest, 7)
-            writer.member(GossipHarness.record(1))
+        let (response, effects) = harness.sendRequest(1) { writer in
+            writer.writeStateTransferHeader(.stateRequest, flags: 7)
+            writer.writeMember(GossipHarness.record(1))
         }
         #expect(effects.contains(.joined))
         #expect(response?.first == .stateResponse(.all))
@@ -235,7 +235,7 @@ import Testing
         #expect(response?.contains(.member(GossipHarness.record(1))) == true)
     }
 
-    @Test func new_seeds_are_asked_at_once_when_the_old_ones_led_nowhere() {
+    @Test func new_seeds_are_contacted_at_once_when_the_old_ones_led_nowhere() {
         var harness = GossipHarness()
         let first = harness.step(.start(seeds: [GossipHarness.address(1)])).exchanges
         harness.step(.exchangeEnded(id: first[0].id, response: nil, sender: nil))
@@ -244,9 +244,9 @@ import Testing
 
     @Test func idle_machine_sends_nothing() {
         var harness = GossipHarness()
-        #expect(harness.deliver(1) { $0.member(GossipHarness.record(1)) } == [])
+        #expect(harness.deliver(1) { $0.writeMember(GossipHarness.record(1)) } == [])
         #expect(harness.step(.timer) == [])
-        #expect(harness.ask(1) { $0.writeTransferHeader(.stateRequest, 7) }.answer == nil)
+        #expect(harness.sendRequest(1) { $0.writeStateTransferHeader(.stateRequest, flags: 7) }.response == nil)
     }
 
     @Test(arguments: 1...6) func nodes_may_start_in_any_order(seed: UInt64) {

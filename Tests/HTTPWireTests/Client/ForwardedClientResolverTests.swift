@@ -7,8 +7,8 @@ import Testing
 struct ForwardedClientResolverTests {
     /// 10.0.0.0/8 and 2001:db8:1::/48.
     private static let trusted = AddressSet([
-        IPNetwork(IPAddress(v4: 0x0A00_0000), prefix: 8),
-        IPNetwork(IPAddress(high: 0x2001_0DB8_0001_0000, low: 0), prefix: 48),
+        IPNetwork(IPAddress(v4: 0x0A00_0000), prefixLength: 8),
+        IPNetwork(IPAddress(high: 0x2001_0DB8_0001_0000, low: 0), prefixLength: 48),
     ])
 
     private func client(_ headers: String..., peer: String? = "10.0.0.1") throws -> String? {
@@ -16,34 +16,34 @@ struct ForwardedClientResolverTests {
     }
 
     private func sender(_ headers: [String], peer: String? = "10.0.0.1", trust: TrustedForwardingHeaders = []) throws
-        -> RequestClient
+        -> EffectiveClientInfo
     {
         let text = "GET / HTTP/1.1\r\nHost: a\r\n" + headers.map { $0 + "\r\n" }.joined() + "\r\n"
         let head = try #require(ParsedHead(request: text))
-        var peer = RequestClient(address: peer.flatMap { IPAddress($0) }, port: 9)
+        var peer = EffectiveClientInfo(address: peer.flatMap { IPAddress($0) }, port: 9)
         peer.trustedHeaders = trust.union(.forwarded)
         return ForwardedClientResolver.resolveClient(
             head.parser,
             in: head.guarded.bytes,
             peer: peer,
-            trusted: Self.trusted
+            trustedProxies: Self.trusted
         )
     }
 
     @Test("the scheme comes from the trusted proxy")
     func scheme() throws {
-        for said in [
+        for header in [
             "X-Forwarded-Proto: https", "X-Forwarded-Proto: HTTPS , http", "X-Forwarded-Proto: wss",
             "Forwarded: for=203.0.113.9;proto=https", "Forwarded: proto=\"https\"",
             "Forwarded: for=192.0.2.66;proto=http, for=203.0.113.9;Proto=HTTPS, for=10.2.2.2;proto=http",
         ] {
-            #expect(try sender([said]).isSecure, "\(said)")
+            #expect(try sender([header]).isSecure, "\(header)")
         }
-        for said in [
+        for header in [
             "X-Forwarded-Proto: http", "X-Forwarded-Proto: http, https", "X-Forwarded-Proto:", "Forwarded: proto=http",
             "X-Forwarded-Proto: httpsx", "Forwarded: for=192.0.2.66;proto=https, for=203.0.113.9;proto=http",
         ] {
-            #expect(try !sender([said]).isSecure, "\(said)")
+            #expect(try !sender([header]).isSecure, "\(header)")
         }
         // A proxy that sets X-Forwarded-* may have passed a spoofed Forwarded through.
         #expect(try !sender(["X-Forwarded-For: 203.0.113.9", "Forwarded: proto=https"]).isSecure)
@@ -55,17 +55,17 @@ struct ForwardedClientResolverTests {
         #expect(try sender([#"Forwarded: for="[2001:db8:2::7]:4711""#]).port == 4_711)
         #expect(try sender(["X-Forwarded-For: 203.0.113.9"]).port == 0)
         #expect(try sender([]).port == 9)
-        #expect(try sender(["X-Forwarded-Port: 8443"]).requestedPort == 0)
-        #expect(try sender(["X-Forwarded-Port: 8443"], trust: .port).requestedPort == 8_443)
+        #expect(try sender(["X-Forwarded-Port: 8443"]).forwardedDestinationPort == 0)
+        #expect(try sender(["X-Forwarded-Port: 8443"], trust: .xForwardedPort).forwardedDestinationPort == 8_443)
     }
 
     @Test("X-Real-IP is used only if trusted, and then takes precedence")
     func realIP() throws {
         let headers = ["X-Forwarded-For: 203.0.113.9", "X-Real-IP: 192.0.2.7"]
         #expect(try sender(headers).addressString == "203.0.113.9")
-        #expect(try sender(headers, trust: .realIP).addressString == "192.0.2.7")
+        #expect(try sender(headers, trust: .xRealIP).addressString == "192.0.2.7")
         #expect(
-            try sender(["X-Forwarded-For: 203.0.113.9", "X-Real-IP: x"], trust: .realIP).addressString == "203.0.113.9"
+            try sender(["X-Forwarded-For: 203.0.113.9", "X-Real-IP: x"], trust: .xRealIP).addressString == "203.0.113.9"
         )
     }
 
@@ -140,11 +140,11 @@ struct ForwardedClientResolverTests {
 
     @Test("the rightmost untrusted hop is the client in any chain format")
     func chainFuzz() async throws {
-        let (trusted, strangers) = (["10.1.1.1", "10.2.2.2", "2001:db8:1::5"], ["203.0.113.9", "2001:db8:2::7"])
+        let (trusted, untrusted) = (["10.1.1.1", "10.2.2.2", "2001:db8:1::5"], ["203.0.113.9", "2001:db8:2::7"])
         try await checkProperty(2_000) { generator in
             let hops = (0...generator.below(6)).map { _ in
                 generator.chance(60)
-                    ? generator.element(trusted) : generator.element(strangers + ["unknown", "_x", "", "1.2.3"])
+                    ? generator.element(trusted) : generator.element(untrusted + ["unknown", "_x", "", "1.2.3"])
             }
             var expected = "10.0.0.1"
             for hop in hops.reversed() {

@@ -23,7 +23,7 @@ struct IPAddressTests {
         let found = try address(text)
         #expect(found.text == shortest)
         #expect(try address(shortest) == found)
-        #expect(found.bytes(mapped: true).withUnsafeBytes { IPAddress(bytes: $0) } == found)
+        #expect(found.bytes(asIPv6: true).withUnsafeBytes { IPAddress(bytes: $0) } == found)
         #expect(found.bytes().withUnsafeBytes { IPAddress(bytes: $0) } == found)
         #expect(found.bytes().count == (found.isIPv4 ? 4 : 16))
     }
@@ -79,7 +79,7 @@ struct IPAddressTests {
     @Test("networks match by prefix, and IPv6 networks exclude IPv4")
     func networks() throws {
         func contains(_ network: String, _ prefix: Int, _ text: String) throws -> Bool {
-            IPNetwork(try address(network), prefix: prefix).contains(try address(text))
+            IPNetwork(try address(network), prefixLength: prefix).contains(try address(text))
         }
         #expect(try contains("10.0.0.0", 8, "10.255.255.255"))
         #expect(try contains("10.0.0.0", 8, "::ffff:10.1.2.3"))
@@ -95,6 +95,6 @@ struct IPAddressTests {
         #expect(try contains("::", 0, "2001:db8::1"))
         #expect(try !contains("::", 0, "10.0.0.1"))
         #expect(AddressSet([], includesUnixSockets: true).contains(nil))
-        #expect(!AddressSet([IPNetwork(try address("0.0.0.0"), prefix: 0)]).contains(nil))
+        #expect(!AddressSet([IPNetwork(try address("0.0.0.0"), prefixLength: 0)]).contains(nil))
     }
 }

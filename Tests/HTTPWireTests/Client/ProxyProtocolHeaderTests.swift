@@ -135,9 +135,9 @@ struct ProxyProtocolHeaderTests {
         }
         func value(_ kind: UInt8, _ text: String) -> [UInt8] { [kind, 0, UInt8(text.utf8.count)] + Array(text.utf8) }
         let all = try #require(header([0x20, 0, 5, 0x01, 0, 0, 0, 0] + value(2, "Shop.example") + value(1, "h2")))
-        #expect(all.isSecure == true && all.authority == "shop.example" && all.applicationProtocol == "h2")
-        #expect(header([0x20, 0, 5, 0, 0, 0, 0, 1])?.isSecure == false)
-        #expect(header(value(4, "x"))?.isSecure == nil)
+        #expect(all.clientUsedTLS == true && all.authority == "shop.example" && all.applicationProtocol == "h2")
+        #expect(header([0x20, 0, 5, 0, 0, 0, 0, 1])?.clientUsedTLS == false)
+        #expect(header(value(4, "x"))?.clientUsedTLS == nil)
         for bad in ["a b", "a\r\nb", "a:80", "a/b", ""] { #expect(header(value(2, bad))?.authority == nil, "\(bad)") }
     }
 
@@ -169,8 +169,8 @@ struct ProxyProtocolHeaderTests {
         let mixed = ProxyProtocolHeader(endpoints: try Self.route("192.0.2.1", 1, "2001:db8::1", 80))
         #expect(text(mixed.serialized(.v1)) == "PROXY TCP6 ::ffff:192.0.2.1 2001:db8::1 1 80\r\n")
         #expect(Self.parse(mixed.serialized(.v2)) == .complete(mixed, length: 52))
-        #expect(ProxyProtocolHeader.serializeLocal(.v2) == Self.signature + [0x20, 0, 0, 0])
-        #expect(text(ProxyProtocolHeader.serializeLocal(.v1)) == "PROXY UNKNOWN\r\n")
+        #expect(ProxyProtocolHeader.serializeLocalCommand(.v2) == Self.signature + [0x20, 0, 0, 0])
+        #expect(text(ProxyProtocolHeader.serializeLocalCommand(.v1)) == "PROXY UNKNOWN\r\n")
     }
 
     @Test("mutated headers cause no out-of-bounds reads, and accepted ones round-trip")
@@ -201,8 +201,8 @@ struct ProxyProtocolHeaderTests {
                     try #require(Self.parse(again) == .complete(plain, length: again.count))
                 }
             case .incomplete: try #require(bytes.count < ProxyProtocolHeader.maxLength)
-            case .failed(let fault):
-                try #require(Self.parse(bytes + [0]) == .failed(fault), "more bytes make no header of it")
+            case .failed(let failure):
+                try #require(Self.parse(bytes + [0]) == .failed(failure), "more bytes make no header of it")
             }
         }
     }

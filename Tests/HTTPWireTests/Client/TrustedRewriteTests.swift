@@ -94,8 +94,10 @@ struct TrustedRewriteTests {
                     + "X-Forwarded-Prefix: /shop/\r\n\r\n"
             )
         )
-        let changes = RequestChanges(headers: nil, host: nil, path: nil, strippedPrefix: "/api")
-        func forwardedValues(_ trust: TrustedForwardingHeaders, _ changes: RequestChanges? = nil) throws -> [[String]] {
+        let changes = UpstreamRequestChanges(headers: nil, host: nil, path: nil, strippedPrefix: "/api")
+        func forwardedValues(_ trust: TrustedForwardingHeaders, _ changes: UpstreamRequestChanges? = nil) throws
+            -> [[String]]
+        {
             let written = head.rewrittenRequest(
                 client: "192.0.2.7",
                 isPeerTrusted: true,
@@ -108,10 +110,12 @@ struct TrustedRewriteTests {
         }
         #expect(try forwardedValues([]) == [["X-Forwarded-Port", "80"], ["X-Real-IP", "192.0.2.7"]])
         #expect(
-            try forwardedValues([.port, .realIP]) == [["X-Forwarded-Port", "8443"], ["X-Real-IP", "203.0.113.9"]]
+            try forwardedValues([.xForwardedPort, .xRealIP]) == [
+                ["X-Forwarded-Port", "8443"], ["X-Real-IP", "203.0.113.9"],
+            ]
         )
-        #expect(try forwardedValues(.prefix).contains(["X-Forwarded-Prefix", "/shop/"]))
-        #expect(try forwardedValues(.prefix, changes).contains(["X-Forwarded-Prefix", "/shop/api"]))
+        #expect(try forwardedValues(.xForwardedPrefix).contains(["X-Forwarded-Prefix", "/shop/"]))
+        #expect(try forwardedValues(.xForwardedPrefix, changes).contains(["X-Forwarded-Prefix", "/shop/api"]))
         #expect(try forwardedValues([], changes).contains(["X-Forwarded-Prefix", "/api"]))
     }
 

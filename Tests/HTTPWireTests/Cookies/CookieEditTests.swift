@@ -49,7 +49,7 @@ struct CookieEditTests {
         let name = GuardedBytes(latin1("apus"))
         let head = try #require(ParsedHead(request: "GET / HTTP/1.1\r\nHost: a\r\nCookie: a=1; apus=x; b=2\r\n\r\n"))
         for lines in [[], [(name: "Cookie", value: "own=1")]] {
-            let changes = RequestChanges(
+            let changes = UpstreamRequestChanges(
                 headers: HeaderEdits(droppedNames: ["cookie"], lines: lines),
                 host: nil,
                 path: nil
@@ -82,7 +82,11 @@ struct CookieEditTests {
             let head = "HTTP/1.1 200 OK\r\n" + lines.map { $0 + "\r\n" }.joined() + "\r\n"
             let guarded = GuardedBytes(latin1(head))
             return withExtendedLifetime(guarded) {
-                StickyCookieTag.taggingSetCookieHeaders(latin1(Self.tag), name: latin1("sid"), in: guarded.bytes).map {
+                StickyCookieBackendTag.taggingSetCookieHeaders(
+                    with: latin1(Self.tag),
+                    cookieName: latin1("sid"),
+                    in: guarded.bytes
+                ).map {
                     text($0)
                 }
             }
@@ -136,7 +140,11 @@ struct CookieEditTests {
             let head = latin1("HTTP/1.1 200 OK\r\nSet-Cookie: apus=\(value); Path=/\r\n\r\n")
             guard
                 let tagged = head.withUnsafeBytes({
-                    StickyCookieTag.taggingSetCookieHeaders(latin1(Self.tag), name: latin1("apus"), in: $0)
+                    StickyCookieBackendTag.taggingSetCookieHeaders(
+                        with: latin1(Self.tag),
+                        cookieName: latin1("apus"),
+                        in: $0
+                    )
                 }
                 )
             else { return }

@@ -20,7 +20,7 @@ struct CompressionRulesTests {
     ) -> (isEncoded: Bool, lines: [String]) {
         let head = "HTTP/1.1 \(status) X\r\n" + lines.map { "\($0)\r\n" }.joined() + "\r\n"
         let verdict = Array(head.utf8).withUnsafeBytes {
-            Self.rules.action(on: $0, coding: coding, hasBody: hasBody, cachedETags: Array(known.utf8))
+            Self.rules.action(forResponseHead: $0, coding: coding, hasBody: hasBody, cachedETags: Array(known.utf8))
         }
         func text(_ head: [UInt8]) -> [String] {
             let text = String(decoding: head, as: UTF8.self)
@@ -124,7 +124,7 @@ struct CompressionRulesTests {
     )
     func restored(lines: String, expected: String) {
         func head(_ lines: String) -> [UInt8] { Array("GET / HTTP/1.1\r\nHost: a\r\n\(lines)\r\nZ: z\r\n\r\n".utf8) }
-        #expect(head(lines).withUnsafeBytes { CompressedETag.restoringOriginals($0) } == head(expected))
+        #expect(head(lines).withUnsafeBytes { CompressedETag.restoringBackendETags($0) } == head(expected))
     }
 
     @Test(
@@ -137,6 +137,6 @@ struct CompressionRulesTests {
     )
     func notRestored(lines: String) {
         let head = Array("GET / HTTP/1.1\r\n\(lines)\r\n\r\n".utf8)
-        #expect(head.withUnsafeBytes { CompressedETag.restoringOriginals($0) } == nil)
+        #expect(head.withUnsafeBytes { CompressedETag.restoringBackendETags($0) } == nil)
     }
 }

@@ -17,11 +17,11 @@ struct NegotiationTests {
             ("text/plain;q=0, */*", .json), ("*/*;q=0", nil), ("text/html; charset=\"a,b\";q=1.0", .html),
             ("text/html;q=nonsense, application/json;q=0.1", .json), (",, ,text/html", .html),
             ("text/plain, text/html", .text), ("text/html, text/plain", .html), ("text/html;level=1;q=0.3", .html),
-        ] as [(String, ResponseFormat?)]
+        ] as [(String, LocalResponseFormat?)]
     )
-    func format(accept: String, expected: ResponseFormat?) {
+    func format(accept: String, expected: LocalResponseFormat?) {
         let format = Array(accept.utf8).withUnsafeBytes {
-            ResponseFormat.preferred(by: $0, among: [.text, .json, .html])
+            LocalResponseFormat.negotiate(acceptHeader: $0, among: [.text, .json, .html])
         }
         #expect(format == expected)
     }
@@ -39,7 +39,7 @@ struct NegotiationTests {
             "application/rss+xml, application/xml;q=0.9, text/html;q=0.2, */*;q=0.1",
         ]
         for accept in browsers + programs {
-            let isWanted = Array(accept.utf8).withUnsafeBytes(ResponseFormat.prefersHTML)
+            let isWanted = Array(accept.utf8).withUnsafeBytes(LocalResponseFormat.prefersHTML)
             #expect(isWanted == browsers.contains(accept), "\(accept)")
         }
     }
@@ -47,8 +47,10 @@ struct NegotiationTests {
     @Test("the server's order breaks ties")
     func order() {
         let any = Array("*/*".utf8)
-        #expect(any.withUnsafeBytes { ResponseFormat.preferred(by: $0, among: [.html, .text]) } == .html)
-        #expect(any.withUnsafeBytes { ResponseFormat.preferred(by: $0, among: []) } == nil)
+        #expect(
+            any.withUnsafeBytes { LocalResponseFormat.negotiate(acceptHeader: $0, among: [.html, .text]) } == .html
+        )
+        #expect(any.withUnsafeBytes { LocalResponseFormat.negotiate(acceptHeader: $0, among: []) } == nil)
     }
 
     @Test(
@@ -61,7 +63,9 @@ struct NegotiationTests {
         ] as [(String, ContentCoding?)]
     )
     func coding(accept: String, expected: ContentCoding?) {
-        let coding = Array(accept.utf8).withUnsafeBytes { ContentCoding.preferred(by: $0, among: [.zstd, .gzip]) }
+        let coding = Array(accept.utf8).withUnsafeBytes {
+            ContentCoding.negotiate(acceptEncoding: $0, among: [.zstd, .gzip])
+        }
         #expect(coding == expected)
     }
 }

@@ -14,11 +14,11 @@ struct ResponseURLRewriteTests {
         isSecure: Bool = false,
         isBackendSecure: Bool = false
     ) -> String {
-        let path = backend.map { PathRewrite(prefix: $0, replacing: client ?? "/") }
+        let path = backend.map { PathRewrite(replacementPrefix: $0, replacing: client ?? "/") }
         return header(
             line,
             by: ResponseURLRewrite(scope, clientPathPrefix: client),
-            RequestChanges(headers: nil, host: host, path: path),
+            UpstreamRequestChanges(headers: nil, host: host, path: path),
             isSecure: isSecure,
             isBackendSecure: isBackendSecure
         )
@@ -27,17 +27,17 @@ struct ResponseURLRewriteTests {
     private func header(
         _ line: String,
         by rewrite: ResponseURLRewrite,
-        _ changes: RequestChanges?,
+        _ changes: UpstreamRequestChanges?,
         isSecure: Bool = false,
         isBackendSecure: Bool = false
     ) -> String {
         var passage = ResponseURLRewrite.RequestContext()
         passage.changes = changes
-        passage.host = Array("shop.example:8080".utf8)
-        passage.isSecure = isSecure
-        passage.isBackendSecure = isBackendSecure
+        passage.requestedHost = Array("shop.example:8080".utf8)
+        passage.clientUsesTLS = isSecure
+        passage.backendUsesTLS = isBackendSecure
         let head = Array("HTTP/1.1 302 Found\r\nA: b\r\n\(line)\r\nC: d\r\n\r\n".utf8)
-        let changed = head.withUnsafeBytes { rewrite.rewriteHead($0, of: passage) }
+        let changed = head.withUnsafeBytes { rewrite.rewriteHead($0, for: passage) }
         let lines = String(decoding: changed ?? head, as: UTF8.self).split(separator: "\r\n")
         #expect(lines.count == 4 && lines[1] == "A: b" && lines[3] == "C: d")
         return String(lines[2])
@@ -65,7 +65,7 @@ struct ResponseURLRewriteTests {
     @Test("paths are not mapped back without a prefix rewrite")
     func paths() {
         #expect(header("Location: http://app.internal:81/x", .hosts, backend: nil) == "Location: /x")
-        let whole = RequestChanges(headers: nil, host: "a", path: PathRewrite(whole: "/index"))
+        let whole = UpstreamRequestChanges(headers: nil, host: "a", path: PathRewrite(whole: "/index"))
         #expect(header("Location: http://a/x", by: ResponseURLRewrite(.all), whole) == "Location: http://a/x")
     }
 
@@ -147,13 +147,13 @@ struct ResponseURLRewriteTests {
     )
     func ownHost(location: String, port: Int, isSecure: Bool, expected: String?) {
         var passage = ResponseURLRewrite.RequestContext()
-        passage.host = Array("shop.example".utf8)
-        passage.port = port
+        passage.requestedHost = Array("shop.example".utf8)
+        passage.listenerPort = port
         passage.backendPort = 8000
-        passage.isSecure = isSecure
+        passage.clientUsesTLS = isSecure
         let head = Array("HTTP/1.1 302 Found\r\nLocation: \(location)\r\n\r\n".utf8)
         for (scope, wanted) in [(ResponseURLRewrite.Scope.hosts, expected), (.nothing, nil)] {
-            let changed = head.withUnsafeBytes { ResponseURLRewrite(scope).rewriteHead($0, of: passage) }
+            let changed = head.withUnsafeBytes { ResponseURLRewrite(scope).rewriteHead($0, for: passage) }
             let text = changed.map { String(decoding: $0, as: UTF8.self) }
             #expect(text == wanted.map { "HTTP/1.1 302 Found\r\nLocation: \($0)\r\n\r\n" })
         }

@@ -9,7 +9,7 @@ struct CertificateKeyTypesTests {
         var reader = ClientHelloReader()
         let outcome = Samples.hello(extensions.flatMap { $0 }).withUnsafeBytes { reader.read($0) }
         guard case .complete(let hello) = outcome else { return nil }
-        return hello.keyTypes
+        return hello.supportedKeyTypes
     }
 
     /// A signature_algorithms extension.
@@ -42,7 +42,7 @@ struct CertificateKeyTypesTests {
                 Issue.record("no ClientHello")
                 continue
             }
-            #expect(hello.keyTypes.contains([.rsa, .p256]))
+            #expect(hello.supportedKeyTypes.contains([.rsa, .p256]))
         }
     }
 

@@ -134,8 +134,8 @@ struct ClientHelloTests {
             var reader = ClientHelloReader()
             var outcome = ClientHelloReader.Outcome.incomplete
             var available: [UInt8] = []
-            for piece in generator.randomChunks(of: bytes) where outcome == .incomplete {
-                available += piece
+            for chunk in generator.randomChunks(of: bytes) where outcome == .incomplete {
+                available += chunk
                 let guarded = GuardedBytes(available)
                 outcome = withExtendedLifetime(guarded) { reader.read(guarded.bytes) }
             }

@@ -136,7 +136,7 @@ struct HTTP3NetworkTests {
         let peer = QUICPeer(connects: false)
         peer.run(rounds: 10)
         let budget = ReceiveWindowBudget(memoryLimit: 1 << 30)
-        peer.session.windowBudget = budget
+        peer.session.receiveWindowBudget = budget
         let stream = peer.open()
         peer.send(TestHTTP3Frame.section(QUICPeer.post), on: stream)
         peer.run(rounds: 3)

@@ -30,7 +30,7 @@ struct HTTP3SessionTests {
     func endApart() {
         let stream = self.peer.sendRequest(isLast: false)
         self.peer.run(rounds: 10)
-        #expect(self.peer.streams.map(\.events) == [.headPending])
+        #expect(self.peer.streams.map(\.events) == [.requestHeadBuffered])
         self.peer.send([], on: stream, isLast: true)
         self.peer.exchange()
         #expect(self.peer.streams.map(\.string) == ["GET / HTTP/1.1\r\nHost: a.example\r\n\r\n"])
@@ -61,7 +61,7 @@ struct HTTP3SessionTests {
         )
         self.peer.sendRequest()
         #expect(self.peer.responses[stream]?.reset == 0x10E && self.peer.closeCode == nil)
-        #expect(self.peer.streams.map { $0.events.contains(.complete) } == [false, true])
+        #expect(self.peer.streams.map { $0.events.contains(.inboundMessageComplete) } == [false, true])
     }
 
     @Test("a stream that ends before its headers fails alone")
@@ -82,7 +82,10 @@ struct HTTP3SessionTests {
         )
         self.peer.exchange()
         let user = try #require(self.peer.streams.first)
-        #expect(user.string.hasSuffix("chunked\r\n\r\n1\r\na\r\n0\r\nx: y\r\n\r\n") && user.events.contains(.complete))
+        #expect(
+            user.string.hasSuffix("chunked\r\n\r\n1\r\na\r\n0\r\nx: y\r\n\r\n")
+                && user.events.contains(.inboundMessageComplete)
+        )
     }
 
     @Test("flow control limits a body to the rate at which it is consumed")
@@ -100,7 +103,7 @@ struct HTTP3SessionTests {
             user.stream?.inboundBytesConsumed()
             self.peer.exchange()
         }
-        #expect(user.text.count > 200_000 && user.events.contains(.complete))
+        #expect(user.text.count > 200_000 && user.events.contains(.inboundMessageComplete))
     }
 
     @Test("an early response arrives complete and stops the request")
@@ -121,7 +124,7 @@ struct HTTP3SessionTests {
         let stream = self.peer.sendRequest()
         let user = try #require(self.peer.streams.first)
         user.write("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n")
-        user.stream?.abandon()
+        user.stream?.resetIfStillOpen()
         self.peer.exchange()
         #expect(self.peer.responses[stream]?.reset == 0x102 && self.peer.responses[stream]?.isComplete == false)
     }
@@ -223,10 +226,10 @@ struct HTTP3SessionTests {
         self.peer.sendRequest()
         self.peer.session.sendGoAway(isFinal: true)
         let late = self.peer.sendRequest()
-        let told = TestHTTP3Frame.all(in: self.peer.responses[3]?.bytes.dropFirst() ?? []).filter {
+        let goAwayFrames = TestHTTP3Frame.all(in: self.peer.responses[3]?.bytes.dropFirst() ?? []).filter {
             $0.type == TestHTTP3Frame.goAway
         }
-        #expect(told.map(\.payload) == [TestHTTP3Frame.number(1 << 62 - 4), [4]])
+        #expect(goAwayFrames.map(\.payload) == [TestHTTP3Frame.number(1 << 62 - 4), [4]])
         #expect(self.peer.streams.count == 1 && self.peer.responses[late]?.reset == 0x10B)
     }
 

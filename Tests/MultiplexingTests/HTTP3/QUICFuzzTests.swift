@@ -61,8 +61,8 @@ import Testing
         table: Int64
     ) {
         func send(_ bytes: [UInt8], on stream: Int64, isLast: Bool = false) {
-            let pieces = generator.randomChunks(of: generator.chance(3) ? generator.mutated(bytes) : bytes)
-            for piece in generator.chance(70) ? [Array(pieces.joined())] : pieces { peer.send(piece, on: stream) }
+            let chunks = generator.randomChunks(of: generator.chance(3) ? generator.mutated(bytes) : bytes)
+            for chunk in generator.chance(70) ? [Array(chunks.joined())] : chunks { peer.send(chunk, on: stream) }
             if isLast { peer.send([], on: stream, isLast: true) }
         }
         let stream = streams.randomElement(using: &generator) ?? -1
@@ -121,7 +121,7 @@ import Testing
                 try #require(user.events.contains(.closed))
                 if user.stream?.violation == nil { try FrameFuzzTests.checkRequest(user) }
             }
-            requests += peer.streams.count { $0.events.contains(.complete) }
+            requests += peer.streams.count { $0.events.contains(.inboundMessageComplete) }
             if peer.closeCode != nil { closed += 1 }
         }
         #expect(requests > 100 && closed > 50, "\(requests) requests, \(closed) closed")
@@ -142,7 +142,7 @@ import Testing
 
     @Test func statelessResponsesNeverAmplify() async throws {
         let first = try #require(QUICPeer(connects: false).nextPacket())
-        let (keys, id) = (QUICPeer.keys, QUICPeer.keys.current.makeConnectionID(QUICPeer.home, slot: 0))
+        let (keys, id) = (QUICPeer.keys, QUICPeer.keys.current.makeConnectionID(QUICPeer.home, socketIndex: 0))
         try await checkProperty(1_000) { generator in
             let peer = QUICPeer(connects: false)
             let head = generator.mutated(Array(first.prefix(40)), pieces: ["\0", "\u{14}", "\u{7F}"])
@@ -157,13 +157,19 @@ import Testing
                         packet.headerForm == .otherVersion ? packet.writeVersionNegotiation(to: peer.packetBuffer) : 0,
                         packet.headerForm == .short
                             ? packet.writeStatelessReset(to: peer.packetBuffer, key: keys.current) : 0,
-                        opening?.writeRejection(to: peer.packetBuffer) ?? 0,
-                        opening?.writeRetry(to: peer.packetBuffer, id: id, client: client, keys: keys, date: 0) ?? 0,
+                        opening?.writeConnectionRejection(to: peer.packetBuffer) ?? 0,
+                        opening?.writeRetry(
+                            to: peer.packetBuffer,
+                            id: id,
+                            clientAddress: client,
+                            keys: keys,
+                            unixNanoseconds: 0
+                        ) ?? 0,
                     ]
                 }
             }
             try #require(lengths.allSatisfy { $0 < bytes.count })
-            try #require(bytes.withUnsafeBytes { RelayedPacket($0, keys: keys) } == nil)
+            try #require(bytes.withUnsafeBytes { RelayedQUICPacket($0, keys: keys) } == nil)
             peer.receive(bytes)
         }
     }

@@ -82,8 +82,8 @@ final class QUICPeer {
     static let address: [UInt8] =
         withUnsafeBytes(of: UInt16(2)) { Array($0) } + [0, 1, 127, 0, 0, 1] + repeatElement(0, count: 8)
     static let post = [(":method", "POST")] + FramePeer.request.dropFirst()
-    private static let certificate: (chain: [[UInt8]], key: [UInt8])? = SigningKey.generate().flatMap { key in
-        SelfSignedCertificate.pem(names: ["a.example"], key: key, validity: 0...1).map {
+    private static let certificate: (chain: [[UInt8]], key: [UInt8])? = P256SigningKey.generate().flatMap { key in
+        SelfSignedCertificate.makePEM(names: ["a.example"], key: key, validity: 0...1).map {
             ([der($0)], der(key.pem))
         }
     }
@@ -127,7 +127,7 @@ final class QUICPeer {
             timeouts: timeouts,
             requestsClientCertificate: false
         )
-        self.session = HTTP3Session(configuration, host: self, bufferPool: HeaderBufferPool { 0 })
+        self.session = HTTP3Session(configuration, quicDelegate: self, bufferPool: HeaderBufferPool { 0 })
         self.session.delegate = self
         let event: quic_client_event = { owner, stream, bytes, count, isLast, reset in
             let peer = Unmanaged<QUICPeer>.fromOpaque(owner.unsafelyUnwrapped).takeUnretainedValue()
@@ -210,7 +210,7 @@ final class QUICPeer {
 
     /// Lets only the server send.
     func flushServer() {
-        guard self.session.handle != nil else { return }
+        guard self.session.quicConnection != nil else { return }
         self.session.handleTimeout(now: self.now)
         self.session.readComplete()
         _ = self.session.writeOutput(into: self, now: self.now)
@@ -228,7 +228,7 @@ final class QUICPeer {
         bytes.withUnsafeBytes { datagram in
             self.clientAddress.withUnsafeBytes { address in
                 guard let packet = QUICPacket(datagram) else { return }
-                if self.session.handle == nil {
+                if self.session.quicConnection == nil {
                     guard let opening = QUICInitialPacket(packet, from: address, keys: Self.keys, date: 0),
                         self.session.open(opening, from: address, keys: Self.keys, now: self.now)
                     else { return }
@@ -239,8 +239,8 @@ final class QUICPeer {
     }
 }
 
-extension QUICPeer: StreamSessionDelegate, QUICSessionDelegate, PacketSink {
-    func makeDelegate(for stream: MessageStream) -> any MessageStreamDelegate {
+extension QUICPeer: StreamDelegateFactory, QUICSessionDelegate, QUICPacketSink {
+    func makeDelegate(for stream: MultiplexedHTTPStream) -> any MultiplexedHTTPStreamDelegate {
         let user = TestStream()
         user.stream = stream
         self.streams.append(user)
@@ -248,25 +248,25 @@ extension QUICPeer: StreamSessionDelegate, QUICSessionDelegate, PacketSink {
     }
 
     func issueConnectionID() -> (id: ConnectionID, key: QUICKeys.Key)? {
-        (Self.keys.current.makeConnectionID(Self.home, slot: 0), Self.keys.current)
+        (Self.keys.current.makeConnectionID(Self.home, socketIndex: 0), Self.keys.current)
     }
 
     func retireConnectionID(_ id: ConnectionID) {}
 
-    func identity(for name: String?) -> QUICIdentity? {
-        Self.certificate.flatMap { QUICIdentity(chain: $0.chain, key: $0.key) }
+    func selectCertificateAndKey(for serverName: String?) -> QUICCertificateAndKey? {
+        Self.certificate.flatMap { QUICCertificateAndKey(chain: $0.chain, key: $0.key) }
     }
 
-    func acceptsClient(name: String?, certificates: [[UInt8]]) -> Bool {
-        self.name = name
+    func acceptsClient(serverName: String?, certificates: [[UInt8]]) -> Bool {
+        self.name = serverName
         return self.acceptsClient
     }
 
-    func send(_ count: Int, to address: UnsafeRawBufferPointer, ecn: UInt8) {
+    func sendPacket(byteCount: Int, to address: UnsafeRawBufferPointer, ecn: UInt8) {
         self.isBusy = true
-        self.serverPacketSizes.append(count)
+        self.serverPacketSizes.append(byteCount)
         guard !self.serverPacketSizes.count.isMultiple(of: self.lossInterval) else { return }
-        guard count <= self.pathMTU, address.isEmpty || address.elementsEqual(self.clientAddress) else { return }
-        quic_client_read(self.client, self.packetBuffer, UInt(count), self.now)
+        guard byteCount <= self.pathMTU, address.isEmpty || address.elementsEqual(self.clientAddress) else { return }
+        quic_client_read(self.client, self.packetBuffer, UInt(byteCount), self.now)
     }
 }

@@ -26,44 +26,44 @@ import Testing
     @Test func requestsToRandomNodesComplete() async throws {
         let all = Monitor(RandomNodeScenario.Counters())
         // No iterations in normal runs, because each takes seconds.
-        try await checkProperty(0) { maker in
-            let tally = try await Self.play(&maker)
-            all.update { $0.add(tally) }
+        try await checkProperty(0) { generator in
+            let counters = try await Self.play(&generator)
+            all.update { $0.add(counters) }
         }
         let sum = all.now
         // A single seed is too small a sample.
-        if sum.asked > 10_000 {
-            #expect(sum.reached * 5 > sum.asked, "a fifth of the requests have to reach a backend: \(sum)")
+        if sum.requested > 10_000 {
+            #expect(sum.reached * 5 > sum.requested, "a fifth of the requests have to reach a backend: \(sum)")
         }
-        if sum.asked > 0 { print(sum) }
+        if sum.requested > 0 { print(sum) }
     }
 
-    private static func play(_ maker: inout FuzzInputGenerator) async throws -> RandomNodeScenario.Counters {
+    private static func play(_ generator: inout FuzzInputGenerator) async throws -> RandomNodeScenario.Counters {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let tally = Monitor(RandomNodeScenario.Counters())
-        let seed = maker.next()
+        let counters = Monitor(RandomNodeScenario.Counters())
+        let seed = generator.next()
         let backends = try (0..<5).map { number in
             try Backend { connection in
-                var maker = FuzzInputGenerator(seed: seed &+ UInt64(number) << 32 &+ UInt64(connection.index))
-                try Self.response(connection, &maker, tally)
+                var generator = FuzzInputGenerator(seed: seed &+ UInt64(number) << 32 &+ UInt64(connection.index))
+                try Self.response(connection, &generator, counters)
             }
         }
         defer { for backend in backends { backend.stop() } }
         var host = try FuzzEnvironment(backends: backends.map(\.address), directory: directory.path)
         host.excludedKeys = Self.others
         host.durations = ["100ms", "500ms", "1s"]
-        var drafts = RandomConfigurationGenerator(host: host, checkRegex: RegularExpression.validate)
-        let files = try (0..<3).map { _ in try drafts.make(&maker) }
+        var drafts = RandomConfigurationGenerator(host: host, checkRegex: RegularExpression.compilationError)
+        let files = try (0..<3).map { _ in try drafts.make(&generator) }
         for file in files { try Self.expectOwn(file.configuration, backends) }
-        let play = try RandomNodeScenario(files, in: directory, tally, &maker)
+        let play = try RandomNodeScenario(files, in: directory, counters, &generator)
         do {
             try await play.run()
         } catch {
-            tally.update { $0.faults.append("\(error)") }
+            counters.update { $0.errors.append("\(error)") }
         }
-        let result = tally.now
-        try #require(result.faults == [], "\(files.map(\.draft.document).joined(separator: "---\n"))")
+        let result = counters.now
+        try #require(result.errors == [], "\(files.map(\.draft.document).joined(separator: "---\n"))")
         return result
     }
 
@@ -72,23 +72,23 @@ import Testing
         let own = Set(backends.map(\.endpoint))
         for pool in configuration.pools {
             try #require(pool.backends.allSatisfy { own.contains($0.address) })
-            try #require(pool.sources.allSatisfy { if case .file = $0.kind { true } else { false } })
+            try #require(pool.backendSources.allSatisfy { if case .file = $0.kind { true } else { false } })
         }
-        try #require(configuration.traces == nil && configuration.certificates == nil && configuration.cluster == nil)
-        try #require(configuration.resolver.servers.isEmpty && configuration.docker == nil)
+        try #require(configuration.tracing == nil && configuration.acme == nil && configuration.cluster == nil)
+        try #require(configuration.resolver.nameServers.isEmpty && configuration.docker == nil)
         let any = Endpoint.ip("127.0.0.1", port: 0)
-        try #require(configuration.listeners.allSatisfy { $0.address == any && $0.socket == nil })
+        try #require(configuration.listeners.allSatisfy { $0.address == any && $0.systemdSocketName == nil })
     }
 
     private static func response(
         _ connection: BackendConnection,
-        _ maker: inout FuzzInputGenerator,
-        _ tally: Monitor<RandomNodeScenario.Counters>
+        _ generator: inout FuzzInputGenerator,
+        _ counters: Monitor<RandomNodeScenario.Counters>
     ) throws {
         while let request = try connection.stream.readRequest() {
-            if request["x-number"] != nil { tally.update { $0.reached += 1 } }
-            let response = RandomResponse.random(to: request.method, &maker)
-            for piece in response.chunks { try connection.send(piece) }
+            if request["x-number"] != nil { counters.update { $0.reached += 1 } }
+            let response = RandomResponse.random(to: request.method, &generator)
+            for chunk in response.chunks { try connection.send(chunk) }
             switch response.end {
             case .keptAlive: break
             case .closed: return

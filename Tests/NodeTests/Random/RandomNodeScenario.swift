@@ -8,13 +8,13 @@ struct RandomNodeScenario: Sendable {
     /// The outcomes of the requests.
     struct Counters {
         /// Requests that clients have sent, and those that a backend has seen.
-        var (asked, reached) = (0, 0)
+        var (requested, reached) = (0, 0)
         /// Response counts by status, with 0 for streams that the node reset.
         var statuses: [Int: Int] = [:]
-        var faults: [String] = []
+        var errors: [String] = []
 
         mutating func add(_ other: Self) {
-            self.asked += other.asked
+            self.requested += other.requested
             self.reached += other.reached
             self.statuses.merge(other.statuses, uniquingKeysWith: +)
         }
@@ -37,7 +37,7 @@ struct RandomNodeScenario: Sendable {
     private let files: [RandomConfigurationGenerator.Result]
     private let directory: String
     private let keyFile: String
-    private let tally: Monitor<Counters>
+    private let counters: Monitor<Counters>
     private let waits = WaitTracker()
     /// One random seed per client.
     private let seeds: [UInt64]
@@ -47,15 +47,15 @@ struct RandomNodeScenario: Sendable {
     init(
         _ files: [RandomConfigurationGenerator.Result],
         in directory: PrivateDirectory,
-        _ tally: Monitor<Counters>,
-        _ maker: inout FuzzInputGenerator
+        _ counters: Monitor<Counters>,
+        _ generator: inout FuzzInputGenerator
     ) throws {
         self.files = files
         self.directory = directory.path
         self.keyFile = try directory.write("cluster.key", Self.key)
-        self.tally = tally
-        self.seeds = (0..<6).map { _ in maker.next() }
-        self.reloads = (0..<12).map { _ in (maker.below(2), maker.below(files.count)) }
+        self.counters = counters
+        self.seeds = (0..<6).map { _ in generator.next() }
+        self.reloads = (0..<12).map { _ in (generator.below(2), generator.below(files.count)) }
     }
 
     // MARK: Nodes
@@ -100,8 +100,8 @@ struct RandomNodeScenario: Sendable {
         try await withThrowingTaskGroup(of: Void.self) { group in
             for seed in self.seeds {
                 group.addTask {
-                    var maker = FuzzInputGenerator(seed: seed)
-                    for _ in 0..<40 { try self.visit(members[maker.below(members.count)], &maker) }
+                    var generator = FuzzInputGenerator(seed: seed)
+                    for _ in 0..<40 { try self.visit(members[generator.below(members.count)], &generator) }
                 }
             }
             for (index, file) in self.reloads {
@@ -122,28 +122,28 @@ struct RandomNodeScenario: Sendable {
     // MARK: Clients
 
     /// Sends some requests over one connection.
-    private func visit(_ member: Member, _ maker: inout FuzzInputGenerator) throws {
-        let name = maker.element(["web", "side"])
-        let listeners = maker.element(self.files).configuration.listeners
+    private func visit(_ member: Member, _ generator: inout FuzzInputGenerator) throws {
+        let name = generator.element(["web", "side"])
+        let listeners = generator.element(self.files).configuration.listeners
         guard let listener = listeners.first(where: { $0.name == name }) else { return }
         let endpoint = member.node.endpoint(name)
         do {
-            if listener.http2, maker.chance(30) {
-                try self.sendHTTP2(endpoint, listener, &maker)
+            if listener.isHTTP2Enabled, generator.chance(30) {
+                try self.sendHTTP2(endpoint, listener, &generator)
             } else {
-                try self.sendHTTP1(endpoint, listener, &maker)
+                try self.sendHTTP1(endpoint, listener, &generator)
             }
         } catch WireError.truncated, WireError.reset, WireError.system {
             // The node has ended the connection.
         } catch {
-            self.tally.update { $0.faults.append("\(error)") }
+            self.counters.update { $0.errors.append("\(error)") }
         }
     }
 
-    private func request(for listener: Listener, _ maker: inout FuzzInputGenerator) -> RandomRequest {
-        var request = RandomRequest(for: listener, &maker)
+    private func request(for listener: Listener, _ generator: inout FuzzInputGenerator) -> RandomRequest {
+        var request = RandomRequest(for: listener, &generator)
         request.headers.append(("x-number", "1"))
-        self.tally.update { $0.asked += 1 }
+        self.counters.update { $0.requested += 1 }
         return request
     }
 
@@ -158,13 +158,13 @@ struct RandomNodeScenario: Sendable {
         }
     }
 
-    private func sendHTTP1(_ endpoint: Endpoint, _ listener: Listener, _ maker: inout FuzzInputGenerator) throws {
+    private func sendHTTP1(_ endpoint: Endpoint, _ listener: Listener, _ generator: inout FuzzInputGenerator) throws {
         let client = try Client(endpoint)
         defer { client.close() }
         client.stream.setDeadline(seconds: Self.responseTimeout)
-        for _ in 0...maker.below(4) {
-            let request = self.request(for: listener, &maker)
-            let text = request.text(isChunked: maker.chance(30))
+        for _ in 0...generator.below(4) {
+            let request = self.request(for: listener, &generator)
+            let text = request.text(isChunked: generator.chance(30))
             var status = 100
             try self.await([request], at: endpoint) {
                 try client.send(text)
@@ -173,18 +173,18 @@ struct RandomNodeScenario: Sendable {
                     status = try client.response(toHead: request.method == "HEAD").status
                 }
             }
-            self.tally.update { $0.statuses[status, default: 0] += 1 }
+            self.counters.update { $0.statuses[status, default: 0] += 1 }
             if status == 101 { return }
         }
     }
 
-    private func sendHTTP2(_ endpoint: Endpoint, _ listener: Listener, _ maker: inout FuzzInputGenerator) throws {
+    private func sendHTTP2(_ endpoint: Endpoint, _ listener: Listener, _ generator: inout FuzzInputGenerator) throws {
         // Use flow control windows that never fill, for both the connection and its streams.
         let client = try RawHTTP2Peer(endpoint, settings: [4: Int(Int32.max)])
         defer { client.stream.close() }
         client.stream.setDeadline(seconds: Self.responseTimeout)
         try client.grantAll()
-        let requests = (0...maker.below(4)).map { _ in self.request(for: listener, &maker) }
+        let requests = (0...generator.below(4)).map { _ in self.request(for: listener, &generator) }
         let streams = try requests.map { request in
             let stream = try client.begin(request.section, isLast: request.body == nil)
             if let body = request.body {
@@ -195,7 +195,7 @@ struct RandomNodeScenario: Sendable {
         for (request, stream) in zip(requests, streams) {
             var status = 0
             try self.await([request], at: endpoint) { status = try client.response(on: stream).status }
-            self.tally.update { $0.statuses[status, default: 0] += 1 }
+            self.counters.update { $0.statuses[status, default: 0] += 1 }
         }
     }
 }

@@ -21,11 +21,11 @@ struct InFlightChangeTests {
         """
     }
 
-    /// A backend limited to one connection, which responds when the gate opens.
-    private func busyBackend(_ gate: ThreadLatch) throws -> (backend: Backend, entry: String) {
+    /// A backend limited to one connection, which responds when the latch opens.
+    private func busyBackend(_ latch: ThreadLatch) throws -> (backend: Backend, entry: String) {
         let backend = try Backend { connection in
             while try connection.request() != nil {
-                try gate.wait()
+                try latch.wait()
                 try connection.send(RawResponse.ok("busy"))
             }
         }
@@ -36,8 +36,8 @@ struct InFlightChangeTests {
     func smallerPool() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let gate = ThreadLatch()
-        let (busy, entry) = try busyBackend(gate)
+        let latch = ThreadLatch()
+        let (busy, entry) = try busyBackend(latch)
         let refusing = try Backend.refusing()
         let (queue, log) = ("queue: {timeout: 500ms}", "log: {access: \"\(directory.path)/log\"}")
         let both = yaml([entry, "{name: refusing, address: \"\(refusing.address)\"}"], queue, rest: log)
@@ -49,7 +49,7 @@ struct InFlightChangeTests {
             try await node.until("apus_pool_waiting{pool=\"main\"}", is: 1)
             try await node.reload(yaml([entry], queue, rest: log))
             #expect(try second.response().status == 503)
-            gate.open()
+            latch.open()
             #expect(try first.response().text == "busy")
         }
     }
@@ -102,10 +102,10 @@ struct InFlightChangeTests {
 
     @Test("a stalled response times out even while another backend is being connected")
     func stallWhileConnecting() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let stalling = try Backend { connection in
             _ = try connection.request()
-            try gate.wait()
+            try latch.wait()
             try connection.send("HTTP/1.1 200 O")
             connection.waitForEnd()
         }
@@ -129,7 +129,7 @@ struct InFlightChangeTests {
             let client = try node.client()
             try client.send(Request.get())
             try await node.until("apus_backend_retries_total{pool=\"main\",backend=\"stalling\"}", is: 1)
-            gate.open()
+            latch.open()
             #expect(try client.response().status == 504)
         }
     }

@@ -143,10 +143,10 @@ struct OverloadTests {
 
     @Test("a request over the concurrency limit gets 503", arguments: ["listener", "node"])
     func requests(limited: String) async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                if request.target == "/held" { try gate.wait() }
+                if request.target == "/held" { try latch.wait() }
                 try connection.send(RawResponse.ok())
             }
         }
@@ -161,7 +161,7 @@ struct OverloadTests {
             let response = try other.get()
             LocalResponseStatusTests.expect(response, 503, "connection_limit_reached")
             #expect(response["retry-after"] == "1")
-            gate.open()
+            latch.open()
             #expect(try held.response().status == 200)
             #expect(try other.get().status == 200)
         }
@@ -176,12 +176,12 @@ struct OverloadTests {
         try await serve(backend, listener: listener) { (node: RunningNode) async throws in
             let client = try node.client()
             try client.send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 100000\r\n\r\n")
-            let isAnswered = Monitor(false)
+            let hasResponded = Monitor(false)
             startThread {
                 // Send often enough to avoid the body timeout.
-                while !isAnswered.now, (try? client.send("x")) != nil { usleep(20_000) }
+                while !hasResponded.now, (try? client.send("x")) != nil { usleep(20_000) }
             }
-            defer { isAnswered.update { $0 = true } }
+            defer { hasResponded.update { $0 = true } }
             #expect(try client.response().status == 408)
         }
     }

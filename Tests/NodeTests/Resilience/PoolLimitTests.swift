@@ -4,12 +4,12 @@ import Testing
 
 @Suite("Pool-wide limits")
 struct PoolLimitTests {
-    /// Backends that hold requests for paths with `held` until the gate opens.
-    private static func holding(_ gate: ThreadLatch) throws -> [Backend] {
+    /// Backends that hold requests for paths with `held` until the latch opens.
+    private static func holding(_ latch: ThreadLatch) throws -> [Backend] {
         try (0..<2).map { _ in
             try Backend { connection in
                 while let request = try connection.request() {
-                    if request.target.contains("held") { try gate.wait() }
+                    if request.target.contains("held") { try latch.wait() }
                     try connection.send(RawResponse.ok())
                 }
             }
@@ -18,8 +18,8 @@ struct PoolLimitTests {
 
     @Test("requests over a pool's limit are queued even if every backend has capacity")
     func queue() async throws {
-        let gate = ThreadLatch()
-        let backends = try Self.holding(gate)
+        let latch = ThreadLatch()
+        let backends = try Self.holding(latch)
         let pool = "max_connections: 2\nqueue: {limit: 1}"
         try await serve(backends[0], backends[1], pool: pool, rest: "admin: {address: \"127.0.0.1:0\"}") {
             (node: RunningNode) async throws in
@@ -31,7 +31,7 @@ struct PoolLimitTests {
             try waiting.send(Request.get("/waits"))
             try await node.until("apus_pool_waiting{pool=\"main\"}", is: 1)
             LocalResponseStatusTests.expect(try node.get(), 503, "connection_limit_reached")
-            gate.open()
+            latch.open()
             for client in held + [waiting] { #expect(try client.response().status == 200) }
             #expect(backends.reduce(0) { $0 + $1.requests.count } == 3)
         }
@@ -39,8 +39,8 @@ struct PoolLimitTests {
 
     @Test("the limit is cluster-wide")
     func cluster() async throws {
-        let gate = ThreadLatch()
-        let backends = try Self.holding(gate)
+        let latch = ThreadLatch()
+        let backends = try Self.holding(latch)
         let list = backends.map { "\"\($0.address)\"" }.joined(separator: ", ")
         let pools = "pools: {main: {backends: [\(list)], max_connections: 2}}"
         try await withCluster(pools: pools, stopping: backends) { cluster in
@@ -54,15 +54,15 @@ struct PoolLimitTests {
             let waiting = try two.client()
             try waiting.send(Request.get("/waits"))
             try await two.until("apus_pool_waiting{pool=\"main\"}", is: 1)
-            gate.open()
+            latch.open()
             for client in held + [waiting] { #expect(try client.response().status == 200) }
         }
     }
 
     @Test("a limit that a reload adds counts the running requests")
     func addedLimit() async throws {
-        let gate = ThreadLatch()
-        let backends = try Self.holding(gate)
+        let latch = ThreadLatch()
+        let backends = try Self.holding(latch)
         func yaml(_ keys: String) -> String {
             """
             listeners: {web: {address: "127.0.0.1:0", pool: main}}
@@ -75,7 +75,7 @@ struct PoolLimitTests {
             try backends[0].record.wait("a request") { $0.requests.count == 1 }
             for keys in ["keepalive: 2", "max_connections: 1, queue: {limit: 0}"] { try await node.reload(yaml(keys)) }
             #expect(try node.get().status == 503)
-            gate.open()
+            latch.open()
             #expect(try held.response().status == 200)
             #expect(try held.get().status == 200)
         }
@@ -92,8 +92,8 @@ struct PoolLimitTests {
 
     @Test("a queued upload whose client has left does not reach a backend")
     func abandonedUpload() async throws {
-        let gate = ThreadLatch()
-        let backends = try Self.holding(gate)
+        let latch = ThreadLatch()
+        let backends = try Self.holding(latch)
         try await serve(backends[0], backends[1], pool: "max_connections: 1", rest: "admin: {address: \"127.0.0.1:0\"}")
         { node in
             let (held, upload) = (try node.client(), try node.client())
@@ -102,7 +102,7 @@ struct PoolLimitTests {
             try upload.send(Request.with("POST", body: String(repeating: "x", count: 80_000)))
             try await node.until("apus_pool_waiting{pool=\"main\"}", is: 1)
             upload.close()
-            gate.open()
+            latch.open()
             #expect(try [held.response().status, held.get().status] == [200, 200])
             #expect(backends.flatMap(\.requests).count == 2)
         }

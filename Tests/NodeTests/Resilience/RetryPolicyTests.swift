@@ -70,12 +70,12 @@ struct RetryPolicyTests {
 
     @Test("a short discarded response is drained, and a long one is not", arguments: [true, false])
     func restOfTheResponse(isShort: Bool) async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let busy = try Backend { connection in
             while try connection.request() != nil {
                 let length = isShort ? 8 : 100_000
                 try connection.send("HTTP/1.1 503 Service Unavailable\r\nContent-Length: \(length)\r\n\r\nbusy")
-                if isShort { try gate.wait() } else { connection.waitForEnd() }
+                if isShort { try latch.wait() } else { connection.waitForEnd() }
                 try connection.send("busy")
             }
         }
@@ -84,7 +84,7 @@ struct RetryPolicyTests {
             (node: RunningNode) async throws in
             while busy.requests.isEmpty { #expect(try node.get().status == 200) }
             if isShort {
-                gate.open()
+                latch.open()
                 let kept = "apus_backend_idle_connections{pool=\"main\",backend=\"\(busy.address)\"}"
                 try await node.until(kept, is: 1)
                 while busy.requests.count < 2 { #expect(try node.get().status == 200) }
@@ -173,7 +173,7 @@ struct RetryPolicyTests {
     @Test("concurrent retries are limited")
     func limit() async throws {
         let attempts = Monitor<[String: Int]>([:])
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let script: Backend.Script = { connection in
             while let request = try connection.request() {
                 let attempt = attempts.update { attempts in
@@ -183,7 +183,7 @@ struct RetryPolicyTests {
                 if attempt == 1 {
                     try connection.send(RawResponse.status("503 Service Unavailable"))
                 } else {
-                    if request.target == "/held" { try gate.wait() }
+                    if request.target == "/held" { try latch.wait() }
                     try connection.send(RawResponse.ok())
                 }
             }
@@ -195,7 +195,7 @@ struct RetryPolicyTests {
             try held.send(Request.get("/held"))
             try attempts.wait("the second attempt") { $0["/held"] == 2 }
             #expect(try node.get("/refused").status == 503)
-            gate.open()
+            latch.open()
             #expect(try held.response().status == 200)
             #expect(try node.get("/later").status == 200)
         }

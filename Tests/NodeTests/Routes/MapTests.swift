@@ -28,21 +28,23 @@ struct MapTests {
                 """,
             stopping: backends
         ) { node in
-            func ask(_ host: String, _ field: String = "X: y") throws -> Int {
+            func sendRequest(_ host: String, _ field: String = "X: y") throws -> Int {
                 try node.exchange("GET /\(host) HTTP/1.1\r\nHost: \(host)\r\n\(field)\r\n\r\n").status
             }
-            #expect(try ask("shop.example") == 200)
-            #expect(try ask("a.blog.example") == 200)
-            #expect(try ask("other.example") == 404)
-            #expect(try ask("shop.example", "User-Agent: GoogleBot/1") == 403)
+            #expect(try sendRequest("shop.example") == 200)
+            #expect(try sendRequest("a.blog.example") == 200)
+            #expect(try sendRequest("other.example") == 404)
+            #expect(try sendRequest("shop.example", "User-Agent: GoogleBot/1") == 403)
             // An invalid file changes nothing.
             _ = try directory.write("hosts", "other.example\n")
-            #expect(try ask("shop.example") == 200)
+            #expect(try sendRequest("shop.example") == 200)
             _ = try directory.write("hosts", "other.example shop\n")
             let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
-            while try ask("other.example") == 404, .now < deadline { try await Task.sleep(for: .milliseconds(20)) }
-            #expect(try ask("other.example") == 200)
-            #expect(try ask("shop.example") == 404)
+            while try sendRequest("other.example") == 404, .now < deadline {
+                try await Task.sleep(for: .milliseconds(20))
+            }
+            #expect(try sendRequest("other.example") == 200)
+            #expect(try sendRequest("shop.example") == 404)
         }
         #expect(backends[1].requests.map(\.target) == ["/a.blog.example"])
         #expect(Set(backends[0].requests.map(\.target)) == ["/shop.example", "/other.example"])

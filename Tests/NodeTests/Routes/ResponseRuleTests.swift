@@ -47,4 +47,19 @@ struct ResponseRuleTests {
             }
         }
     }
+
+    @Test(
+        "a route without a pool overrides the listener's rules",
+        arguments: ["respond: {body: a}", "redirect: {path: /a}"]
+    )
+    func routeWithoutPool(target: String) async throws {
+        try await Harness.serve(
+            routes: ["{\(target), response_rules: [{headers: {set: {x-rule: route}}}]}"],
+            pools: ["app": .responding()],
+            listener: "response_rules: [{headers: {set: {x-rule: listener}}}]"
+        ) { node in
+            let response = try node.get()
+            #expect(response["x-rule"] == "route")
+        }
+    }
 }

@@ -52,8 +52,8 @@ struct RewriteBackTests {
 
     @Test("templated hosts are rewritten back, and explicit mappings need no rewrite")
     func others() async throws {
-        let made = "rewrite: {host: \"${header:host}.internal\"}"
-        #expect(try await response(made, "Location: http://a.example.internal/x")["location"] == "/x")
+        let templatedHost = "rewrite: {host: \"${header:host}.internal\"}"
+        #expect(try await response(templatedHost, "Location: http://a.example.internal/x")["location"] == "/x")
         let texts = "rewrite_back: {locations: {\"http://old/\": /new/}}"
         #expect(try await response(texts, "Location: http://old/x")["location"] == "/new/x")
     }

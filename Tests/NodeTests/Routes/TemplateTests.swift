@@ -10,7 +10,7 @@ struct TemplateTests {
         _ route: String,
         _ requests: [String],
         listener: String = ""
-    ) async throws -> (answers: [Message], requests: [Message]) {
+    ) async throws -> (responses: [Message], requests: [Message]) {
         let backend = try Backend.responding()
         let responses = try await serve(routes: [route], pools: ["main": backend], listener: listener) {
             (node: RunningNode) async throws in
@@ -43,8 +43,14 @@ struct TemplateTests {
     func client() async throws {
         let text = "${client_ip} ${client_port|-} ${scheme} ${port}"
         let route = "{request_headers: {set: {x-client: \"\(text)\"}}, pool: main}"
-        let said = [#"Forwarded: for="203.0.113.9:4711";proto=https;host=b"#, "X-Forwarded-For: 203.0.113.9"]
-        let (_, requests) = try await exchange(route, said.map { get("/", $0) }, listener: "trusted_proxies: 127.0.0.1")
+        let forwardedHeaders = [
+            #"Forwarded: for="203.0.113.9:4711";proto=https;host=b"#, "X-Forwarded-For: 203.0.113.9",
+        ]
+        let (_, requests) = try await exchange(
+            route,
+            forwardedHeaders.map { get("/", $0) },
+            listener: "trusted_proxies: 127.0.0.1"
+        )
         #expect(requests.map { $0["x-client"] } == ["203.0.113.9 4711 https 443", "203.0.113.9 - http 81"])
     }
 
@@ -55,10 +61,17 @@ struct TemplateTests {
             + "response_headers: {set: {x-request-id: \"${request_id}\"}}, pool: main}"
         let own = try await exchange(route, [get("/", "X-Request-ID: forged"), get("/")])
         let ids = own.requests.map { $0["x-request-id"] ?? "" }
-        #expect(ids == own.answers.map { $0["x-request-id"] ?? "" })
+        #expect(ids == own.responses.map { $0["x-request-id"] ?? "" })
         #expect(ids[0] != ids[1] && ids.allSatisfy { $0.count == 32 && $0.allSatisfy(\.isHexDigit) })
-        let told = try await exchange(route, [get("/", "X-Request-ID: abc")], listener: "trusted_proxies: 127.0.0.1")
-        #expect(told.requests[0]["x-request-id"] == "abc" && told.answers[0]["x-request-id"] == "abc")
+        let fromTrustedProxy = try await exchange(
+            route,
+            [get("/", "X-Request-ID: abc")],
+            listener: "trusted_proxies: 127.0.0.1"
+        )
+        #expect(
+            fromTrustedProxy.requests[0]["x-request-id"] == "abc"
+                && fromTrustedProxy.responses[0]["x-request-id"] == "abc"
+        )
     }
 
     @Test("a rewrite can use the route's regex captures")
@@ -93,9 +106,11 @@ struct TemplateTests {
         let maps = #"maps: {moved: {key: "${path}", regex: {"^/map/(.*)": "/new/${1}"}}}"#
         try await serve(routes: routes, pools: ["main": backend], rest: maps) { (node: RunningNode) async throws in
             for start in ["git", "take"] { #expect(try node.exchange(get("/\(start)/\(path)")).status == 200) }
-            let places = try ["old", "move", "map"].map { try node.exchange(get("/\($0)/\(path)"))["location"] ?? "" }
+            let locations = try ["old", "move", "map"].map {
+                try node.exchange(get("/\($0)/\(path)"))["location"] ?? ""
+            }
             #expect(
-                places.map { $0.replacing("http://a.example:81", with: "") }
+                locations.map { $0.replacing("http://a.example:81", with: "") }
                     == Array(repeating: "/new/\(path)", count: 3)
             )
             #expect(try node.exchange(get("/all/\(path)"))["location"] == "http://a.example:81/new/all/\(path)")

@@ -52,14 +52,14 @@ struct AppCookieTests {
     func substitute() async throws {
         let sticky = try backends(4)
         try await serve(yaml: sticky.yaml(Self.sticky), stopping: sticky.backends) { node in
-            var places: Set<String> = []
+            var backendNames: Set<String> = []
             for number in 0..<12 {
                 let plain = try node.client().get("/", "Cookie: SID=s\(number)").text
                 let forged = try node.client().get("/", "Cookie: SID=apus1.AAAAAAAAAAAAAAAA~s\(number)").text
                 #expect(plain == forged && plain.hasSuffix(" SID=s\(number)"))
-                places.insert(String(plain.prefix(2)))
+                backendNames.insert(String(plain.prefix(2)))
             }
-            #expect(places.count > 1)
+            #expect(backendNames.count > 1)
             #expect(try await node.sessions("invalid") == 12)
         }
     }
@@ -77,8 +77,8 @@ struct AppCookieTests {
             // The session stays, because the drain deadline has not passed.
             #expect(try node.client().get("/", cookie).text.hasPrefix(name))
             sticky.backends[number].stop()
-            let places = try (0..<4).map { _ in String(try node.client().get("/", cookie).text.prefix(2)) }
-            #expect(Set(places).count == 1 && places[0] != name)
+            let backendNames = try (0..<4).map { _ in String(try node.client().get("/", cookie).text.prefix(2)) }
+            #expect(Set(backendNames).count == 1 && backendNames[0] != name)
             #expect(try await node.sessions("failed") == 4)
         }
     }

@@ -110,10 +110,10 @@ struct StickyCookieTests {
         let yaml = sticky.yaml("{cookie: {}}", listener: ", trusted_proxies: 127.0.0.2")
         try await serve(yaml: yaml, stopping: sticky.backends) { node in
             let proxy = try Client(node.endpoint, from: .ip("127.0.0.2", port: 0))
-            let said = "X-Forwarded-Proto: HTTPS"
-            #expect(try proxy.get("/", said)["set-cookie"]?.hasSuffix("; Secure") == true)
+            let forwardedHeader = "X-Forwarded-Proto: HTTPS"
+            #expect(try proxy.get("/", forwardedHeader)["set-cookie"]?.hasSuffix("; Secure") == true)
             #expect(try proxy.get("/", "X-Forwarded-Proto: http")["set-cookie"]?.contains("Secure") == false)
-            #expect(try node.client().get("/", said)["set-cookie"]?.contains("Secure") == false)
+            #expect(try node.client().get("/", forwardedHeader)["set-cookie"]?.contains("Secure") == false)
         }
     }
 
@@ -158,9 +158,9 @@ struct StickyCookieTests {
 
     @Test("a request and its session move if their backend is at its limit")
     func full() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let sticky = try StickyBackends(2) { name, request in
-            if request.target == "/held" { try? gate.wait() }
+            if request.target == "/held" { try? latch.wait() }
             return RawResponse.ok(name)
         }
         let yaml = sticky.yaml("{cookie: {}}", keys: [0: "max_connections: 1", 1: "max_connections: 5"])
@@ -177,7 +177,7 @@ struct StickyCookieTests {
             let other = try node.client().get("/", "Cookie: \(own)")
             #expect(other.text == "b1" && other.cookie() != nil)
             #expect(try await node.sessions("full") == 1)
-            gate.open()
+            latch.open()
             #expect(try held.response().text == "b0")
         }
     }
@@ -219,9 +219,9 @@ struct StickyCookieTests {
 
     @Test("a request queued during a reload reaches its session's backend even if the index changed")
     func reloadWhileWaiting() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let sticky = try StickyBackends(2) { name, request in
-            if request.target == "/held" { try? gate.wait() }
+            if request.target == "/held" { try? latch.wait() }
             return RawResponse.ok(name)
         }
         let yaml = sticky.yaml("{cookie: {}}", keys: [0: "max_connections: 1", 1: "max_connections: 1"])
@@ -251,7 +251,7 @@ struct StickyCookieTests {
             )
             let response = try waiting.response()
             #expect(response.text == "b0" && response.cookie() == nil)
-            gate.open()
+            latch.open()
             #expect(try held.map { try $0.response().text } == ["b0", "b1"])
         }
     }

@@ -63,8 +63,8 @@ struct ClientRouteTests {
             #expect(try first(from: "127.0.0.5", Array("PROXY TCP4 203.0.113.7 127.0.0.1 1 2\r\n".utf8)) == "inside")
             // The downstream proxy terminated TLS and reports the client's SNI and ALPN.
             let signature: [UInt8] = [13, 10, 13, 10, 0, 13, 10, 0x51, 0x55, 0x49, 0x54, 10]
-            let told: [UInt8] = [1, 0, 2] + Array("h2".utf8) + [2, 0, 12] + Array("shop.example".utf8)
-            let payload: [UInt8] = [192, 0, 2, 1, 127, 0, 0, 1, 0, 1, 0, 2] + told
+            let tlvs: [UInt8] = [1, 0, 2] + Array("h2".utf8) + [2, 0, 12] + Array("shop.example".utf8)
+            let payload: [UInt8] = [192, 0, 2, 1, 127, 0, 0, 1, 0, 1, 0, 2] + tlvs
             #expect(
                 try first(from: "127.0.0.5", signature + [0x21, 0x11, 0, UInt8(payload.count)] + payload) == "named"
             )

@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Trusted proxies")
 struct TrustedProxyTests {
-    private static let said = """
+    private static let forwardedHeaders = """
         X-Forwarded-For: 192.0.2.66, 203.0.113.9\r
         Forwarded: for=192.0.2.66\r
         X-Forwarded-Proto: https\r
@@ -18,7 +18,7 @@ struct TrustedProxyTests {
         let backend = try Backend.responding()
         try await serve(backend, listener: "trusted_proxies: [127.0.0.2, 10.0.0.0/8]") { node in
             let proxy = try Client(node.endpoint, from: .ip("127.0.0.2", port: 0))
-            _ = try proxy.get("/", Self.said)
+            _ = try proxy.get("/", Self.forwardedHeaders)
             let trusted = try #require(backend.requests.last)
             #expect(trusted.values("x-forwarded-for") == ["192.0.2.66, 203.0.113.9, 127.0.0.2"])
             #expect(trusted.values("forwarded") == ["for=192.0.2.66, for=127.0.0.2"])
@@ -27,7 +27,7 @@ struct TrustedProxyTests {
             #expect(trusted.values("x-forwarded-port") == ["443"])
             #expect(trusted.values("x-real-ip") == ["203.0.113.9"])
 
-            _ = try node.client().get("/", Self.said)
+            _ = try node.client().get("/", Self.forwardedHeaders)
             let other = try #require(backend.requests.last)
             #expect(other.values("x-forwarded-for") == ["127.0.0.1"])
             #expect(other.values("x-forwarded-proto") == ["http"])
@@ -40,7 +40,7 @@ struct TrustedProxyTests {
     func named() async throws {
         let fields = "X-Forwarded-Port: 8443\r\nX-Forwarded-Prefix: /shop\r\nX-Real-IP: 203.0.113.9"
         let names = ["x-forwarded-port", "x-forwarded-prefix", "x-real-ip"]
-        for (trusted, told) in [
+        for (trusted, expected) in [
             ("", ["80", nil, "127.0.0.1"]),
             (", trusted_fields: [X-Forwarded-Port, x-real-ip]", ["8443", nil, "203.0.113.9"]),
             (", trusted_fields: x-forwarded-prefix", ["80", "/shop", "127.0.0.1"]),
@@ -54,7 +54,7 @@ struct TrustedProxyTests {
                 """
             try await serve(yaml: yaml, stopping: [backend]) { node in
                 _ = try node.client().get("/", fields)
-                #expect(names.map { backend.requests.last?[$0] } == told, "\(trusted)")
+                #expect(names.map { backend.requests.last?[$0] } == expected, "\(trusted)")
             }
         }
     }
@@ -73,15 +73,18 @@ struct TrustedProxyTests {
             """
         try await serve(yaml: yaml, stopping: [backend]) { node in
             let client = try node.client()
-            for said in [
+            for forwardedHeaders in [
                 "X-Forwarded-Proto: https", "Forwarded: for=203.0.113.9;proto=https;host=shop.example",
                 "Forwarded: for=203.0.113.9\r\nForwarded: for=203.0.113.9;host=shop.example;proto=https",
             ] {
-                let response = try client.get("/", said)
-                #expect(response.status == 200 && response["set-cookie"]?.contains("Secure") == true, "\(said)")
+                let response = try client.get("/", forwardedHeaders)
+                #expect(
+                    response.status == 200 && response["set-cookie"]?.contains("Secure") == true,
+                    "\(forwardedHeaders)"
+                )
                 #expect(backend.requests.last?.values("x-forwarded-proto") == ["https"])
                 #expect(backend.requests.last?.values("x-forwarded-port") == ["443"])
-                let host = said.contains("shop") ? "shop.example" : "a.example"
+                let host = forwardedHeaders.contains("shop") ? "shop.example" : "a.example"
                 #expect(backend.requests.last?.values("x-forwarded-host") == [host])
             }
             #expect(try client.get("/", "X-Forwarded-Proto: http").status == 301)
@@ -93,7 +96,7 @@ struct TrustedProxyTests {
     func nobody() async throws {
         let backend = try Backend.responding()
         try await serve(backend) { node in
-            _ = try node.client().get("/", Self.said)
+            _ = try node.client().get("/", Self.forwardedHeaders)
             let request = try #require(backend.requests.last)
             #expect(request.values("x-forwarded-for") == ["127.0.0.1"])
             #expect(request["forwarded"] == nil && request.values("x-forwarded-port") == ["80"])
@@ -110,18 +113,18 @@ struct TrustedProxyTests {
             pools:
               main: {algorithm: ip_hash, backends: [\(list)]}
             """
-        func place(_ client: Client, _ address: String) throws -> Int {
+        func backendIndex(_ client: Client, _ address: String) throws -> Int {
             let before = backends.map(\.requests.count)
             _ = try client.get("/", "X-Forwarded-For: \(address)")
             return try #require(backends.indices.first { backends[$0].requests.count > before[$0] })
         }
         try await serve(yaml: yaml, stopping: backends) { node in
             let client = try node.client()
-            let first = try (1...20).map { try place(client, "203.0.113.\($0)") }
+            let first = try (1...20).map { try backendIndex(client, "203.0.113.\($0)") }
             #expect(Set(first).count > 2)
             // From another proxy, and mapped into IPv6, a client is the same client.
             let other = try Client(node.endpoint, from: .ip("127.0.0.7", port: 0))
-            #expect(try (1...20).map { try place(other, "::ffff:203.0.113.\($0), 127.0.0.9") } == first)
+            #expect(try (1...20).map { try backendIndex(other, "::ffff:203.0.113.\($0), 127.0.0.9") } == first)
         }
     }
 
@@ -164,10 +167,10 @@ struct TrustedProxyTests {
             """
         }
         try await serve(yaml: yaml(""), stopping: [backend]) { node in
-            _ = try node.client().get("/", Self.said)
+            _ = try node.client().get("/", Self.forwardedHeaders)
             #expect(backend.requests.last?.values("x-forwarded-proto") == ["http"])
             try await node.reload(yaml(", trusted_proxies: 127.0.0.1"))
-            _ = try node.client().get("/", Self.said)
+            _ = try node.client().get("/", Self.forwardedHeaders)
             #expect(backend.requests.last?.values("x-forwarded-proto") == ["https"])
         }
     }
@@ -184,7 +187,7 @@ struct TrustedProxyTests {
               main: {backends: ["\(backend.address)"]}
             """
         try await serve(yaml: yaml, stopping: [backend]) { node in
-            _ = try node.client().get("/", Self.said)
+            _ = try node.client().get("/", Self.forwardedHeaders)
             #expect(backend.requests.last?.values("x-forwarded-for") == ["192.0.2.66, 203.0.113.9, unknown"])
             #expect(backend.requests.last?.values("x-forwarded-proto") == ["https"])
         }

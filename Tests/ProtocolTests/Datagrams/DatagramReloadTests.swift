@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Glibc
+import TestSupport
 import Testing
 
 @testable import Harness
@@ -80,11 +81,11 @@ struct DatagramReloadTests {
     func anotherProtocol() async throws {
         let backend = try DatagramBackend.echoing("one")
         defer { backend.stop() }
-        // A dedicated address, so that no other test takes the port in between.
+        // A dedicated address, so that no other test has the port for UDP.
         let host = "127.0.0.77"
-        let held = try TestSocket.bind(.ip(host, port: 0))
-        let port = TestSocket.port(of: held)
-        close(held)
+        let reservation = try RefusingPort(host: host)
+        defer { withExtendedLifetime(reservation) {} }
+        let port = reservation.number
         let udp = datagramConfiguration([backend], address: "\(host):\(port)")
         try await serve(yaml: udp.replacing(", protocol: udp", with: "")) { node in
             try await node.untilReady()

@@ -31,7 +31,7 @@ struct UDPSessionTests {
     }
 
     @Test("a backend can send any number of responses")
-    func unasked() async throws {
+    func unsolicitedResponses() async throws {
         let backend = try DatagramBackend("one") { text in text == "all" ? ["1", "2", "3"] : [] }
         try await serveDatagrams(backend) { node in
             let client = try node.datagramClient()
@@ -111,7 +111,7 @@ struct UDPSessionTests {
     }
 
     @Test("a session without a response is counted separately")
-    func unanswered() async throws {
+    func sessionWithoutResponse() async throws {
         let backend = try DatagramBackend("one") { _ in [] }
         let listener = "sessions: {responses: 1}, timeouts: {idle: 50ms}"
         try await serveDatagrams(backend, listener: listener) { node in

@@ -12,9 +12,9 @@ struct BodyTests {
                 var text = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nTrailer: X-Sum\r\n\r\n"
                 var rest = request.body[...]
                 while !rest.isEmpty {
-                    let piece = rest.prefix(5)
+                    let chunk = rest.prefix(5)
                     rest = rest.dropFirst(5)
-                    text += "0\(piece.count);ext=\"a\\\"b\";flag\r\n\(String(decoding: piece, as: UTF8.self))\r\n"
+                    text += "0\(chunk.count);ext=\"a\\\"b\";flag\r\n\(String(decoding: chunk, as: UTF8.self))\r\n"
                 }
                 try connection.send("\(text)000\r\nX-Sum: \(request.body.count)\r\nContent-Length: 3\r\n\r\n")
             }

@@ -93,8 +93,8 @@ struct BrokenExchangeTests {
         let backend = try Backend { connection in
             _ = try connection.request()
             try connection.send("HTTP/1.1 200 OK\r\nContent-Length: 1000000000\r\n\r\n")
-            let piece = [UInt8](repeating: 120, count: 65_536)
-            while true { try connection.send(piece) }
+            let chunk = [UInt8](repeating: 120, count: 65_536)
+            while true { try connection.send(chunk) }
         }
         try await serve(backend) { node in
             let client = try node.client()
@@ -118,13 +118,13 @@ struct BrokenExchangeTests {
     }
 
     @Test("a connection that sends data while idle is not reused")
-    func unaskedBytes() async throws {
-        let gate = ThreadLatch()
+    func unsolicitedBytes() async throws {
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             _ = try connection.request()
             try connection.send(RawResponse.ok())
             if connection.index == 0 {
-                try gate.wait()
+                try latch.wait()
                 try connection.send(RawResponse.ok("stolen"))
             }
             connection.waitForEnd()
@@ -132,7 +132,7 @@ struct BrokenExchangeTests {
         try await serve(backend) { node in
             let client = try node.client()
             #expect(try client.get().text == "ok")
-            gate.open()
+            latch.open()
             try backend.record.wait("the connection's end") { $0.ended == [0] }
             #expect(try client.get().text == "ok")
             #expect(backend.record.now.connections == 2)

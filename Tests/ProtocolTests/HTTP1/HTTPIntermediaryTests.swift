@@ -69,15 +69,15 @@ struct HTTPIntermediaryTests {
         let backend = try Backend.responding()
         try await serve(backend) { node in
             let client = try node.client()
-            func ask(_ method: String, _ value: String) throws -> Message {
+            func sendRequest(_ method: String, _ value: String) throws -> Message {
                 let fields = "Cookie: a=b\r\nX: 1\r\nMax-Forwards: \(value)\r\n"
                 return try client.exchange("\(method) /x HTTP/1.1\r\nHost: a\r\n\(fields)\r\n")
             }
             for (method, value) in [(method, "10"), (method, "1"), ("GET", "0")] {
-                #expect(try ask(method, value).text == "ok")
+                #expect(try sendRequest(method, value).text == "ok")
             }
             #expect(backend.requests.map { $0["max-forwards"] } == ["9", "0", "0"])
-            let last = try ask(method, "0")
+            let last = try sendRequest(method, "0")
             #expect(last.status == 200 && backend.requests.count == 3)
             let seen = "TRACE /x HTTP/1.1\r\nHost: a\r\nX: 1\r\nMax-Forwards: 0\r\n\r\n"
             #expect(last.text == (method == "TRACE" ? seen : ""))

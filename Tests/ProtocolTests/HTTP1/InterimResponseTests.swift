@@ -34,18 +34,18 @@ struct InterimResponseTests {
 
     @Test("an interim response goes out before the final one is there")
     func forwardedAtOnce() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             _ = try connection.request()
             try connection.send(Self.hints)
-            try gate.wait()
+            try latch.wait()
             try connection.send(RawResponse.ok())
         }
         try await serve(backend) { node in
             let client = try node.client()
             try client.send(Request.get())
             #expect(try client.response().status == 103)
-            gate.open()
+            latch.open()
             #expect(try client.response().status == 200)
         }
     }

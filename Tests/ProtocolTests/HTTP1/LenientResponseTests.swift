@@ -39,13 +39,13 @@ struct LenientResponseTests {
     ]
 
     @Test("an unambiguous response is forwarded in normalized form", arguments: all, [false, true])
-    func understood(_ testCase: LenientCase, inPieces: Bool) async throws {
+    func understood(_ testCase: LenientCase, isByteByByte: Bool) async throws {
         let end = testCase.head.contains("\r\n") ? "\r\n\r\n" : "\n\n"
         let backend = try Backend { connection in
             while try connection.request() != nil {
                 let bytes = Array((testCase.head + end + testCase.body).utf8)
                 // Send each part in a separate write.
-                for piece in inPieces ? bytes.map({ [$0] }) : [bytes] { try connection.send(piece) }
+                for chunk in isByteByByte ? bytes.map({ [$0] }) : [bytes] { try connection.send(chunk) }
             }
         }
         try await serve(backend) { node in

@@ -13,7 +13,7 @@ struct PipeliningTests {
         }
     }
 
-    @Test("two hundred requests in one write are answered in order")
+    @Test("two hundred requests in one write get responses in order")
     func manyInOneWrite() async throws {
         let backend = try Self.echo()
         try await serve(backend) { node in
@@ -114,10 +114,10 @@ struct PipeliningTests {
 
     @Test("a half-closed client gets all its responses")
     func halfClosed() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                try gate.wait()
+                try latch.wait()
                 try connection.send(RawResponse.ok(request.target))
             }
         }
@@ -126,7 +126,7 @@ struct PipeliningTests {
             try client.send(Request.get("/1") + Request.get("/2") + Request.get("/3"))
             client.finish()
             try backend.record.wait("the first request") { !$0.requests.isEmpty }
-            gate.open()
+            latch.open()
             for number in 1...3 { #expect(try client.response().text == "/\(number)") }
             #expect(try client.hasEnded())
         }

@@ -39,8 +39,8 @@ struct RejectedRequestTests {
         }
     }
 
-    @Test("requests before a malformed one are answered, in order")
-    func earlierOnesAreAnswered() async throws {
+    @Test("requests before a malformed one get responses, in order")
+    func earlierRequestsGetResponses() async throws {
         let backend = try Backend.responding()
         try await serve(backend) { node in
             let client = try node.client()

@@ -4,7 +4,7 @@ import Testing
 
 @Suite("Rejected responses")
 struct RejectedResponseTests {
-    @Test("a malformed response is answered 502 and nothing of it reaches the client")
+    @Test("a malformed response causes a 502 and nothing of it reaches the client")
     func nothingReachesClient() async throws {
         #expect(Self.corpus.count >= 20)
         let backend = try Backend { connection in
@@ -44,11 +44,11 @@ struct RejectedResponseTests {
 
     @Test("a response whose chunks break late is cut off")
     func brokenChunksLate() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             _ = try connection.request()
             try connection.send("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n")
-            try gate.wait()
+            try latch.wait()
             try connection.send("3\r\nabcd\r\n0\r\n\r\n")
             connection.waitForEnd()
         }
@@ -58,7 +58,7 @@ struct RejectedResponseTests {
             let head = try client.stream.readHead()
             #expect(head?.status == 200)
             #expect(try client.stream.read(8) == Array("3\r\nabc\r\n".utf8))
-            gate.open()
+            latch.open()
             let rest = String(decoding: try client.stream.readToEnd(), as: UTF8.self)
             #expect(!rest.hasSuffix("0\r\n\r\n"))
         }

@@ -105,11 +105,11 @@ struct ResponseFormTests {
 
     @Test("a response reset by its backend is not made to look complete")
     func resetUntilClose() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             _ = try connection.request()
             try connection.send("HTTP/1.1 200 OK\r\n\r\nabc")
-            try gate.wait()
+            try latch.wait()
             connection.reset()
         }
         try await serve(backend) { node in
@@ -117,7 +117,7 @@ struct ResponseFormTests {
             try client.send(Request.get())
             _ = try client.stream.readHead()
             #expect(try client.stream.read(8) == Array("3\r\nabc\r\n".utf8))
-            gate.open()
+            latch.open()
             let rest = (try? client.stream.readToEnd()) ?? []
             #expect(rest.isEmpty)
         }

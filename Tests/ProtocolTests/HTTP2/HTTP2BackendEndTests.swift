@@ -52,12 +52,12 @@ struct HTTP2BackendEndTests {
 
     @Test("open streams finish after a backend's GOAWAY")
     func goodbye() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend.http2 { frames, connection in
             while let stream = try frames.nextRequest() {
                 if connection.index == 0 {
                     try frames.sendGoAway(last: stream)
-                    try gate.wait()
+                    try latch.wait()
                 }
                 try frames.begin([":status": "200"], stream: stream, isLast: false)
                 try frames.sendData("\(connection.index)", on: stream, isLast: true)
@@ -69,7 +69,7 @@ struct HTTP2BackendEndTests {
             try backend.record.wait("the first connection") { $0.connections == 1 }
             // Wait until the node has received the GOAWAY.
             while try node.get().text != "1" {}
-            gate.open()
+            latch.open()
             #expect(try first.response().text == "0")
             try backend.record.wait("its end") { $0.ended == [0] }
         }
@@ -88,7 +88,7 @@ struct HTTP2BackendEndTests {
 
     @Test("a request that races with GOAWAY is sent on another connection", arguments: [false, true])
     func crossedGoodbye(isBusy: Bool) async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let isHeld = Monitor(false)
         let backend = try Backend.http2 { frames, connection in
             var held: Int?
@@ -103,10 +103,10 @@ struct HTTP2BackendEndTests {
                     let goodbye = Frame.number(stream, 4) + Frame.number(0, 4)
                     try frames.send(response, Frame(type: Frame.Kind.goAway, payload: goodbye))
                     guard let held else { continue }
-                    try gate.wait()
+                    try latch.wait()
                     try frames.begin([":status": "204"], stream: held)
                 } else {
-                    gate.open()
+                    latch.open()
                     try frames.send(response)
                 }
             }
@@ -151,7 +151,7 @@ struct HTTP2BackendEndTests {
     @Test("a backend's stream limit is remembered for new connections after a refused burst")
     func burst() async throws {
         let count = Monitor(0)
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend.http2 { frames, connection in
             var streams: [Int] = []
             if connection.index == 0 {
@@ -165,7 +165,7 @@ struct HTTP2BackendEndTests {
                 streams.append(stream)
                 count.update { $0 += 1 }
                 guard streams.count == 2 else { continue }
-                try gate.wait()
+                try latch.wait()
                 for stream in streams { try frames.begin([":status": "204"], stream: stream) }
                 streams = []
             }
@@ -174,7 +174,7 @@ struct HTTP2BackendEndTests {
             let clients = try (0..<6).map { _ in try node.client() }
             for client in clients { try client.send(Request.get()) }
             try count.wait("all requests") { $0 == 6 }
-            gate.open()
+            latch.open()
             for client in clients { #expect(try client.response().status == 204) }
         }
     }

@@ -77,7 +77,7 @@ struct HTTP2BackendTests {
     @Test("requests share a connection up to the configured and the backend's stream limit")
     func sharing() async throws {
         let count = Monitor(0)
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         // SETTINGS_MAX_CONCURRENT_STREAMS
         let backend = try Backend.http2(settings: [3: 3]) { frames, _ in
             var streams: [Int] = []
@@ -89,7 +89,7 @@ struct HTTP2BackendTests {
                 streams.append(stream)
                 count.update { $0 += 1 }
                 guard streams.count == 3 else { continue }
-                try gate.wait()
+                try latch.wait()
                 for stream in streams { try frames.begin([":status": "204"], stream: stream) }
                 streams = []
             }
@@ -101,7 +101,7 @@ struct HTTP2BackendTests {
             for client in clients { try client.send(Request.get("/held")) }
             try count.wait("all requests") { $0 == 6 }
             #expect(backend.record.now.connections == 2)
-            gate.open()
+            latch.open()
             for client in clients { #expect(try client.response().status == 204) }
         }
     }
@@ -171,9 +171,9 @@ struct HTTP2BackendTests {
 
     @Test("h2 to nginx works with ALPN and prior knowledge, and fails if it is not negotiated")
     func nginx() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("b", "IP:127.0.0.1")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("b", "IP:127.0.0.1")
         let secure = try NginxTLSBackend(issued, listen: "http2")
         let old = try NginxTLSBackend(issued)
         defer { secure.stop(); old.stop() }
@@ -182,7 +182,7 @@ struct HTTP2BackendTests {
             listeners:
               web: {address: "127.0.0.1:0", pool: main}
             pools:
-              main: {protocol: h2, tls: {ca: \(authority.certificate)}, backends: ["\(address)"]}
+              main: {protocol: h2, tls: {ca: \(testCA.certificate)}, backends: ["\(address)"]}
             """
         }
         try await serve(yaml: yaml(secure.address)) { node in
@@ -198,10 +198,10 @@ struct HTTP2BackendTests {
 
     @Test("nothing is sent to a TLS server that negotiates no protocol")
     func noProtocol() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
         // The server would wait for an HTTP/1 request.
-        let server = try OpenSSLServer(authority.issue("b", "IP:127.0.0.1"), in: authority.directory, "-www")
+        let server = try OpenSSLServer(testCA.issue("b", "IP:127.0.0.1"), in: testCA.directory, "-www")
         defer { server.stop() }
         let yaml = """
             listeners:
@@ -209,7 +209,7 @@ struct HTTP2BackendTests {
             pools:
               main:
                 protocol: h2
-                tls: {ca: \(authority.certificate)}
+                tls: {ca: \(testCA.certificate)}
                 timeouts: {response: 2s}
                 backends: ["\(server.address)"]
             """

@@ -6,13 +6,15 @@ import Testing
 @Suite("Tunnels over HTTP/2 to backends")
 struct HTTP2BackendTunnelTests {
     /// An echo backend whose `settings` may enable extended CONNECT.
-    private func backend(_ settings: KeyValuePairs<Int, Int>, _ asked: Monitor<TestHeaderList?>) throws -> Backend {
+    private func backend(_ settings: KeyValuePairs<Int, Int>, _ requestHeaders: Monitor<TestHeaderList?>) throws
+        -> Backend
+    {
         let settings = Dictionary(uniqueKeysWithValues: settings.map { ($0, $1) })
         return try Backend { connection in
             let frames = try RawHTTP2Peer(serving: connection.stream, settings: [8: settings[8] ?? 0])
             while let stream = try frames.nextRequest() {
                 let fields = frames.partial(on: stream).headers
-                asked.update { $0 = fields }
+                requestHeaders.update { $0 = fields }
                 if fields?.first(name: ":path") == "/forbidden" {
                     try frames.begin([":status": "403"], stream: stream)
                     continue
@@ -26,12 +28,12 @@ struct HTTP2BackendTunnelTests {
 
     @Test("HTTP/1.1 and HTTP/2 clients can tunnel to a backend with extended CONNECT")
     func bothVersions() async throws {
-        let asked = Monitor<TestHeaderList?>(nil)
-        try await serve(backend([8: 1], asked), pool: "protocol: h2") { node in
+        let requestHeaders = Monitor<TestHeaderList?>(nil)
+        try await serve(backend([8: 1], requestHeaders), pool: "protocol: h2") { node in
             let old = try node.client()
             // This verifies Sec-WebSocket-Accept too.
             _ = try old.webSocket("/a?b=1")
-            let fields = try #require(asked.now)
+            let fields = try #require(requestHeaders.now)
             #expect(fields.first(name: ":method") == "CONNECT" && fields.first(name: ":protocol") == "websocket")
             #expect(fields.first(name: ":path") == "/a?b=1" && fields.first(name: ":scheme") == "http")
             #expect(fields.first(name: "sec-websocket-version") == "13")
@@ -75,8 +77,8 @@ struct HTTP2BackendTunnelTests {
 
     @Test("no stream is opened to a backend without any tunnel support")
     func notAnnounced() async throws {
-        let asked = Monitor<TestHeaderList?>(nil)
-        try await serve(backend([:], asked), pool: "protocol: h2") { node async throws in
+        let requestHeaders = Monitor<TestHeaderList?>(nil)
+        try await serve(backend([:], requestHeaders), pool: "protocol: h2") { node async throws in
             // The connection closes, since further bytes may belong to the requested protocol.
             #expect(
                 try node.exchange(WebSocket.request()).mismatches(asLocal: 501, "http_request_error", closes: true)
@@ -85,7 +87,7 @@ struct HTTP2BackendTunnelTests {
             let client = try RawHTTP2Peer(node.endpoint)
             let stream = try client.begin(HTTP2TunnelTests.connect(), isLast: false)
             #expect(try client.response(on: stream).status == 501)
-            #expect(asked.now == nil)
+            #expect(requestHeaders.now == nil)
         }
     }
 
@@ -110,18 +112,18 @@ struct HTTP2BackendTunnelTests {
 
     @Test("a backend abort closes the client connection after delivering its data")
     func backendBreaks() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             guard let request = try connection.request() else { return }
             try connection.send(WebSocket.response(to: request) + "half a mess")
-            try gate.wait()
+            try latch.wait()
             connection.reset()
         }
         try await serveByTwoNodes(backend) { node in
             let client = try node.client()
             _ = try client.webSocket()
             #expect(try client.stream.read(11) == Array("half a mess".utf8))
-            gate.open()
+            latch.open()
             #expect(try client.hasEnded())
         }
     }

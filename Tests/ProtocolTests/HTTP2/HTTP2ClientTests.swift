@@ -14,9 +14,9 @@ struct HTTP2ClientTests {
 
     @Test("curl negotiates h2 over TLS unless it or the listener disables it")
     func byALPN() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
         let backend = try Backend.responding(RawResponse.ok("secret"))
         let yaml = """
             listeners:
@@ -36,7 +36,7 @@ struct HTTP2ClientTests {
         try await serve(yaml: yaml, stopping: [backend]) { node in
             func get(_ listener: String, _ more: String...) throws -> String {
                 guard case .ip(_, let port) = node.endpoint(listener) else { return "" }
-                let words = ["--cacert", authority.certificate, "--resolve", "a.example:\(port):127.0.0.1"]
+                let words = ["--cacert", testCA.certificate, "--resolve", "a.example:\(port):127.0.0.1"]
                 let common = [
                     "curl", "--silent", "--show-error", "--max-time", "20", "--write-out", "|%{http_version}",
                 ]
@@ -191,10 +191,10 @@ struct HTTP2ClientTests {
 
     @Test("streams are served concurrently on separate backend connections")
     func concurrency() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                if request.target == "/slow" { try gate.wait() }
+                if request.target == "/slow" { try latch.wait() }
                 try connection.send(RawResponse.ok(request.target))
             }
         }
@@ -204,12 +204,12 @@ struct HTTP2ClientTests {
             let streams = try (0..<50).map { try client.begin(RawHTTP2Peer.request("GET", "/\($0)")) }
             for (index, stream) in streams.enumerated() { #expect(try client.response(on: stream).text == "/\(index)") }
             #expect(client.partial(on: slow).headers == nil)
-            gate.open()
+            latch.open()
             #expect(try client.response(on: slow).text == "/slow")
         }
     }
 
-    @Test("h2load has all of its requests answered", arguments: [1, 25])
+    @Test("h2load gets a response to every request", arguments: [1, 25])
     func load(streams: Int) async throws {
         let body = String(repeating: "x", count: 3_000)
         try await serve(.responding(RawResponse.ok(body)), .responding(RawResponse.ok(body))) { node in

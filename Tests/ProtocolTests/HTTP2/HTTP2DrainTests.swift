@@ -6,10 +6,10 @@ import Testing
 struct HTTP2DrainTests {
     @Test("shutdown sends GOAWAY first and completes requests in transit and in flight")
     func drain() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             while let request = try connection.request() {
-                if request.target == "/held" { try gate.wait() }
+                if request.target == "/held" { try latch.wait() }
                 try connection.send(RawResponse.ok(request.target))
             }
         }
@@ -31,7 +31,7 @@ struct HTTP2DrainTests {
             #expect(client.partial(on: refused).reset == 7)
             // Data in transit for the refused stream is ignored.
             try client.sendData("either", on: refused, isLast: true)
-            gate.open()
+            latch.open()
             #expect(try client.response(on: held).text == "/held")
             try client.readToEnd()
             #expect(client.partial(on: refused).headers == nil)

@@ -39,7 +39,7 @@ struct HTTP2LimitTests {
         }
     }
 
-    @Test("a header section beyond the listener's limits is answered 431, however large it is")
+    @Test("a header section beyond the listener's limits gets 431, however large it is")
     func headerSections() async throws {
         let backend = try Backend.responding()
         try await serve(backend, listener: "limits: {header_size: 2KiB, header_fields: 10}") { node in
@@ -233,8 +233,8 @@ struct HTTP2LimitTests {
             _ = try connection.request()
             let size = 1 << 30
             try connection.send("HTTP/1.1 200 OK\r\nContent-Length: \(size)\r\n\r\n")
-            let piece = [UInt8](repeating: 0x78, count: 1 << 20)
-            for _ in 0..<(size / piece.count) { try connection.send(piece) }
+            let chunk = [UInt8](repeating: 0x78, count: 1 << 20)
+            for _ in 0..<(size / chunk.count) { try connection.send(chunk) }
         }
         let timeouts = "timeouts: {idle: 200ms}"
         let admin = "admin: {address: \"127.0.0.1:0\"}"

@@ -53,15 +53,15 @@ struct HTTP2OriginTests {
 
     @Test("a client's certificate goes with each of its requests")
     func certificate() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
-        let own = try authority.issue("client", "")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
+        let own = try testCA.issue("client", "")
         let backend = try Backend.responding()
-        let tls = "tls: {certificates: [\(issued.yaml)], client_certificates: {ca: \(authority.certificate)}}"
+        let tls = "tls: {certificates: [\(issued.yaml)], client_certificates: {ca: \(testCA.certificate)}}"
         try await serve(backend, listener: tls) { node in
             let response = try curl(
-                authority,
+                testCA,
                 "--write-out",
                 "|%{http_version}",
                 "--resolve",

@@ -108,10 +108,10 @@ struct HTTP2StreamTests {
 
     @Test("upload flow control follows the backend's reads")
     func upload() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             _ = try connection.head()
-            try gate.wait()
+            try latch.wait()
             _ = try connection.stream.read(40_000_000)
             try connection.send(RawResponse.ok("all"))
         }
@@ -119,19 +119,19 @@ struct HTTP2StreamTests {
             let client = try RawHTTP2Peer(node.endpoint)
             let fields = RawHTTP2Peer.request("POST", "/", ("content-length", "40000000"))
             let stream = try client.begin(fields, isLast: false)
-            let piece = String(repeating: "x", count: 16_000)
+            let chunk = String(repeating: "x", count: 16_000)
             var sent = 0
             /// Sends as much as the windows allow, up to the whole.
             func sendMore() throws {
                 while sent < 40_000_000 {
-                    let room = min(
+                    let availableWindow = min(
                         65_535 + client.granted[stream, default: 0] - sent,
                         65_535 + client.granted[0, default: 0] - sent
                     )
-                    let count = min(room, 16_000, 40_000_000 - sent)
+                    let count = min(availableWindow, 16_000, 40_000_000 - sent)
                     guard count > 0 else { return }
                     sent += count
-                    try client.sendData(String(piece.prefix(count)), on: stream, isLast: sent == 40_000_000)
+                    try client.sendData(String(chunk.prefix(count)), on: stream, isLast: sent == 40_000_000)
                 }
             }
             try sendMore()
@@ -148,7 +148,7 @@ struct HTTP2StreamTests {
                 try sendMore()
             }
             #expect(sent < 30_000_000)
-            gate.open()
+            latch.open()
             while !client.partial(on: stream).isComplete {
                 let granted = client.granted[stream, default: 0]
                 try client.read { $0.granted[stream, default: 0] > granted || $0.partial(on: stream).isComplete }
@@ -169,10 +169,10 @@ struct HTTP2StreamTests {
                     continue
                 }
                 try connection.send("HTTP/1.1 200 OK\r\nContent-Length: \(size)\r\n\r\n")
-                let piece = [UInt8](repeating: 0x78, count: 1_000_000)
-                for _ in 0..<(size / piece.count) {
-                    try connection.send(piece)
-                    sent.update { $0 += piece.count }
+                let chunk = [UInt8](repeating: 0x78, count: 1_000_000)
+                for _ in 0..<(size / chunk.count) {
+                    try connection.send(chunk)
+                    sent.update { $0 += chunk.count }
                 }
             }
         }

@@ -86,10 +86,10 @@ struct HTTP2TunnelTests {
 
     @Test("a half-closed client receives all backend data, whenever it closed", arguments: [false, true])
     func clientFinishes(isEarly: Bool) async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             guard let request = try connection.request() else { return }
-            if isEarly { try gate.wait() }
+            if isEarly { try latch.wait() }
             try connection.send(WebSocket.response(to: request))
             try connection.send(connection.stream.readToEnd() + Array(repeating: 120, count: 1 << 20))
         }
@@ -100,7 +100,7 @@ struct HTTP2TunnelTests {
             if !isEarly { try client.read { $0.partial(on: stream).headers != nil } }
             try client.sendData(words, on: stream, isLast: true)
             try backend.record.wait("the request") { $0.requests.count == 1 }
-            gate.open()
+            latch.open()
             let response = try client.response(on: stream)
             #expect(response.status == 200 && response.reset == nil && response.text.hasPrefix(words))
             #expect(response.body.count == words.utf8.count + 1 << 20)
@@ -110,11 +110,11 @@ struct HTTP2TunnelTests {
 
     @Test("a half-closed backend receives all client data")
     func backendFinishes() async throws {
-        let (gate, last) = (ThreadLatch(), Monitor<[UInt8]?>(nil))
+        let (latch, last) = (ThreadLatch(), Monitor<[UInt8]?>(nil))
         let backend = try accepting { connection in
             try connection.send("that is all")
             connection.finish()
-            try gate.wait()
+            try latch.wait()
             let rest = try connection.stream.readToEnd()
             last.update { $0 = rest }
         }
@@ -126,7 +126,7 @@ struct HTTP2TunnelTests {
             let words = [UInt8](repeating: 121, count: 200_000)
             try client.sendAll(words, on: stream, isLast: true)
             #expect(try client.exchange(RawHTTP2Peer.request("CONNECT", "a:1")).status == 501)
-            gate.open()
+            latch.open()
             try last.wait("the client's last words") { $0 != nil }
             #expect(last.now == words)
             #expect(client.partial(on: stream).reset == nil)
@@ -137,17 +137,17 @@ struct HTTP2TunnelTests {
 
     @Test("a backend abort resets the stream after delivering its data")
     func backendBreaks() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try accepting { connection in
             try connection.send("half a mess")
-            try gate.wait()
+            try latch.wait()
             connection.reset()
         }
         try await serve(backend) { node in
             let client = try self.client(node)
             let stream = try open(client)
             try client.read { $0.partial(on: stream).text == "half a mess" }
-            gate.open()
+            latch.open()
             let response = try client.response(on: stream)
             // CANCEL signals a broken connection (RFC 8441 section 5).
             #expect(!response.isComplete && response.reset == 8)
@@ -215,9 +215,9 @@ struct HTTP2TunnelTests {
                 case "/ignorant": try connection.send(RawResponse.ok())
                 case "/outdated": try connection.send(RawResponse.status("426 Upgrade Required", "no"))
                 default:
-                    let proof = "Sec-WebSocket-Accept: c2VjcmV0"
+                    let acceptHeader = "Sec-WebSocket-Accept: c2VjcmV0"
                     try connection.send(
-                        "HTTP/1.1 101 Go\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\(proof)\r\n\r\n"
+                        "HTTP/1.1 101 Go\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\(acceptHeader)\r\n\r\n"
                     )
                     return connection.waitForEnd()
                 }

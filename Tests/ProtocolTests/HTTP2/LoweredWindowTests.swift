@@ -7,16 +7,16 @@ import Testing
 /// section 6.9.2).
 @Suite("Negative HTTP/2 flow control windows")
 struct LoweredWindowTests {
-    private static let piece = String(repeating: "x", count: 1_000)
+    private static let chunk = String(repeating: "x", count: 1_000)
 
     @Test("a response still ends", arguments: [false, true])
     func client(isTunnel: Bool) async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             guard let request = try connection.request() else { return }
             let head = isTunnel ? WebSocket.response(to: request) : RawResponse.chunked + "3e8\r\n"
-            try connection.send(head + Self.piece + (isTunnel ? "" : "\r\n"))
-            try gate.wait()
+            try connection.send(head + Self.chunk + (isTunnel ? "" : "\r\n"))
+            try latch.wait()
             if !isTunnel { try connection.send("0\r\n\r\n") }
         }
         try await serve(backend) { node in
@@ -25,7 +25,7 @@ struct LoweredWindowTests {
             let stream = try client.begin(fields, isLast: !isTunnel)
             try client.read { $0.partial(on: stream).body.count == 1_000 }
             try client.lowerWindows(to: 0)
-            gate.open()
+            latch.open()
             let response = try client.response(on: stream)
             // A tunnel cannot end with a HEADERS frame.
             if isTunnel { #expect(response.reset == 8) } else { #expect(response.isComplete && response.reset == nil) }
@@ -37,18 +37,18 @@ struct LoweredWindowTests {
 
     @Test("data blocked by flow control is delivered before the tunnel ends")
     func tail() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             guard let request = try connection.request() else { return }
-            try connection.send(WebSocket.response(to: request) + Self.piece)
-            try gate.wait()
+            try connection.send(WebSocket.response(to: request) + Self.chunk)
+            try latch.wait()
         }
         try await serve(backend, rest: "admin: {address: \"127.0.0.1:0\"}") { node in
             let client = try RawHTTP2Peer(node.endpoint, settings: [4: 600])
             let stream = try client.begin(HTTP2TunnelTests.connect(), isLast: false)
             try client.read { $0.partial(on: stream).body.count == 600 }
             try client.lowerWindows(to: 500)
-            gate.open()
+            latch.open()
             try backend.record.wait("the backend's end") { $0.ended == [0] }
             // Give the node time to process the event.
             try await node.until("apus_listener_connections{listener=\"web\"}", is: 1)
@@ -60,7 +60,7 @@ struct LoweredWindowTests {
 
     @Test("END_STREAM needs no connection window")
     func usedUp() async throws {
-        let (gate, count) = (ThreadLatch(), 65_535)
+        let (latch, count) = (ThreadLatch(), 65_535)
         let backend = try Backend { connection in
             while let request = try connection.request() {
                 guard request.target == "/" else {
@@ -68,7 +68,7 @@ struct LoweredWindowTests {
                     continue
                 }
                 try connection.send(RawResponse.chunked + "ffff\r\n" + String(repeating: "x", count: count) + "\r\n")
-                try gate.wait()
+                try latch.wait()
                 try connection.send("0\r\n\r\n")
             }
         }
@@ -76,7 +76,7 @@ struct LoweredWindowTests {
             let client = try RawHTTP2Peer(node.endpoint, settings: [4: 100_000])
             let stream = try client.begin(RawHTTP2Peer.request())
             try client.read { $0.partial(on: stream).body.count == count }
-            gate.open()
+            latch.open()
             #expect(try client.response(on: stream).isComplete)
             #expect(try client.exchange(RawHTTP2Peer.request("GET", "/later")).status == 204)
         }
@@ -84,11 +84,11 @@ struct LoweredWindowTests {
 
     @Test("windows may be lowered during an error while the socket is full")
     func loweredWithAnError() async throws {
-        let (gate, count) = (ThreadLatch(), 65_535)
+        let (latch, count) = (ThreadLatch(), 65_535)
         let backend = try Backend { connection in
             _ = try connection.request()
             try connection.send(RawResponse.chunked + "ffff\r\n" + String(repeating: "x", count: count) + "\r\n")
-            try gate.wait()
+            try latch.wait()
             try connection.send("0\r\n\r\n")
             connection.waitForEnd()
         }
@@ -107,7 +107,7 @@ struct LoweredWindowTests {
             let client = try RawHTTP2Peer(node.endpoint, settings: [4: 100_000])
             let stream = try client.begin(RawHTTP2Peer.request())
             try client.read { $0.partial(on: stream).body.count == count }
-            gate.open()
+            latch.open()
             try await node.until("apus_backend_in_flight{pool=\"main\",backend=\"\(backend.address)\"}", is: 0)
             // HEAD, https, a long path added to the dynamic table and a host; then the same with the path indexed.
             let path = [UInt8(ascii: "/")] + [UInt8](repeating: UInt8(ascii: "~"), count: 3_990)
@@ -133,13 +133,13 @@ struct LoweredWindowTests {
 
     @Test("a request to a backend still ends")
     func backend() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             let frames = try RawHTTP2Peer(serving: connection.stream)
             guard let stream = try frames.nextRequest() else { return }
             try frames.read { $0.partial(on: stream).body.count == 1_000 }
             try frames.lowerWindows(to: 0)
-            gate.open()
+            latch.open()
             #expect(try frames.response(on: stream).isComplete)
             try frames.begin([":status": "204"], stream: stream)
             connection.waitForEnd()
@@ -147,8 +147,8 @@ struct LoweredWindowTests {
         try await serve(backend, pool: "protocol: h2") { node in
             let client = try node.client()
             let head = "POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"
-            try client.send(head + "3e8\r\n\(Self.piece)\r\n")
-            try gate.wait()
+            try client.send(head + "3e8\r\n\(Self.chunk)\r\n")
+            try latch.wait()
             try client.send("0\r\n\r\n")
             #expect(try client.response().status == 204)
         }

@@ -6,7 +6,7 @@ import Testing
 @Suite("TCP streams in a cluster")
 struct StreamClusterTests {
     @Test("an open connection counts toward max_connections on all nodes")
-    func places() async throws {
+    func clusterWideConnectionLimit() async throws {
         let backend = try Backend.lineEcho("a")
         let pools = "pools: {main: {backends: [{address: \"\(backend.address)\", max_connections: 1}]}}"
         try await withCluster(pools: pools, listener: "protocol: tcp", stopping: [backend]) { cluster in

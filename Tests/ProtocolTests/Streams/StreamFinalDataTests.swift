@@ -14,12 +14,12 @@ struct StreamFinalDataTests {
     }
 
     @Test("a slow client gets all data from a closed backend that accepts no more", arguments: [1, 1_000_000])
-    func slowClient(said: Int) async throws {
+    func slowClient(bytesSent: Int) async throws {
         let connected = Monitor<ByteStream?>(nil)
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             connected.update { $0 = connection.stream }
-            try gate.wait()
+            try latch.wait()
         }
         try await serve(yaml: streamYAML(["\"\(backend.address)\""]), stopping: [backend]) { node in
             let client = try Client(node.endpoint, receiveBuffer: 1 << 14)
@@ -37,9 +37,9 @@ struct StreamFinalDataTests {
             } while try await node.metric(passed) == count
             // A child process may still hold the socket, so closing it does not send the FIN at once.
             stream.finish()
-            gate.open()
+            latch.open()
             try backend.record.wait("the backend's end") { $0.ended == [0] }
-            startThread { try? client.send([UInt8](repeating: 1, count: said)) }
+            startThread { try? client.send([UInt8](repeating: 1, count: bytesSent)) }
             try await node.until("apus_stream_received_bytes_total\(labels)", isAtLeast: 1)
             // The node sees the write failure in its next event loop iteration.
             #expect(try await node.metric(passed) < count)

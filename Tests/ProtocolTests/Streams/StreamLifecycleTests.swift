@@ -1,5 +1,6 @@
 import ApusConfiguration
 import FoundationEssentials
+import TestSupport
 import Testing
 
 @testable import Harness
@@ -75,7 +76,10 @@ struct StreamLifecycleTests {
     @Test("shutdown waits for open connections")
     func nodeWaits() async throws {
         let backend = try Backend.lineEcho("a")
-        let yaml = streamYAML(quoted(backend)) + "\ndrain: {notice: 0s, deadline: 1h}"
+        // A dedicated address, so that no other test takes the port of the closed listener.
+        let host = unusedLoopbackAddress()
+        let stream = streamYAML(quoted(backend)).replacing("127.0.0.1", with: host, maxReplacements: 1)
+        let yaml = stream + "\ndrain: {notice: 0s, deadline: 1h}"
         try await serve(yaml: yaml, stopping: [backend]) { node in
             let client = try node.client()
             #expect(try client.line() == "a")

@@ -28,10 +28,10 @@ struct StreamRoutingTests {
             return length + content
         }
         func joined(_ parts: [UInt8]...) -> [UInt8] { Array(parts.joined()) }
-        let asked = joined([0, 0], vector(2, vector(2, joined([0], vector(2, Array(name.utf8))))))
+        let sniExtension = joined([0, 0], vector(2, vector(2, joined([0], vector(2, Array(name.utf8))))))
         let random = [UInt8](repeating: 7, count: 32)
         let start = joined([3, 3], random, [0], vector(2, [0x13, 1]), vector(1, [0]))
-        let message = joined([1], vector(3, joined(start, vector(2, asked))))
+        let message = joined([1], vector(3, joined(start, vector(2, sniExtension))))
         return stride(from: 0, to: message.count, by: size).flatMap { start in
             let record = Array(message[start..<min(message.count, start + size)])
             return joined([22, 3, 1], vector(2, record))
@@ -40,10 +40,10 @@ struct StreamRoutingTests {
 
     @Test("TLS passthrough routes by SNI and ALPN")
     func passthrough() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
         let backends = try ["one", "two", "rest"].map { name in
-            try NginxTLSBackend(try authority.issue(name, "DNS:\(name).example"))
+            try NginxTLSBackend(try testCA.issue(name, "DNS:\(name).example"))
         }
         defer { for backend in backends { backend.stop() } }
         let routes = [
@@ -130,16 +130,16 @@ struct StreamRoutingTests {
 
     @Test("SNI routing also works with TLS termination")
     func terminated() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
         let backends = try ["one", "two"].map { try Backend.lineEcho($0) }
         let pools: KeyValuePairs = ["one": backends[0].address, "two": backends[1].address]
         let listener = "tls: {certificates: [\(issued.yaml)]}"
         let routes = ["{match: {sni: one.example}, pool: one}", "{pool: two}"]
         try await serve(yaml: yaml(routes, pools, listener: listener), stopping: backends) { node in
-            for (asked, name) in [("one.example", "one"), ("a.example", "two")] {
-                let client = try OpenSSLClient(node.port, name: asked)
+            for (sniName, name) in [("one.example", "one"), ("a.example", "two")] {
+                let client = try OpenSSLClient(node.port, name: sniName)
                 #expect(try client.peer.stream.readLine() == name)
                 try client.send("x\r\n")
                 #expect(try client.peer.stream.readLine() == "\(name): x")
@@ -156,17 +156,17 @@ struct StreamRoutingTests {
 
     @Test("backends may speak TLS with clients that do not")
     func securedBackend() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let backend = try NginxTLSBackend(try authority.issue("a", "DNS:app.example"), listen: "proxy_protocol")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let backend = try NginxTLSBackend(try testCA.issue("a", "DNS:app.example"), listen: "proxy_protocol")
         defer { backend.stop() }
-        let tls = "tls: {ca: \(authority.certificate), server_name: app.example}, send_proxy: v2"
+        let tls = "tls: {ca: \(testCA.certificate), server_name: app.example}, send_proxy: v2"
         try await serve(yaml: streamYAML(["\"\(backend.address)\""], pool: tls)) { node in
             let client = try node.client()
             #expect(try client.get().text.hasSuffix("|app.example|"))
             #expect(try client.get().status == 200)
         }
-        let wrong = "tls: {ca: \(authority.certificate), server_name: other.example}, send_proxy: v2"
+        let wrong = "tls: {ca: \(testCA.certificate), server_name: other.example}, send_proxy: v2"
         try await serve(yaml: streamYAML(["\"\(backend.address)\""], pool: wrong)) { node async throws in
             #expect(try node.client().isReset())
             try await node.until(#"apus_errors_total{pool="main",reason="tls_certificate_error"}"#, is: 1)

@@ -26,15 +26,15 @@ struct TCPProxyTests {
     @Test("a half-closed client still gets the response")
     func clientEnds() async throws {
         let backend = try Backend { connection in
-            let question = try connection.stream.readToEnd()
-            try connection.send(question.reversed())
+            let request = try connection.stream.readToEnd()
+            try connection.send(request.reversed())
         }
         try await serve(backend, listener: tcp) { node in
-            let question = Self.bytes(3_000_000)
+            let request = Self.bytes(3_000_000)
             let client = try node.client()
-            try client.send(question)
+            try client.send(request)
             client.finish()
-            #expect(try client.stream.readToEnd() == question.reversed())
+            #expect(try client.stream.readToEnd() == request.reversed())
             try backend.record.wait("the end of both directions") { $0.ended == [0] }
         }
     }

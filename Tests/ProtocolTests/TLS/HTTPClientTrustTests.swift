@@ -9,7 +9,7 @@ import Testing
 @Suite("TLS trust of the internal HTTP client")
 struct HTTPClientTrustTests {
     @Test("a changed CA file applies without a reload, and an invalid one is reported")
-    func changedAuthorities() async throws {
+    func changedCAs() async throws {
         let (wrong, right) = (try OpenSSLTestCA("Wrong"), try OpenSSLTestCA("Right"))
         let server = try NginxTLSBackend(try right.issue("server", "IP:127.0.0.1"))
         defer {
@@ -35,8 +35,8 @@ struct HTTPClientTrustTests {
         _ = try directory.write("trusted.pem", "no certificate")
         // A file may be replaced in steps, so the first check reports nothing.
         _ = await failure()
-        #expect(try #require(await failure()).contains("changed certificates cannot be used: \(trusted)"))
-        #expect(client.takeReloadError() != nil && client.takeReloadError() == nil)
+        #expect(try #require(await failure()).contains("reloading the changed TLS files also failed: \(trusted)"))
+        #expect(client.takeTLSReloadError() != nil && client.takeTLSReloadError() == nil)
 
         _ = try directory.write("trusted.pem", try PrivateDirectory.text(at: right.certificate))
         #expect(try await client.send(request).status == 200)

@@ -9,28 +9,28 @@ struct OrderedCertificateTests {
     private static let expiry = 1_900_000_000
 
     /// Returns the state file of a node that has a certificate for `a.example`.
-    private func kept(_ key: SigningKey, of authority: String) throws -> String {
+    private func kept(_ key: P256SigningKey, of authority: String) throws -> String {
         let pem = try #require(
-            SelfSignedCertificate.pem(names: ["a.example"], key: key, validity: 1_700_000_000...Self.expiry)
+            SelfSignedCertificate.makePEM(names: ["a.example"], key: key, validity: 1_700_000_000...Self.expiry)
         )
         let certificate = try #require(IssuedCertificate(name: "a.example", chain: pem, key: key, account: "x"))
-        let account = SharedAccount(key: String(decoding: key.pem, as: UTF8.self), url: "x")
-        let job = CertificateJob(authority: authority, name: "a.example")
-        func record(_ subject: String, _ value: some Encodable) -> SharedRecord {
+        let account = ClusterACMEAccount(key: String(decoding: key.pem, as: UTF8.self), url: "x")
+        let job = ACMEOrderOrAccountJob(acmeDirectoryURL: authority, name: "a.example")
+        func record(_ subject: String, _ value: some Encodable) -> ReplicatedACMERecord {
             let text = String(decoding: CanonicalJSON.encode(value), as: UTF8.self)
-            return SharedRecord(subject: subject, generation: 1, tieBreaker: 0, text: text)
+            return ReplicatedACMERecord(subject: subject, generation: 1, tieBreaker: 0, text: text)
         }
         let records = [
-            record(job.certificateRecordKey, certificate), record(SharedAccount.recordKey(authority), account),
+            record(job.certificateRecordKey, certificate), record(ClusterACMEAccount.recordKey(authority), account),
         ]
-        return String(decoding: CertificateFileContents(records: records).bytes, as: UTF8.self)
+        return String(decoding: CertificateStateFileContents(records: records).serializedBytes, as: UTF8.self)
     }
 
     @Test("stored certificates are used at once without the CA, and challenges are served")
     func restart() async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        let key = try #require(SigningKey.generate())
+        let key = try #require(P256SigningKey.generate())
         let nobody = try Backend.refusing()
         defer { nobody.stop() }
         let authority = "https://\(nobody.address)/dir"

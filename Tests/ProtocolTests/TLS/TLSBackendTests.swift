@@ -24,17 +24,17 @@ struct TLSBackendTests {
         _ more: (OpenSSLTestCA) -> String = { _ in "" },
         _ body: (NginxTLSBackend, OpenSSLTestCA) async throws -> Void
     ) async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let backend = try NginxTLSBackend(try authority.issue("backend", names), more(authority))
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let backend = try NginxTLSBackend(try testCA.issue("backend", names), more(testCA))
         defer { backend.stop() }
-        try await body(backend, authority)
+        try await body(backend, testCA)
     }
 
     @Test("a backend connection sends SNI, is verified by the pool's CA and is reused")
     func verified() async throws {
-        try await secured("DNS:app.example") { backend, authority in
-            let tls = "{ca: \(authority.certificate), server_name: app.example}"
+        try await secured("DNS:app.example") { backend, testCA in
+            let tls = "{ca: \(testCA.certificate), server_name: app.example}"
             try await serve(yaml: yaml([backend.address], tls: tls)) { node in
                 let responses = try (0..<3).map { _ in try node.get() }
                 #expect(responses.allSatisfy { $0.status == 200 })
@@ -48,8 +48,8 @@ struct TLSBackendTests {
 
     @Test("the certificate must match the backend's host name, or else its IP address")
     func names() async throws {
-        try await secured("DNS:localhost") { backend, authority in
-            let tls = "{ca: \(authority.certificate)}"
+        try await secured("DNS:localhost") { backend, testCA in
+            let tls = "{ca: \(testCA.certificate)}"
             try await serve(yaml: yaml(["localhost:\(backend.port)"], tls: tls)) { node in
                 let response = try node.get()
                 #expect(response.status == 200)
@@ -60,8 +60,8 @@ struct TLSBackendTests {
                 #expect(response["proxy-status"]?.contains("error=tls_certificate_error") == true)
             }
         }
-        try await secured("IP:127.0.0.1") { backend, authority in
-            try await serve(yaml: yaml([backend.address], tls: "{ca: \(authority.certificate)}")) { node in
+        try await secured("IP:127.0.0.1") { backend, testCA in
+            try await serve(yaml: yaml([backend.address], tls: "{ca: \(testCA.certificate)}")) { node in
                 let response = try node.get()
                 #expect(response.status == 200)
             }
@@ -70,15 +70,15 @@ struct TLSBackendTests {
 
     @Test("an IP address or common name in the certificate does not match a host name")
     func addressIsNoName() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
         for (file, names) in [("address", "IP:127.0.0.1"), ("common", "")] {
             for host in ["localhost", "app.example"] {
-                let issued = try authority.issue(file, names, subject: "/CN=\(host)")
+                let issued = try testCA.issue(file, names, subject: "/CN=\(host)")
                 let backend = try NginxTLSBackend(issued)
                 defer { backend.stop() }
-                let tls = "{ca: \(authority.certificate), server_name: \(host)}"
-                let bare = "{ca: \(authority.certificate)}"
+                let tls = "{ca: \(testCA.certificate), server_name: \(host)}"
+                let bare = "{ca: \(testCA.certificate)}"
                 for (address, tls) in [(backend.address, tls), ("localhost:\(backend.port)", bare)] {
                     try await serve(yaml: yaml([address], tls: tls)) { node in
                         let response = try node.get()
@@ -92,11 +92,11 @@ struct TLSBackendTests {
 
     @Test("wildcards and upper case match, other names do not")
     func wildcards() async throws {
-        try await secured("DNS:*.App.Example,IP:127.0.0.1") { backend, authority in
+        try await secured("DNS:*.App.Example,IP:127.0.0.1") { backend, testCA in
             for (name, status) in [
                 ("a.app.example", 200), ("A.APP.example", 200), ("app.example", 502), ("a.b.app.example", 502),
             ] {
-                let tls = "{ca: \(authority.certificate), server_name: \(name)}"
+                let tls = "{ca: \(testCA.certificate), server_name: \(name)}"
                 try await serve(yaml: yaml([backend.address], tls: tls)) { node in
                     let response = try node.get()
                     #expect(response.status == status, "\(name)")
@@ -107,13 +107,13 @@ struct TLSBackendTests {
 
     @Test("a missing client certificate is reported even though the alert follows the handshake")
     func refusedLate() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
-        let demand = "-tls1_3 -www -Verify 1 -verify_return_error -CAfile \(authority.certificate)"
-        let server = try OpenSSLServer(issued, in: authority.directory, demand)
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
+        let demand = "-tls1_3 -www -Verify 1 -verify_return_error -CAfile \(testCA.certificate)"
+        let server = try OpenSSLServer(issued, in: testCA.directory, demand)
         defer { server.stop() }
-        let tls = "{ca: \(authority.certificate), server_name: a.example}"
+        let tls = "{ca: \(testCA.certificate), server_name: a.example}"
         try await serve(yaml: yaml([server.address], tls: tls)) { node in
             let response = try node.get()
             #expect(response.status == 502)
@@ -126,10 +126,10 @@ struct TLSBackendTests {
     func unverified() async throws {
         let other = try OpenSSLTestCA("Another")
         defer { other.remove() }
-        try await secured("DNS:app.example") { backend, authority in
+        try await secured("DNS:app.example") { backend, testCA in
             for tls in [
                 "{ca: \(other.certificate), server_name: app.example}", "{server_name: app.example}",
-                "{ca: \(authority.certificate), server_name: other.example}",
+                "{ca: \(testCA.certificate), server_name: other.example}",
             ] {
                 try await serve(yaml: yaml([backend.address], tls: tls)) { node in
                     let response = try node.get()
@@ -139,10 +139,10 @@ struct TLSBackendTests {
                     #expect(try await node.metric(series) == 1)
                 }
             }
-            let stranger = try NginxTLSBackend(try other.issue("stranger", "DNS:app.example"))
-            defer { stranger.stop() }
-            let tls = "{ca: \(authority.certificate), server_name: app.example}"
-            try await serve(yaml: yaml([stranger.address, backend.address], tls: tls)) { node in
+            let untrustedBackend = try NginxTLSBackend(try other.issue("stranger", "DNS:app.example"))
+            defer { untrustedBackend.stop() }
+            let tls = "{ca: \(testCA.certificate), server_name: app.example}"
+            try await serve(yaml: yaml([untrustedBackend.address, backend.address], tls: tls)) { node in
                 // A POST is retried too, since nothing was sent to the unverified backend.
                 let posts = try (0..<4).map { _ in try node.exchange(Request.with("POST", body: "x")).status }
                 #expect(posts == [200, 200, 200, 200])
@@ -164,19 +164,19 @@ struct TLSBackendTests {
     @Test("the client certificate is presented when a backend requests one")
     func clientCertificate() async throws {
         let demand: (OpenSSLTestCA) -> String = { "ssl_client_certificate \($0.certificate); ssl_verify_client on;" }
-        try await secured("DNS:app.example", demand) { backend, authority in
-            let mine = try authority.issue("mine", "DNS:node.example")
-            let tls = "ca: \(authority.certificate), server_name: app.example"
+        try await secured("DNS:app.example", demand) { backend, testCA in
+            let clientIdentity = try testCA.issue("mine", "DNS:node.example")
+            let tls = "ca: \(testCA.certificate), server_name: app.example"
             try await serve(yaml: yaml([backend.address], tls: "{\(tls)}")) { node in
                 let response = try node.get()
                 #expect(response.status == 400)
             }
-            let shown = "{\(tls), certificate: \(mine.certificate), key: \(mine.key)}"
+            let shown = "{\(tls), certificate: \(clientIdentity.certificate), key: \(clientIdentity.key)}"
             try await serve(yaml: yaml([backend.address], tls: shown)) { node in
                 let response = try node.get()
                 #expect(response.status == 200 && response.text.hasSuffix("|CN=mine"))
                 let series =
-                    #"apus_tls_certificate_expiry_timestamp_seconds{pool="main",certificate="\#(mine.certificate)"}"#
+                    #"apus_tls_certificate_expiry_timestamp_seconds{pool="main",certificate="\#(clientIdentity.certificate)"}"#
                 #expect(try await node.metric(series) > 1_700_000_000)
             }
         }
@@ -215,9 +215,9 @@ struct TLSBackendTests {
     func checks(type: String) async throws {
         let other = try OpenSSLTestCA("Another")
         defer { other.remove() }
-        try await secured("DNS:app.example") { backend, authority in
+        try await secured("DNS:app.example") { backend, testCA in
             let check = "health_check: {type: \(type), interval: 100ms, timeout: 10s, unhealthy_threshold: 1}"
-            let good = "{ca: \(authority.certificate), server_name: app.example}"
+            let good = "{ca: \(testCA.certificate), server_name: app.example}"
             try await serve(yaml: yaml([backend.address], tls: good, check)) { node in
                 try await node.untilReady()
                 #expect(try await node.admin("/v1/pools").text.contains(#""state":"up""#))
@@ -234,12 +234,12 @@ struct TLSBackendTests {
 
     @Test("a close-delimited body without close_notify counts as truncated")
     func untilClose() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
         let size = 16 << 20
-        _ = try authority.directory.write("large", String(repeating: "x", count: size))
-        let server = try OpenSSLServer(issued, in: authority.directory, "-WWW -naccept 2")
+        _ = try testCA.directory.write("large", String(repeating: "x", count: size))
+        let server = try OpenSSLServer(issued, in: testCA.directory, "-WWW -naccept 2")
         defer { server.stop() }
         try await serve(yaml: yaml([server.address], tls: "{verify: false}")) { node in
             let whole = try node.get("/large")

@@ -8,10 +8,10 @@ struct TLSChoiceTests {
 
     @Test("each client gets a key type it supports, in any certificate order")
     func keyKinds() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let ecdsa = try authority.issue("ecdsa", "DNS:a.example")
-        let rsa = try authority.issue("rsa", "DNS:a.example", key: ["rsa:2048"])
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let ecdsa = try testCA.issue("ecdsa", "DNS:a.example")
+        let rsa = try testCA.issue("rsa", "DNS:a.example", key: ["rsa:2048"])
         for order in [[ecdsa, rsa], [rsa, ecdsa]] {
             let list = order.map(\.yaml).joined(separator: ", ")
             try await serve(.responding(), listener: "tls: {certificates: [\(list)]}") { node in
@@ -32,9 +32,9 @@ struct TLSChoiceTests {
 
     @Test("a client that disconnects before its ClientHello is counted at once")
     func goneClient() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let list = [try authority.issue("a", "DNS:a.example"), try authority.issue("b", "DNS:b.example")]
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let list = [try testCA.issue("a", "DNS:a.example"), try testCA.issue("b", "DNS:b.example")]
             .map(\.yaml).joined(separator: ", ")
         try await serve(.responding(), listener: "tls: {certificates: [\(list)]}", rest: admin) { node in
             let half = try node.client()
@@ -46,9 +46,9 @@ struct TLSChoiceTests {
 
     @Test("a TCP listener negotiates its configured ALPN protocols and rejects others")
     func applicationProtocols() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
         let listener = "protocol: tcp\ntls: {certificates: [\(issued.yaml)], alpn: [postgresql, h2]}"
         try await serve(.responding(), listener: listener, rest: admin) { node in
             let agreed = try OpenSSLClient.report(node.port, "-alpn", "h2,postgresql")
@@ -63,15 +63,15 @@ struct TLSChoiceTests {
 
     @Test("a request for another certificate's host is misdirected, unless a trusted proxy sends it")
     func misdirected() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let list = [try authority.issue("a", "DNS:a.example"), try authority.issue("b", "DNS:b.example")]
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let list = [try testCA.issue("a", "DNS:a.example"), try testCA.issue("b", "DNS:b.example")]
             .map(\.yaml).joined(separator: ", ")
         func statuses(_ more: String) async throws -> [String] {
             try await serve(.responding(), listener: "tls: {certificates: [\(list)]}\(more)") { node in
                 try [("--http2", "a"), ("--http2", "b"), ("--http2", "c"), ("--http1.1", "b")].map { version, host in
                     try curl(
-                        authority,
+                        testCA,
                         version,
                         "--resolve",
                         "a.example:\(node.port):127.0.0.1",
@@ -92,9 +92,9 @@ struct TLSChoiceTests {
 
     @Test("each backend of a pool chooses the version of HTTP")
     func chosenVersions() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("b", "IP:127.0.0.1")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("b", "IP:127.0.0.1")
         for (words, version) in [("http2", "HTTP/2.0"), ("", "HTTP/1.1")] {
             let backend = try NginxTLSBackend(issued, "add_header X-Version $server_protocol;", listen: words)
             defer { backend.stop() }
@@ -103,7 +103,7 @@ struct TLSChoiceTests {
                 pools:
                   main:
                     protocol: auto
-                    tls: {ca: \(authority.certificate)}
+                    tls: {ca: \(testCA.certificate)}
                     health_check: {path: /, interval: 1s}
                     backends: ["\(backend.address)"]
                 """

@@ -5,15 +5,15 @@ import Testing
 @Suite("Client certificates")
 struct TLSClientCertificateTests {
     /// Runs a node that requests client certificates from a test CA.
-    private func asking(
+    private func withClientAuth(
         _ backend: Backend,
         mode: String,
         _ body: (RunningNode, OpenSSLTestCA, [String]) async throws -> Void
     ) async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
-        let mine = try authority.issue(
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
+        let clientIdentity = try testCA.issue(
             "client",
             "DNS:client.example,URI:spiffe://example/one",
             subject: "/C=CH/O=Swifts, Inc/CN=client \"one\""
@@ -21,11 +21,11 @@ struct TLSClientCertificateTests {
         let listener = """
             tls:
               certificates: [\(issued.yaml)]
-              client_certificates: {ca: \(authority.certificate), mode: \(mode)}
+              client_certificates: {ca: \(testCA.certificate), mode: \(mode)}
             """
         let admin = #"admin: {address: "127.0.0.1:0"}"#
         try await serve(backend, listener: listener, rest: admin) { node in
-            try await body(node, authority, ["-cert", mine.certificate, "-key", mine.key])
+            try await body(node, testCA, ["-cert", clientIdentity.certificate, "-key", clientIdentity.key])
         }
     }
 
@@ -34,9 +34,9 @@ struct TLSClientCertificateTests {
     @Test("a client's certificate names are forwarded and replace a spoofed header")
     func shown() async throws {
         let backend = try Backend.responding()
-        try await asking(backend, mode: "required") { node, _, mine in
+        try await withClientAuth(backend, mode: "required") { node, _, clientIdentity in
             for version in ["-tls1_2", "-tls1_3"] {
-                let client = try OpenSSLClient(node.port, mine + [version])
+                let client = try OpenSSLClient(node.port, clientIdentity + [version])
                 #expect(try client.exchange(Request.get("/", spoofed)).status == 200)
             }
             for request in backend.requests {
@@ -63,12 +63,17 @@ struct TLSClientCertificateTests {
     )
     func attributes(subject: String) async throws {
         let backend = try Backend.responding()
-        try await asking(backend, mode: "required") { node, authority, _ in
-            let mine = try authority.issue("other", "", subject: subject)
-            let client = try OpenSSLClient(node.port, ["-cert", mine.certificate, "-key", mine.key])
+        try await withClientAuth(backend, mode: "required") { node, testCA, _ in
+            let clientIdentity = try testCA.issue("other", "", subject: subject)
+            let client = try OpenSSLClient(
+                node.port,
+                ["-cert", clientIdentity.certificate, "-key", clientIdentity.key]
+            )
             #expect(try client.get().status == 200)
             let value = backend.requests.first?["x-forwarded-client-cert"] ?? ""
-            let words = ["openssl", "x509", "-in", mine.certificate, "-noout", "-subject", "-nameopt", "RFC2253"]
+            let words = [
+                "openssl", "x509", "-in", clientIdentity.certificate, "-noout", "-subject", "-nameopt", "RFC2253",
+            ]
             let expected = try ExternalProgram(command: words).waitForExit().text.dropFirst("subject=".count).split(
                 separator: "\n"
             ).first
@@ -79,9 +84,12 @@ struct TLSClientCertificateTests {
     @Test("an attribute unknown to Envoy is written as an OID and hexadecimal bytes")
     func unnamed() async throws {
         let backend = try Backend.responding()
-        try await asking(backend, mode: "required") { node, authority, _ in
-            let mine = try authority.issue("other", "", subject: "/organizationIdentifier=id/CN=one")
-            let client = try OpenSSLClient(node.port, ["-cert", mine.certificate, "-key", mine.key])
+        try await withClientAuth(backend, mode: "required") { node, testCA, _ in
+            let clientIdentity = try testCA.issue("other", "", subject: "/organizationIdentifier=id/CN=one")
+            let client = try OpenSSLClient(
+                node.port,
+                ["-cert", clientIdentity.certificate, "-key", clientIdentity.key]
+            )
             #expect(try client.get().status == 200)
             let value = backend.requests.first?["x-forwarded-client-cert"] ?? ""
             #expect(value.hasSuffix(#"Subject="CN=one,2.5.4.97=#0C026964";URI="#), "\(value)")
@@ -91,10 +99,10 @@ struct TLSClientCertificateTests {
     @Test("a session is not resumed after its client certificate expires")
     func expired() async throws {
         let backend = try Backend.responding()
-        try await asking(backend, mode: "required") { node, authority, _ in
-            let session = "\(authority.directory.path)/session"
-            let mine = try authority.issue("short", seconds: 8)
-            let words = ["-cert", mine.certificate, "-key", mine.key]
+        try await withClientAuth(backend, mode: "required") { node, testCA, _ in
+            let session = "\(testCA.directory.path)/session"
+            let clientIdentity = try testCA.issue("short", seconds: 8)
+            let words = ["-cert", clientIdentity.certificate, "-key", clientIdentity.key]
             let first = try OpenSSLClient(node.port, words + ["-sess_out", session])
             #expect(try first.exchange(Request.get("/", "Connection: close")).status == 200)
             _ = try first.peer.waitForExit()
@@ -119,9 +127,9 @@ struct TLSClientCertificateTests {
     @Test("a resumed session keeps its client certificate")
     func resumed() async throws {
         let backend = try Backend.responding()
-        try await asking(backend, mode: "required") { node, authority, mine in
-            let session = "\(authority.directory.path)/session"
-            let first = try OpenSSLClient(node.port, mine + ["-sess_out", session])
+        try await withClientAuth(backend, mode: "required") { node, testCA, clientIdentity in
+            let session = "\(testCA.directory.path)/session"
+            let first = try OpenSSLClient(node.port, clientIdentity + ["-sess_out", session])
             #expect(try first.exchange(Request.get("/", "Connection: close")).status == 200)
             _ = try first.peer.waitForExit()
             let second = try OpenSSLClient(node.port, ["-sess_in", session])
@@ -135,17 +143,17 @@ struct TLSClientCertificateTests {
     func none() async throws {
         let failures = #"apus_tls_handshake_failures_total{listener="web",reason="client_certificate"}"#
         let backend = try Backend.responding()
-        try await asking(backend, mode: "required") { node, _, _ in
+        try await withClientAuth(backend, mode: "required") { node, _, _ in
             let client = try OpenSSLClient(node.port)
             try? client.send(Request.get())
             #expect((try? client.response()) == nil)
             try await node.until(failures, is: 1)
         }
         let other = try Backend.responding()
-        try await asking(other, mode: "optional") { node, _, mine in
+        try await withClientAuth(other, mode: "optional") { node, _, clientIdentity in
             let without = try OpenSSLClient(node.port)
             #expect(try without.exchange(Request.get("/", spoofed)).status == 200)
-            let with = try OpenSSLClient(node.port, mine)
+            let with = try OpenSSLClient(node.port, clientIdentity)
             #expect(try with.get().status == 200)
             let values = other.requests.map { $0.values("x-forwarded-client-cert").count }
             #expect(values == [0, 1])
@@ -155,11 +163,11 @@ struct TLSClientCertificateTests {
 
     @Test("a certificate from another CA is rejected, even in optional mode", arguments: ["required", "optional"])
     func wrongAuthority(mode: String) async throws {
-        let stranger = try OpenSSLTestCA("Stranger")
-        defer { stranger.remove() }
-        let theirs = try stranger.issue("theirs", "DNS:client.example")
+        let untrustedCA = try OpenSSLTestCA("Stranger")
+        defer { untrustedCA.remove() }
+        let theirs = try untrustedCA.issue("theirs", "DNS:client.example")
         let backend = try Backend.responding()
-        try await asking(backend, mode: mode) { node, _, _ in
+        try await withClientAuth(backend, mode: mode) { node, _, _ in
             let client = try OpenSSLClient(node.port, ["-cert", theirs.certificate, "-key", theirs.key])
             try? client.send(Request.get())
             #expect((try? client.response()) == nil)

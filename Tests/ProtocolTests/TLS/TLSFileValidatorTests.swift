@@ -1,6 +1,7 @@
 import ApusConfiguration
 import Glibc
 import Node
+import TestTraits
 import Testing
 
 @testable import Certificates
@@ -8,38 +9,56 @@ import Testing
 @testable import TLS
 
 /// The diagnostics of `apus check` for certificates and keys.
-@Suite("Checks of TLS files")
+@Suite("Checks of TLS files", DedicatedThreadsTrait.blocking)
 struct TLSFileValidatorTests {
     /// Runs with a good certificate.
     private func issued(_ body: (OpenSSLTestCA, OpenSSLTestCA.Issued) throws -> Void) throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        try body(authority, try authority.issue("a", "DNS:a.example"))
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        try body(testCA, try testCA.issue("a", "DNS:a.example"))
     }
 
-    private func problems(_ file: ConfiguredFile, strict: Bool = true, days: Int = 0) -> [FileProblem] {
+    private func problems(_ file: ReferencedFile, strict: Bool = true, days: Int = 0) -> [ReferencedFileDiagnostic] {
         TLSFileValidator.problems(of: file, now: Int(time(nil)) + days * 86_400, isStrict: strict)
+    }
+
+    @Test("pasted and concatenated PEM blocks are read, except in comments")
+    func untidyPEM() throws {
+        try issued { testCA, issued in
+            let clean = try PrivateDirectory.text(at: issued.certificate)
+            let files: [(text: String, count: Int)] = [
+                (clean + "  " + clean.replacing("\n", with: "\n  "), 2),
+                (String(clean.dropLast()) + clean, 2),
+                (clean + clean.replacing("\n", with: " "), 2),
+                (clean + clean.map { "\($0)\0" }.joined(), 2),
+                (clean + "# " + clean, 1),
+            ]
+            for file in files {
+                let path = try testCA.directory.write("untidy.pem", file.text)
+                #expect(try TLSIdentity.readChain(of: path).count == file.count)
+            }
+        }
     }
 
     @Test("valid files have no problems")
     func good() throws {
-        try issued { authority, issued in
+        try issued { testCA, issued in
             #expect(problems(.certificate(issued.certificate)) == [])
             #expect(problems(.key(issued.key, certificate: issued.certificate)) == [])
-            #expect(problems(.caFile(authority.certificate)) == [])
+            #expect(problems(.caFile(testCA.certificate)) == [])
         }
     }
 
     @Test("an expired or premature certificate is an error in a check and a warning at startup")
     func times() throws {
-        try issued { authority, issued in
+        try issued { testCA, issued in
             for (days, words) in [(6, "expired on "), (-1, "is not valid before ")] {
                 let found = problems(.certificate(issued.certificate), days: days)
                 #expect(found.count == 1 && found.first?.isWarning == false)
                 #expect(found.first?.message.hasPrefix("\(issued.certificate): \(words)20") == true, "\(found)")
                 #expect(problems(.certificate(issued.certificate), strict: false, days: days).first?.isWarning == true)
             }
-            #expect(problems(.caFile(authority.certificate), days: 11).first?.isWarning == true)
+            #expect(problems(.caFile(testCA.certificate), days: 11).first?.isWarning == true)
         }
     }
 
@@ -47,28 +66,28 @@ struct TLSFileValidatorTests {
     func chains() throws {
         let other = try OpenSSLTestCA("Another")
         defer { other.remove() }
-        try issued { authority, issued in
-            let leaf = try authority.directory.text(of: "a.pem")
-            let (mine, theirs) = (
-                try authority.directory.text(of: "ca.pem"), try other.directory.text(of: "ca.pem")
+        try issued { testCA, issued in
+            let leaf = try testCA.directory.text(of: "a.pem")
+            let (issuer, otherIssuer) = (
+                try testCA.directory.text(of: "ca.pem"), try other.directory.text(of: "ca.pem")
             )
-            func problemsOf(_ text: String, days: Int = 0) throws -> [FileProblem] {
-                problems(.certificate(try authority.directory.write("chain", text)), days: days)
+            func problemsOf(_ text: String, days: Int = 0) throws -> [ReferencedFileDiagnostic] {
+                problems(.certificate(try testCA.directory.write("chain", text)), days: days)
             }
-            let path = "\(authority.directory.path)/chain"
-            #expect(try problemsOf(leaf + mine) == [])
-            let late = try problemsOf(leaf + mine, days: 11)
+            let path = "\(testCA.directory.path)/chain"
+            #expect(try problemsOf(leaf + issuer) == [])
+            let late = try problemsOf(leaf + issuer, days: 11)
             #expect(late.count == 2 && late.allSatisfy { !$0.isWarning })
             let second = "\(path): certificate 2 of 2 (Test Authority): expired on 20"
             #expect(late.last?.message.hasPrefix(second) == true, "\(late)")
-            let turned = try problemsOf(mine + leaf)
+            let turned = try problemsOf(issuer + leaf)
             #expect(turned.count == 1 && turned.first?.isWarning == false)
             let order = "\(path): wrong chain order: certificate 2 (a) must be the first"
             #expect(turned.first?.message.hasPrefix(order) == true, "\(turned)")
-            let stranger = try problemsOf(leaf + theirs)
-            #expect(stranger.count == 1 && stranger.first?.isWarning == true)
-            #expect(stranger.first?.message.contains("2 (Another) did not issue the one before it") == true)
-            let bundle = try authority.directory.write("bundle", mine + theirs)
+            let wrongIssuer = try problemsOf(leaf + otherIssuer)
+            #expect(wrongIssuer.count == 1 && wrongIssuer.first?.isWarning == true)
+            #expect(wrongIssuer.first?.message.contains("2 (Another) did not issue the one before it") == true)
+            let bundle = try testCA.directory.write("bundle", issuer + otherIssuer)
             #expect(problems(.caFile(bundle)) == [])
             let old = problems(.caFile(bundle), days: 11)
             #expect(old.count == 2 && old.allSatisfy { $0.isWarning })
@@ -77,29 +96,35 @@ struct TLSFileValidatorTests {
 
     @Test("an unreadable or invalid file is reported with a remedy")
     func unusable() throws {
-        try issued { authority, issued in
-            let none = "\(authority.directory.path)/none"
+        try issued { testCA, issued in
+            let none = "\(testCA.directory.path)/none"
             for file in [
-                ConfiguredFile.certificate(none), .key(none, certificate: issued.certificate), .caFile(none),
+                ReferencedFile.certificate(none), .key(none, certificate: issued.certificate), .caFile(none),
             ] {
                 #expect(
                     problems(file)
-                        == [FileProblem("\(none): cannot be read: No such file or directory; check the path")]
+                        == [
+                            ReferencedFileDiagnostic(
+                                "\(none): cannot be read: No such file or directory; check the path"
+                            )
+                        ]
                 )
             }
             #expect(problems(.certificate(issued.key)).first?.message.contains("contains no PEM certificate") == true)
             let mixedUp = problems(.key(issued.certificate, certificate: issued.certificate))
             #expect(mixedUp.first?.message.contains("contains no readable PEM private key") == true)
-            let directory = problems(.certificate(authority.directory.path))
+            let directory = problems(.certificate(testCA.directory.path))
             #expect(directory.first?.message.hasSuffix("is not a regular file; check the path") == true)
-            let pipe = "\(authority.directory.path)/pipe"
+            let pipe = "\(testCA.directory.path)/pipe"
             try #require(mkfifo(pipe, 0o600) == 0)
             for path in [pipe, "/dev/zero"] {
-                for file in [ConfiguredFile.certificate(path), .key(path, certificate: path), .caFile(path)] {
-                    #expect(problems(file) == [FileProblem("\(path): is not a regular file; check the path")])
+                for file in [ReferencedFile.certificate(path), .key(path, certificate: path), .caFile(path)] {
+                    #expect(
+                        problems(file) == [ReferencedFileDiagnostic("\(path): is not a regular file; check the path")]
+                    )
                 }
             }
-            let sealed = "\(authority.directory.path)/sealed.key"
+            let sealed = "\(testCA.directory.path)/sealed.key"
             _ = try ExternalProgram(
                 "openssl",
                 "ec",
@@ -113,18 +138,18 @@ struct TLSFileValidatorTests {
             ).waitForExit()
             let locked = problems(.key(sealed, certificate: issued.certificate))
             #expect(locked.first?.message.hasSuffix("use one without a passphrase") == true)
-            let large = try authority.directory.write("large", String(repeating: "x", count: 2 << 20))
+            let large = try testCA.directory.write("large", String(repeating: "x", count: 2 << 20))
             #expect(problems(.certificate(large)).first?.message.hasSuffix("use a smaller file") == true)
         }
     }
 
     @Test("a mismatched key is reported")
     func mismatch() throws {
-        try issued { authority, issued in
-            let other = try authority.issue("b", "DNS:b.example")
+        try issued { testCA, issued in
+            let other = try testCA.issue("b", "DNS:b.example")
             let found = problems(.key(other.key, certificate: issued.certificate))
             let text = "does not match the certificate in \(issued.certificate); use that certificate's private key"
-            #expect(found == [FileProblem("\(other.key): \(text)")])
+            #expect(found == [ReferencedFileDiagnostic("\(other.key): \(text)")])
         }
     }
 
@@ -141,9 +166,9 @@ struct TLSFileValidatorTests {
     }
 
     @Test("errors are reported at their location in the configuration")
-    func places() throws {
-        try issued { authority, issued in
-            let other = try authority.issue("b", "DNS:b.example")
+    func errorLocations() throws {
+        try issued { testCA, issued in
+            let other = try testCA.issue("b", "DNS:b.example")
             let yaml = """
                 listeners:
                   web:
@@ -160,22 +185,22 @@ struct TLSFileValidatorTests {
                 _ = try Configuration.load(
                     yaml: yaml,
                     file: "a.yaml",
-                    checkRegex: Node.validateRegularExpression,
+                    checkRegex: Node.regularExpressionError,
                     checkFile: { Node.validateFile($0, isStrict: true) }
                 )
                 Issue.record("nothing is told")
             } catch {
-                let told = error.errors.map(\.description)
-                guard told.count == 2 else {
-                    Issue.record("not two faults: \(told)")
+                let reported = error.errors.map(\.description)
+                guard reported.count == 2 else {
+                    Issue.record("not two faults: \(reported)")
                     return
                 }
                 #expect(
-                    told[0].hasPrefix(
+                    reported[0].hasPrefix(
                         "a.yaml:8:16: error: listeners.web.tls.certificates[0].key: \(other.key): does not"
                     )
                 )
-                #expect(told[1].hasPrefix("a.yaml:10:48: error: pools.main.tls.ca: /nonexistent: cannot be read"))
+                #expect(reported[1].hasPrefix("a.yaml:10:48: error: pools.main.tls.ca: /nonexistent: cannot be read"))
             }
         }
     }
@@ -184,23 +209,34 @@ struct TLSFileValidatorTests {
     func sharedKeys() throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
-        func told(_ path: String) -> [FileProblem] { Node.validateFile(.sharedKeys(path), isStrict: true) }
+        func reported(_ path: String) -> [ReferencedFileDiagnostic] {
+            Node.validateFile(.sharedKeys(path), isStrict: true)
+        }
         let file = try directory.write("keys", "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=\n")
         #expect(chmod(file, 0o640) == 0)
-        #expect(told(file).isEmpty)
+        #expect(reported(file).isEmpty)
         #expect(chmod(file, 0o644) == 0)
         #expect(
-            told(file) == [FileProblem("\(file): the key file is world-readable; run chmod o-r on it", isWarning: true)]
+            reported(file) == [
+                ReferencedFileDiagnostic(
+                    "\(file): the key file is world-readable; run chmod o-r on it",
+                    isWarning: true
+                )
+            ]
         )
         _ = try directory.write("keys", "no key\n")
-        let faults = told(file)
-        #expect(faults.map(\.isWarning) == [false] && faults[0].message.hasPrefix("\(file):1: invalid base64"))
-        #expect(told("/nonexistent")[0].message.contains("No such file"))
+        let errors = reported(file)
+        #expect(errors.map(\.isWarning) == [false] && errors[0].message.hasPrefix("\(file):1: invalid base64"))
+        #expect(reported("/nonexistent")[0].message.contains("No such file"))
         let remedy = "; use a file generated by `apus keygen`"
-        #expect(told(directory.path) == [FileProblem("\(directory.path): cannot be read: it is a directory\(remedy)")])
+        #expect(
+            reported(directory.path) == [
+                ReferencedFileDiagnostic("\(directory.path): cannot be read: it is a directory\(remedy)")
+            ]
+        )
         let pipe = "\(directory.path)/pipe"
         try #require(mkfifo(pipe, 0o600) == 0)
-        let silence = "it is a pipe, and nobody writes to it"
-        #expect(told(pipe) == [FileProblem("\(pipe): cannot be read: \(silence)\(remedy)")])
+        let silence = "it is a pipe with no writer"
+        #expect(reported(pipe) == [ReferencedFileDiagnostic("\(pipe): cannot be read: \(silence)\(remedy)")])
     }
 }

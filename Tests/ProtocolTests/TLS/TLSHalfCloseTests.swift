@@ -46,15 +46,15 @@ struct TLSHalfCloseTests {
         arguments: [true, false],
         ["http", "tcp"]
     )
-    func answered(orderly: Bool, by protocol: String) async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
-        let gate = ThreadLatch()
+    func responseAfterHalfClose(orderly: Bool, by protocol: String) async throws {
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
+        let latch = ThreadLatch()
         let body = String(repeating: "x", count: 1 << 20)
         let backend = try Backend { connection in
             while try connection.request() != nil {
-                try gate.wait()
+                try latch.wait()
                 try connection.send(RawResponse.ok(body))
             }
         }
@@ -62,7 +62,7 @@ struct TLSHalfCloseTests {
             let port = node.port
             async let response = exchange(Request.with("POST", body: "question"), with: port, orderly: orderly)
             try backend.record.wait("the request") { $0.requests.count == 1 }
-            gate.open()
+            latch.open()
             let text = try await response
             #expect(text.hasPrefix("HTTP/1.1 200 OK\r\n") && text.hasSuffix(body))
         }
@@ -70,9 +70,9 @@ struct TLSHalfCloseTests {
 
     @Test("a half-close works in a tunnel too", arguments: [true, false])
     func tunnelled(orderly: Bool) async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
         let backend = try Backend { connection in
             guard let request = try connection.request() else { return }
             try connection.send(WebSocket.response(to: request))

@@ -12,9 +12,9 @@ struct TLSHandshakeTests {
 
     /// Runs a node whose clients speak TLS.
     private func secured(_ more: String = "", _ body: (RunningNode) async throws -> Void) async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
         let listener = "tls: {certificates: [\(issued.yaml)]\(more)}"
         try await serve(.responding(), listener: listener, rest: admin, body)
     }
@@ -96,11 +96,11 @@ struct TLSHandshakeTests {
     @Test("a client that rejects the certificate is counted")
     func rejection() async throws {
         try await secured { node in
-            let authority = try OpenSSLTestCA("Another")
-            defer { authority.remove() }
+            let testCA = try OpenSSLTestCA("Another")
+            defer { testCA.remove() }
             // With TLS 1.3, curl sends its alert unencrypted, so the server does not recognize it as an alert.
             let response = try curl(
-                authority,
+                testCA,
                 "--tls-max",
                 "1.2",
                 "--resolve",

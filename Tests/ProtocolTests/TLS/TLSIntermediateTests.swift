@@ -10,17 +10,20 @@ struct TLSIntermediateTests {
     {
         let root = try OpenSSLTestCA("Root")
         let (trusted, other) = (try OpenSSLTestCA("Trusted", under: root), try OpenSSLTestCA("Other", under: root))
-        defer { for authority in [root, trusted, other] { authority.remove() } }
+        defer { for testCA in [root, trusted, other] { testCA.remove() } }
         try await body(trusted, other)
     }
 
     /// Returns a certificate chained with that of its CA.
-    private func chained(_ issued: OpenSSLTestCA.Issued, _ authority: OpenSSLTestCA) throws -> OpenSSLTestCA.Issued {
-        let texts = try [issued.certificate, authority.certificate].map { path in
-            String(decoding: try FileContents(path: path, maxSize: 1 << 20, isRegular: true).bytes, as: UTF8.self)
+    private func chained(_ issued: OpenSSLTestCA.Issued, _ testCA: OpenSSLTestCA) throws -> OpenSSLTestCA.Issued {
+        let texts = try [issued.certificate, testCA.certificate].map { path in
+            String(
+                decoding: try FileContents(path: path, maxSize: 1 << 20, requiresRegularFile: true).bytes,
+                as: UTF8.self
+            )
         }
         return OpenSSLTestCA.Issued(
-            certificate: try authority.directory.write("chain.pem", texts.joined()),
+            certificate: try testCA.directory.write("chain.pem", texts.joined()),
             key: issued.key
         )
     }
@@ -46,13 +49,13 @@ struct TLSIntermediateTests {
                     }
                     #expect(try response(good) == 200)
                     #expect(try response(good, ["-cert_chain", trusted.certificate]) == 200)
-                    let stranger = try other.issue("stranger", "")
+                    let untrusted = try other.issue("stranger", "")
                     let server = try trusted.issue("server", "", usage: "serverAuth")
                     let late = try trusted.issue("late", seconds: -60)
-                    for bad in [stranger, server, late] {
+                    for bad in [untrusted, server, late] {
                         #expect(throws: (any Error).self, "\(bad.certificate)") { try response(bad) }
                     }
-                    #expect(throws: (any Error).self) { try response(stranger, ["-cert_chain", other.certificate]) }
+                    #expect(throws: (any Error).self) { try response(untrusted, ["-cert_chain", other.certificate]) }
                 }
             }
         }
@@ -62,7 +65,7 @@ struct TLSIntermediateTests {
     func depth(_ depth: Int) async throws {
         let root = try OpenSSLTestCA("Root")
         let middle = try OpenSSLTestCA("Middle", under: root)
-        defer { for authority in [root, middle] { authority.remove() } }
+        defer { for testCA in [root, middle] { testCA.remove() } }
         let own = try root.issue("a", "DNS:a.example")
         let (near, far) = (try root.issue("near", ""), try middle.issue("far", ""))
         let listener = """
@@ -91,12 +94,12 @@ struct TLSIntermediateTests {
     @Test("backends are verified against it and by name or address")
     func backends() async throws {
         try await certified { trusted, other in
-            for (authority, names, name, status) in [
+            for (testCA, names, name, status) in [
                 (trusted, "DNS:app.example", "app.example", 200), (trusted, "DNS:app.example", "b.example", 502),
                 (trusted, "IP:127.0.0.1", "", 200), (trusted, "DNS:app.example", "", 502),
                 (trusted, "IP:127.0.0.1", "localhost", 502), (other, "DNS:app.example", "app.example", 502),
             ] {
-                let issued = try chained(try authority.issue("backend", names), authority)
+                let issued = try chained(try testCA.issue("backend", names), testCA)
                 let backend = try NginxTLSBackend(issued)
                 defer { backend.stop() }
                 let tls = "{ca: \(trusted.certificate)\(name.isEmpty ? "" : ", server_name: \(name)")}"

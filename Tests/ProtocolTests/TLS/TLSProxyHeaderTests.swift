@@ -15,20 +15,20 @@ struct TLSProxyHeaderTests {
 
     /// Runs an nginx that expects a PROXY header followed by TLS.
     private func announced(_ body: (NginxTLSBackend, _ pool: String) async throws -> Void) async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("backend", "DNS:app.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("backend", "DNS:app.example")
         let backend = try NginxTLSBackend(issued, Self.who, listen: "proxy_protocol")
         defer { backend.stop() }
-        let tls = "{ca: \(authority.certificate), server_name: app.example}"
+        let tls = "{ca: \(testCA.certificate), server_name: app.example}"
         try await body(backend, "backends: [\"\(backend.address)\"], tls: \(tls)")
     }
 
     @Test("the PROXY header precedes the handshake, whose timeout starts after it")
     func fromFront() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
         let backend = try Backend.responding(RawResponse.ok("secret"))
         let listener = """
             accept_proxy: [127.0.0.2]
@@ -43,7 +43,7 @@ struct TLSProxyHeaderTests {
             // Other clients' handshakes do not evict the waiting connection.
             for _ in 0..<2 {
                 let response = try curl(
-                    authority,
+                    testCA,
                     "--haproxy-protocol",
                     "--interface",
                     "127.0.0.2",
@@ -91,9 +91,9 @@ struct TLSProxyHeaderTests {
 
     @Test("mirrors use the PROXY protocol and TLS too", arguments: ["", ", send_proxy: v1", ", send_proxy: v2"])
     func mirrored(more: String) async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("backend", "DNS:app.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("backend", "DNS:app.example")
         let isAnnounced = !more.isEmpty
         let shadow = try NginxTLSBackend(
             issued,
@@ -109,7 +109,7 @@ struct TLSProxyHeaderTests {
             pools:
               main: {backends: ["\(main.address)"]}
               shadow:
-                {backends: ["\(shadow.address)"], tls: {ca: \(authority.certificate), server_name: app.example}\(more)}
+                {backends: ["\(shadow.address)"], tls: {ca: \(testCA.certificate), server_name: app.example}\(more)}
             """
         try await serve(yaml: yaml, stopping: [main]) { node in
             let client = try Client(node.endpoint, from: .ip("127.0.0.3", port: 0))

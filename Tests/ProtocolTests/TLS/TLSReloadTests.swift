@@ -14,14 +14,14 @@ struct TLSReloadTests {
 
     @Test("a reload reads certificates anew, and connections stay")
     func reload() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("one", "DNS:a.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("one", "DNS:a.example")
         let listener = "tls: {certificates: [\(issued.yaml)]}"
         try await serve(.responding(), listener: listener) { node in
             let client = try OpenSSLClient(node.port)
             #expect(try client.get().status == 200)
-            _ = try authority.issue("one", "DNS:a.example", subject: "/CN=two")
+            _ = try testCA.issue("one", "DNS:a.example", subject: "/CN=two")
             await node.reloadUnchanged()
             #expect(try OpenSSLClient.certificate(node.port, name: "a.example") == "two")
             #expect(try client.get().status == 200)
@@ -30,15 +30,15 @@ struct TLSReloadTests {
 
     @Test("files that change are noticed without a reload, and connections stay")
     func change() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("one", "DNS:a.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("one", "DNS:a.example")
         let listener = "tls: {certificates: [\(issued.yaml)]}"
         try await serve(.responding(), listener: listener, rest: #"admin: {address: "127.0.0.1:0"}"#) { node in
             let client = try OpenSSLClient(node.port)
             #expect(try client.get().status == 200)
             #expect(try await node.metric(expiry + issued.certificate + "\"}") > 1_700_000_000)
-            _ = try authority.issue("one", "DNS:a.example", subject: "/CN=two")
+            _ = try testCA.issue("one", "DNS:a.example", subject: "/CN=two")
             let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
             while try OpenSSLClient.certificate(node.port, name: "a.example") != "two" {
                 try #require(ContinuousClock.now < deadline, "the change is not noticed")
@@ -49,9 +49,9 @@ struct TLSReloadTests {
 
     @Test("a listener gets TLS by a reload, and loses it by another")
     func listenerChanges() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("one", "DNS:a.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("one", "DNS:a.example")
         let backend = try Backend.responding()
         func yaml(_ tls: String) -> String {
             """
@@ -77,14 +77,14 @@ struct TLSReloadTests {
 
     @Test("a reload with an invalid certificate is rejected and changes nothing")
     func badReload() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("one", "DNS:a.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("one", "DNS:a.example")
         let listener = "tls: {certificates: [\(issued.yaml)]}"
         try await serve(.responding(), listener: listener) { node in
-            _ = try authority.directory.write("one.pem", "nonsense")
+            _ = try testCA.directory.write("one.pem", "nonsense")
             await node.reloadUnchanged()
-            let client = try OpenSSLClient(node.port, ["-CAfile", authority.certificate, "-verify_return_error"])
+            let client = try OpenSSLClient(node.port, ["-CAfile", testCA.certificate, "-verify_return_error"])
             #expect(try client.get().status == 200)
         }
     }
@@ -100,32 +100,32 @@ struct TLSReloadTests {
         configured.caFile = one.certificate
         let tls = try BackendTLS(configured)
         let context = tls.context
-        let same = try tls.read()
+        let same = try tls.readTLSFiles()
         #expect(!tls.apply(same) && tls.context === context)
         rename(two.certificate, one.certificate)
-        let read = try tls.read()
+        let read = try tls.readTLSFiles()
         #expect(tls.context === context)
         #expect(tls.apply(read) && tls.context !== context)
     }
 
     @Test("an invalid file is reported once, on the second check, and the old certificate stays in use")
     func badFile() throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let one = try authority.issue("one", "DNS:a.example")
-        let files = CertificateFiles(certificate: one.certificate, key: one.key)
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let one = try testCA.issue("one", "DNS:a.example")
+        let files = CertificateFiles(certificatePath: one.certificate, privateKeyPath: one.key)
         let tls = try ListenerTLS(
             Listener.TLS(
                 certificates: [files],
                 minimumVersion: .version12,
                 ciphers: TLSCiphers.mozillaIntermediate,
-                handshakes: .defaults
+                handshakeLimits: .defaults
             )
         )
         let context = tls.snapshot.context
         #expect(tls.reloadIfChanged() == .none)
-        let whole = try authority.directory.text(of: "one.pem")
-        _ = try authority.directory.write("one.pem", String(whole.prefix(200)))
+        let whole = try testCA.directory.text(of: "one.pem")
+        _ = try testCA.directory.write("one.pem", String(whole.prefix(200)))
         #expect(tls.reloadIfChanged() == .none)
         guard case .rejected(let reason) = tls.reloadIfChanged() else {
             Issue.record("nobody is told")
@@ -135,11 +135,11 @@ struct TLSReloadTests {
         #expect(tls.reloadIfChanged() == .none)
         #expect(tls.snapshot.context === context)
         // The same certificate again: sessions stay valid.
-        _ = try authority.directory.write("one.pem", whole)
+        _ = try testCA.directory.write("one.pem", whole)
         #expect(tls.reloadIfChanged() == .reloaded)
         #expect(tls.snapshot.context === context)
         // Replace the key and then the certificate, with a check in between.
-        let two = try authority.issue("two", "DNS:a.example")
+        let two = try testCA.issue("two", "DNS:a.example")
         rename(two.key, one.key)
         #expect(tls.reloadIfChanged() == .none)
         rename(two.certificate, one.certificate)

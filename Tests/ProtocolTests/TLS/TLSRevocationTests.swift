@@ -21,24 +21,24 @@ struct TLSRevocationTests {
 
     @Test("a new CRL rejects a certificate at once, even on open connections and resumed sessions")
     func revoked() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
-        let (good, bad) = (try authority.issue("good", ""), try authority.issue("bad", ""))
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
+        let (good, bad) = (try testCA.issue("good", ""), try testCA.issue("bad", ""))
         let listener = """
             tls:
               certificates: [\(issued.yaml)]
-              client_certificates: {ca: \(authority.certificate), crl: \(try authority.revoke())}
+              client_certificates: {ca: \(testCA.certificate), crl: \(try testCA.revoke())}
             """
         try await serve(.responding(), listener: listener, rest: #"admin: {address: "127.0.0.1:0"}"#) { node in
             func words(_ who: OpenSSLTestCA.Issued) -> [String] { ["-cert", who.certificate, "-key", who.key] }
-            let session = "\(authority.directory.path)/session"
+            let session = "\(testCA.directory.path)/session"
             let first = try OpenSSLClient(node.port, words(bad) + ["-sess_out", session])
             #expect(try first.exchange(Request.get("/", "Connection: close")).status == 200)
             _ = try first.peer.waitForExit()
             let kept = try OpenSSLClient(node.port, words(bad))
             #expect(try kept.get()["connection"] != "close")
-            _ = try authority.revoke([bad])
+            _ = try testCA.revoke([bad])
             let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
             while try kept.get()["connection"] != "close" {
                 try #require(ContinuousClock.now < deadline, "the change is not noticed")
@@ -56,56 +56,56 @@ struct TLSRevocationTests {
 
     @Test("a CRL problem that rejects clients is logged at once and then hourly")
     func rejections() throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let own = try authority.issue("a", "DNS:a.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let own = try testCA.issue("a", "DNS:a.example")
         var configured = Listener.TLS(
-            certificates: [CertificateFiles(certificate: own.certificate, key: own.key)],
+            certificates: [CertificateFiles(certificatePath: own.certificate, privateKeyPath: own.key)],
             minimumVersion: .version12,
             ciphers: TLSCiphers.mozillaIntermediate,
-            handshakes: .defaults
+            handshakeLimits: .defaults
         )
-        let list = try authority.revoke()
-        configured.clientCertificates = .init(caFile: authority.certificate, crlFile: list, areRequired: true)
+        let list = try testCA.revoke()
+        configured.clientCertificates = .init(caFile: testCA.certificate, crlFile: list, areRequired: true)
         let (now, hour) = (Int(time(nil)), 3_600)
         let tls = try ListenerTLS(configured)
         #expect(tls.crlProblemsToLog(at: now) == [])
-        let told = tls.crlProblemsToLog(at: now + 2 * hour)
-        #expect(told.count == 1)
-        #expect(told.first?.hasPrefix("\(list): the CRL of CN=Test Authority expired on 2") == true, "\(told)")
+        let reported = tls.crlProblemsToLog(at: now + 2 * hour)
+        #expect(reported.count == 1)
+        #expect(reported.first?.hasPrefix("\(list): the CRL of CN=Test Authority expired on 2") == true, "\(reported)")
         #expect(tls.crlProblemsToLog(at: now + 3 * hour - 1) == [])
-        #expect(tls.crlProblemsToLog(at: now + 3 * hour) == told)
+        #expect(tls.crlProblemsToLog(at: now + 3 * hour) == reported)
         // A reload reports the problem itself.
         let next = try ListenerTLS(configured, previous: tls)
         #expect(next.crlProblemsToLog(at: now + 3 * hour) == [])
         #expect(next.crlProblemsToLog(at: now) == [])
-        #expect(next.crlProblemsToLog(at: now + 3 * hour) == told)
+        #expect(next.crlProblemsToLog(at: now + 3 * hour) == reported)
     }
 
     @Test("validation reports CAs without a valid CRL, and invalid CRL files")
     func checks() throws {
-        let (authority, other) = (try OpenSSLTestCA(), try OpenSSLTestCA("Another"))
+        let (testCA, other) = (try OpenSSLTestCA(), try OpenSSLTestCA("Another"))
         defer {
-            authority.remove()
+            testCA.remove()
             other.remove()
         }
-        func problems(_ path: String, of file: String, days: Int = 0) -> [FileProblem] {
+        func problems(_ path: String, of file: String, days: Int = 0) -> [ReferencedFileDiagnostic] {
             let now = Int(time(nil)) + days * 86_400
             return TLSFileValidator.problems(of: .crlFile(path, caFile: file), now: now, isStrict: true)
         }
-        let list = try authority.revoke()
-        #expect(problems(list, of: authority.certificate) == [])
-        let late = problems(list, of: authority.certificate, days: 1)
+        let list = try testCA.revoke()
+        #expect(problems(list, of: testCA.certificate) == [])
+        let late = problems(list, of: testCA.certificate, days: 1)
         #expect(late.count == 1 && late.first?.isWarning == false)
         let words = "\(list): the CRL of CN=Test Authority expired on 2"
         #expect(late.first?.message.hasPrefix(words) == true, "\(late)")
-        let certificates = try authority.directory.text(of: "ca.pem") + other.directory.text(of: "ca.pem")
-        let both = problems(list, of: try authority.directory.write("both", certificates))
+        let certificates = try testCA.directory.text(of: "ca.pem") + other.directory.text(of: "ca.pem")
+        let both = problems(list, of: try testCA.directory.write("both", certificates))
         #expect(both.count == 1 && both.first?.isWarning == true)
         #expect(both.first?.message.hasPrefix("\(list): there is no CRL of CN=Another, ") == true, "\(both)")
-        let stranger = problems(list, of: other.certificate)
-        #expect(stranger.first?.message.hasSuffix("add that CA's certificate to the file") == true, "\(stranger)")
-        let none = problems(authority.certificate, of: authority.certificate)
+        let wrongIssuer = problems(list, of: other.certificate)
+        #expect(wrongIssuer.first?.message.hasSuffix("add that CA's certificate to the file") == true, "\(wrongIssuer)")
+        let none = problems(testCA.certificate, of: testCA.certificate)
         #expect(none.first?.message.contains("contains no CRL") == true, "\(none)")
     }
 }

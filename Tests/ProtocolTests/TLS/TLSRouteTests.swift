@@ -13,9 +13,9 @@ struct TLSRouteTests {
         pool: String = "",
         _ body: (RunningNode, Backend) async throws -> Void
     ) async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
         let backend = try Backend.responding(
             "HTTP/1.1 200 OK\r\nStrict-Transport-Security: max-age=1\r\nContent-Length: 0\r\n\r\n"
         )
@@ -98,38 +98,41 @@ struct TLSRouteTests {
 
     @Test("a trusted proxy's certificate header is forwarded only if the listener requests no certificate")
     func clientCertificate() async throws {
-        let said = "X-Forwarded-Client-Cert: Hash=1"
+        let forwardedHeader = "X-Forwarded-Client-Cert: Hash=1"
         let backend = try Backend.responding()
         try await serve(backend, listener: "trusted_proxies: [127.0.0.2]") { node in
             let proxy = try Client(node.endpoint, from: .ip("127.0.0.2", port: 0))
-            _ = try proxy.get("/", said)
-            _ = try node.client().get("/", said)
+            _ = try proxy.get("/", forwardedHeader)
+            _ = try node.client().get("/", forwardedHeader)
             #expect(backend.requests.map { $0.values("x-forwarded-client-cert") } == [["Hash=1"], []])
         }
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let asks = ", client_certificates: {ca: \(authority.certificate), mode: optional}"
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let clientAuth = ", client_certificates: {ca: \(testCA.certificate), mode: optional}"
         let trusting = "\n    trusted_proxies: [127.0.0.1]"
-        try await secured(["{pool: main}"], tls: asks, listener: trusting) { node, backend in
+        try await secured(["{pool: main}"], tls: clientAuth, listener: trusting) { node, backend in
             let proxy = try OpenSSLClient(node.port)
-            #expect(try proxy.exchange(Request.get("/", said)).status == 200)
+            #expect(try proxy.exchange(Request.get("/", forwardedHeader)).status == 200)
             #expect(backend.requests.last?.values("x-forwarded-client-cert") == [])
         }
     }
 
     @Test("the certificate header includes By, and a route can use the subject")
     func names() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let own = try authority.issue("a", "DNS:a.example,URI:spiffe://example/web")
-        let mine = try authority.issue("client", "")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let own = try testCA.issue("a", "DNS:a.example,URI:spiffe://example/web")
+        let clientIdentity = try testCA.issue("client", "")
         let backend = try Backend.responding()
         let route = "{request_headers: {set: {x-subject: \"${certificate_subject}\"}}, pool: main}"
-        let asks = "client_certificates: {ca: \(authority.certificate), mode: required}"
-        let listener = "tls: {certificates: [\(own.yaml)], \(asks)}"
+        let clientAuth = "client_certificates: {ca: \(testCA.certificate), mode: required}"
+        let listener = "tls: {certificates: [\(own.yaml)], \(clientAuth)}"
         try await serve(routes: [route], pools: ["main": backend], listener: listener) {
             (node: RunningNode) async throws in
-            let client = try OpenSSLClient(node.port, ["-cert", mine.certificate, "-key", mine.key])
+            let client = try OpenSSLClient(
+                node.port,
+                ["-cert", clientIdentity.certificate, "-key", clientIdentity.key]
+            )
             #expect(try client.get().status == 200)
             let request = try #require(backend.requests.last)
             #expect(request["x-subject"] == "CN=client")

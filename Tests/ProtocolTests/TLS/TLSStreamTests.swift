@@ -17,19 +17,19 @@ struct TLSStreamTests {
         rest: String = "",
         _ body: (RunningNode, OpenSSLTestCA) async throws -> Void
     ) async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
         let tls = "tls: {certificates: [\(issued.yaml)]}\n\(listener)"
-        try await serve(backend, listener: tls, rest: rest) { try await body($0, authority) }
+        try await serve(backend, listener: tls, rest: rest) { try await body($0, testCA) }
     }
 
-    private func fetch(_ node: RunningNode, _ authority: OpenSSLTestCA, _ more: String...) throws -> (
+    private func fetch(_ node: RunningNode, _ testCA: OpenSSLTestCA, _ more: String...) throws -> (
         status: CInt, text: String
     ) {
         try ExternalProgram(
             command: [
-                "curl", "--silent", "--show-error", "--max-time", "20", "--cacert", authority.certificate, "--resolve",
+                "curl", "--silent", "--show-error", "--max-time", "20", "--cacert", testCA.certificate, "--resolve",
                 "a.example:\(node.port):127.0.0.1", "https://a.example:\(node.port)/",
             ] + more
         ).waitForExit()
@@ -43,10 +43,10 @@ struct TLSStreamTests {
                 try connection.send(RawResponse.ok(request.body == Array(body.utf8) ? body : "other"))
             }
         }
-        try await secured(backend) { node, authority in
-            let file = try authority.directory.write("body", body)
-            let got = "\(authority.directory.path)/got"
-            let response = try fetch(node, authority, "--data-binary", "@\(file)", "--output", got)
+        try await secured(backend) { node, testCA in
+            let file = try testCA.directory.write("body", body)
+            let got = "\(testCA.directory.path)/got"
+            let response = try fetch(node, testCA, "--data-binary", "@\(file)", "--output", got)
             #expect(response.status == 0, "\(response.text)")
             #expect(try ExternalProgram("cmp", file, got).waitForExit().status == 0)
         }
@@ -56,7 +56,7 @@ struct TLSStreamTests {
     func slowClient() async throws {
         let sent = Monitor(0)
         let stalled = Monitor(false)
-        let piece = [UInt8](repeating: 0x61, count: 1 << 16)
+        let chunk = [UInt8](repeating: 0x61, count: 1 << 16)
         let backend = try Backend { connection in
             _ = try connection.request()
             TestSocket.set(SO_SNDBUF, to: 1 << 16, on: connection.stream.descriptor)
@@ -66,8 +66,8 @@ struct TLSStreamTests {
                 if poll(&descriptor, 1, 500) == 0 { break }
                 let count = Glibc.send(
                     connection.stream.descriptor,
-                    piece,
-                    piece.count,
+                    chunk,
+                    chunk.count,
                     CInt(MSG_NOSIGNAL) | CInt(MSG_DONTWAIT)
                 )
                 if count < 0, errno == EAGAIN { continue }
@@ -109,12 +109,12 @@ struct TLSStreamTests {
                 if request.target == "/whole" { try connection.send("0\r\n\r\n") } else { connection.reset() }
             }
         }
-        try await secured(backend) { node, authority in
-            let whole = try fetch(node, authority, "--http1.0", "--path-as-is", "--request-target", "/whole")
+        try await secured(backend) { node, testCA in
+            let whole = try fetch(node, testCA, "--http1.0", "--path-as-is", "--request-target", "/whole")
             #expect(whole.status == 0 && whole.text == "parts", "\(whole)")
-            let part = try fetch(node, authority, "--http1.0", "--request-target", "/part")
+            let part = try fetch(node, testCA, "--http1.0", "--request-target", "/part")
             #expect(part.status != 0, "\(part)")
-            let chunked = try fetch(node, authority, "--request-target", "/part")
+            let chunked = try fetch(node, testCA, "--request-target", "/part")
             #expect(chunked.status != 0, "\(chunked)")
         }
     }
@@ -123,9 +123,9 @@ struct TLSStreamTests {
     func orderlyEnd() async throws {
         try await secured(.responding(), listener: "timeouts: {idle: 200ms}") { node, _ in
             // Without close_notify, openssl reports an unexpected EOF and exits with 1.
-            let asked = try OpenSSLClient(node.port)
-            #expect(try asked.exchange(Request.get("/", "Connection: close")).status == 200)
-            #expect(try asked.peer.waitForExit().status == 0)
+            let httpClient = try OpenSSLClient(node.port)
+            #expect(try httpClient.exchange(Request.get("/", "Connection: close")).status == 200)
+            #expect(try httpClient.peer.waitForExit().status == 0)
             let idle = try OpenSSLClient(node.port)
             #expect(try idle.get().status == 200)
             #expect(try idle.peer.waitForExit().status == 0)
@@ -134,10 +134,10 @@ struct TLSStreamTests {
 
     @Test("a drain closes connections after their current request")
     func drain() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             while try connection.request() != nil {
-                try gate.wait()
+                try latch.wait()
                 try connection.send(RawResponse.ok())
             }
         }
@@ -146,7 +146,7 @@ struct TLSStreamTests {
             try busy.send(Request.get())
             try backend.record.wait("the request") { $0.requests.count == 1 }
             await node.beginShutdown()
-            gate.open()
+            latch.open()
             #expect(try busy.response().status == 200)
             #expect(try busy.peer.waitForExit().status == 0)
             try node.untilEnded()

@@ -13,10 +13,10 @@ struct TLSStrictNameTests {
 
     @Test("a client with an unknown SNI name gets no certificate", arguments: [1, 2])
     func names(certificates: Int) async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
         let issued = [
-            try authority.issue("a", "DNS:a.example,DNS:*.a.example"), try authority.issue("b", "DNS:b.example"),
+            try testCA.issue("a", "DNS:a.example,DNS:*.a.example"), try testCA.issue("b", "DNS:b.example"),
         ]
         let list = issued.prefix(certificates).map(\.yaml).joined(separator: ", ")
         let admin = #"admin: {address: "127.0.0.1:0"}"#
@@ -34,9 +34,9 @@ struct TLSStrictNameTests {
 
     @Test("a client without SNI gets the IP address certificate, if there is one")
     func addresses() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("address", "DNS:a.example,IP:127.0.0.1")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("address", "DNS:a.example,IP:127.0.0.1")
         try await serve(.responding(), listener: "tls: {strict_sni: true, certificates: [\(issued.yaml)]}") { node in
             let name = try OpenSSLClient.certificate(node.port, name: nil)
             #expect(name == "address")

@@ -6,14 +6,14 @@ import Testing
 struct TLSTerminationTests {
     @Test("curl is served, and the backend learns of TLS")
     func curlIsServed() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
         let backend = try Backend.responding(RawResponse.ok("secret"))
         try await serve(backend, listener: "tls: {certificates: [\(issued.yaml)]}") { node in
             let port = node.port
             let response = try curl(
-                authority,
+                testCA,
                 "--resolve",
                 "a.example:\(port):127.0.0.1",
                 "https://a.example:\(port)/x"
@@ -26,16 +26,16 @@ struct TLSTerminationTests {
 
     @Test("TLS 1.2 and 1.3 are accepted but not 1.1, and the minimum can be raised to 1.3")
     func versions() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
         func yaml(_ more: String) -> String { "tls: {certificates: [\(issued.yaml)]\(more)}" }
         let admin = #"admin: {address: "127.0.0.1:0"}"#
         try await serve(.responding(), listener: yaml(""), rest: admin) { node in
             for version in ["-tls1_2", "-tls1_3"] {
                 let client = try OpenSSLClient(
                     node.port,
-                    [version, "-CAfile", authority.certificate, "-verify_return_error"]
+                    [version, "-CAfile", testCA.certificate, "-verify_return_error"]
                 )
                 #expect(try client.get().status == 200)
             }
@@ -58,9 +58,9 @@ struct TLSTerminationTests {
 
     @Test("only the configured TLS 1.2 cipher suites are negotiated")
     func ciphers() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
         let listener = "tls: {certificates: [\(issued.yaml)], ciphers: [ECDHE-ECDSA-AES256-SHA]}"
         try await serve(.responding(), listener: listener) { node in
             #expect(try OpenSSLClient.report(node.port, "-tls1_2").contains("Cipher is ECDHE-ECDSA-AES256-SHA\n"))
@@ -71,11 +71,11 @@ struct TLSTerminationTests {
 
     @Test("SNI selects an exact match, then a wildcard, then the first certificate")
     func serverNames() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let first = try authority.issue("first", "DNS:first.example,DNS:www.first.example")
-        let wild = try authority.issue("wild", "DNS:*.b.example")
-        let exact = try authority.issue("exact", "DNS:x.b.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let first = try testCA.issue("first", "DNS:first.example,DNS:www.first.example")
+        let wild = try testCA.issue("wild", "DNS:*.b.example")
+        let exact = try testCA.issue("exact", "DNS:x.b.example")
         let listener = "tls: {certificates: [\(first.yaml), \(wild.yaml), \(exact.yaml)]}"
         try await serve(.responding(), listener: listener) { node in
             let expected: [(name: String?, certificate: String)] = [
@@ -87,17 +87,17 @@ struct TLSTerminationTests {
                 #expect(try OpenSSLClient.certificate(node.port, name: name) == certificate, "\(name ?? "no name")")
             }
             // The key goes with the certificate.
-            let client = try OpenSSLClient(node.port, name: "x.b.example", ["-CAfile", authority.certificate])
+            let client = try OpenSSLClient(node.port, name: "x.b.example", ["-CAfile", testCA.certificate])
             #expect(try client.get().status == 200)
         }
     }
 
     @Test("certificate and key may be in one file")
     func oneFile() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
-        let directory = authority.directory
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
+        let directory = testCA.directory
         let both = try directory.write("both.pem", directory.text(of: "a.key") + directory.text(of: "a.pem"))
         try await serve(.responding(), listener: "tls: {certificates: [\(both), \(issued.yaml)]}") { node in
             let client = try OpenSSLClient(node.port)
@@ -107,11 +107,11 @@ struct TLSTerminationTests {
 
     @Test("a session is resumed, by TLS 1.2 and 1.3", arguments: ["-tls1_2", "-tls1_3"])
     func resumption(version: String) async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
-        let other = try authority.issue("b", "DNS:b.example")
-        let session = "\(authority.directory.path)/session"
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
+        let other = try testCA.issue("b", "DNS:b.example")
+        let session = "\(testCA.directory.path)/session"
         let listener = "tls: {certificates: [\(issued.yaml), \(other.yaml)]}"
         try await serve(.responding(), listener: listener) { node in
             // TLS 1.3 tickets follow the handshake, so wait for a response.
@@ -129,9 +129,9 @@ struct TLSTerminationTests {
 
     @Test("Strict-Transport-Security is set on local responses and replaces the backend's")
     func strictTransport() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
         let backend = try Backend.responding(RawResponse.ok("ok", "strict-transport-security: max-age=1"))
         let yaml = """
             listeners:

@@ -8,23 +8,23 @@ import Testing
 struct TLSTrustTests {
     /// A CA with server and client certificates, and a second CA to replace it.
     private struct Trust {
-        let authority: OpenSSLTestCA
+        let testCA: OpenSSLTestCA
         let other: OpenSSLTestCA
         let issued: OpenSSLTestCA.Issued
-        let mine: OpenSSLTestCA.Issued
+        let clientIdentity: OpenSSLTestCA.Issued
 
         init() throws {
-            authority = try OpenSSLTestCA()
+            testCA = try OpenSSLTestCA()
             other = try OpenSSLTestCA("Another")
-            issued = try authority.issue("a", "DNS:a.example")
-            mine = try authority.issue("client", "DNS:client.example")
+            issued = try testCA.issue("a", "DNS:a.example")
+            clientIdentity = try testCA.issue("client", "DNS:client.example")
         }
 
         /// Overwrites the first CA's file with the second CA.
-        func change() { rename(other.certificate, authority.certificate) }
+        func change() { rename(other.certificate, testCA.certificate) }
 
         func remove() {
-            authority.remove()
+            testCA.remove()
             other.remove()
         }
     }
@@ -33,7 +33,7 @@ struct TLSTrustTests {
     func clients() async throws {
         let trust = try Trust()
         defer { trust.remove() }
-        let (authority, issued, mine) = (trust.authority, trust.issued, trust.mine)
+        let (testCA, issued, clientIdentity) = (trust.testCA, trust.issued, trust.clientIdentity)
         let backend = try Backend.responding()
         func yaml(_ more: String) -> String {
             """
@@ -51,22 +51,25 @@ struct TLSTrustTests {
         try await serve(yaml: yaml(""), stopping: [backend]) { node in
             let first = try OpenSSLClient(node.port)
             #expect(try !isLast(first))
-            let asking = yaml(", client_certificates: {ca: \(authority.certificate)}")
-            try await node.reload(asking)
+            let clientAuthYAML = yaml(", client_certificates: {ca: \(testCA.certificate)}")
+            try await node.reload(clientAuthYAML)
             #expect(try isLast(first))
-            let second = try OpenSSLClient(node.port, ["-cert", mine.certificate, "-key", mine.key])
+            let second = try OpenSSLClient(
+                node.port,
+                ["-cert", clientIdentity.certificate, "-key", clientIdentity.key]
+            )
             #expect(try !isLast(second))
-            try await node.reload(asking)
+            try await node.reload(clientAuthYAML)
             #expect(try !isLast(second))
             // A new server certificate does not affect client authentication.
-            _ = try authority.issue("a", "DNS:a.example")
+            _ = try testCA.issue("a", "DNS:a.example")
             await node.reloadUnchanged()
             #expect(try !isLast(second))
             trust.change()
             await node.reloadUnchanged()
             #expect(try isLast(second))
             // Existing connections stay when client certificates are no longer requested.
-            let optional = yaml(", client_certificates: {ca: \(authority.certificate), mode: optional}")
+            let optional = yaml(", client_certificates: {ca: \(testCA.certificate), mode: optional}")
             try await node.reload(optional)
             let third = try OpenSSLClient(node.port)
             #expect(try !isLast(third))
@@ -79,14 +82,17 @@ struct TLSTrustTests {
     func clientsWithoutReload() async throws {
         let trust = try Trust()
         defer { trust.remove() }
-        let (authority, issued, mine) = (trust.authority, trust.issued, trust.mine)
+        let (testCA, issued, clientIdentity) = (trust.testCA, trust.issued, trust.clientIdentity)
         let listener = """
             tls:
               certificates: [\(issued.yaml)]
-              client_certificates: {ca: \(authority.certificate)}
+              client_certificates: {ca: \(testCA.certificate)}
             """
         try await serve(.responding(), listener: listener) { node in
-            let client = try OpenSSLClient(node.port, ["-cert", mine.certificate, "-key", mine.key])
+            let client = try OpenSSLClient(
+                node.port,
+                ["-cert", clientIdentity.certificate, "-key", clientIdentity.key]
+            )
             #expect(try client.get()["connection"] != "close")
             trust.change()
             let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
@@ -100,14 +106,14 @@ struct TLSTrustTests {
     private func kept(
         _ body: (RunningNode, OpenSSLTestCA, () throws -> Message) async throws -> Void
     ) async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
         let clients = try OpenSSLTestCA("Clients")
         defer { clients.remove() }
         let demand = "ssl_client_certificate \(clients.certificate); ssl_verify_client on;"
-        let backend = try NginxTLSBackend(try authority.issue("backend", "DNS:app.example"), demand)
+        let backend = try NginxTLSBackend(try testCA.issue("backend", "DNS:app.example"), demand)
         defer { backend.stop() }
-        let mine = try clients.issue("mine", "DNS:one.example")
+        let clientIdentity = try clients.issue("mine", "DNS:one.example")
         let yaml = """
             listeners:
               web: {address: "127.0.0.1:0", pool: main}
@@ -115,10 +121,10 @@ struct TLSTrustTests {
               main:
                 backends: ["\(backend.address)"]
                 tls:
-                  ca: \(authority.certificate)
+                  ca: \(testCA.certificate)
                   server_name: app.example
-                  certificate: \(mine.certificate)
-                  key: \(mine.key)
+                  certificate: \(clientIdentity.certificate)
+                  key: \(clientIdentity.key)
             """
         try await serve(yaml: yaml) { node in
             let client = try node.client()
@@ -146,13 +152,13 @@ struct TLSTrustTests {
 
     @Test("backend connections are reopened after the CA changes", arguments: [true, false])
     func backends(reloads: Bool) async throws {
-        let authority = try OpenSSLTestCA()
+        let testCA = try OpenSSLTestCA()
         let other = try OpenSSLTestCA("Another")
         defer {
-            authority.remove()
+            testCA.remove()
             other.remove()
         }
-        let backend = try NginxTLSBackend(try authority.issue("backend", "DNS:app.example"))
+        let backend = try NginxTLSBackend(try testCA.issue("backend", "DNS:app.example"))
         defer { backend.stop() }
         let yaml = """
             listeners:
@@ -160,12 +166,12 @@ struct TLSTrustTests {
             pools:
               main:
                 backends: ["\(backend.address)"]
-                tls: {ca: \(authority.certificate), server_name: app.example}
+                tls: {ca: \(testCA.certificate), server_name: app.example}
             """
         try await serve(yaml: yaml) { node in
             let client = try node.client()
             #expect(try client.get().status == 200)
-            rename(other.certificate, authority.certificate)
+            rename(other.certificate, testCA.certificate)
             if reloads { await node.reloadUnchanged() }
             let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
             while try client.get().status == 200 {

@@ -18,9 +18,9 @@ struct TLSTunnelTests {
 
     @Test("client and backend can both use TLS")
     func bothSides() async throws {
-        let authority = try OpenSSLTestCA()
-        defer { authority.remove() }
-        let issued = try authority.issue("a", "DNS:a.example")
+        let testCA = try OpenSSLTestCA()
+        defer { testCA.remove() }
+        let issued = try testCA.issue("a", "DNS:a.example")
         let backend = try Backend.echoing()
         let secured = try NginxTLSBackend(issued, Self.proxying(to: backend))
         defer { secured.stop() }
@@ -28,7 +28,7 @@ struct TLSTunnelTests {
             listeners:
               web: {address: "127.0.0.1:0", pool: main, tls: {certificates: [\(issued.yaml)]}}
             pools:
-              main: {backends: ["\(secured.address)"], tls: {ca: \(authority.certificate), server_name: a.example}}
+              main: {backends: ["\(secured.address)"], tls: {ca: \(testCA.certificate), server_name: a.example}}
             """
         try await serve(yaml: yaml, stopping: [backend]) { node in
             let client = try OpenSSLClient(node.port)

@@ -17,10 +17,10 @@ struct TunnelTests {
 
     @Test("a half-closed client receives all backend data, whenever it closed", arguments: [false, true])
     func clientFinishes(isEarly: Bool) async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             _ = try connection.request()
-            if isEarly { try gate.wait() }
+            if isEarly { try latch.wait() }
             try connection.send("HTTP/1.1 101 Go\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n")
             let all = try connection.stream.readToEnd()
             try connection.send(all + Array(repeating: 120, count: 1 << 20))
@@ -32,7 +32,7 @@ struct TunnelTests {
                 try client.send(WebSocket.request() + words)
                 try backend.record.wait("the request") { $0.requests.count == 1 }
                 client.finish()
-                gate.open()
+                latch.open()
                 #expect(try client.response().status == 101)
             } else {
                 #expect(try client.exchange(WebSocket.request()).status == 101)
@@ -71,17 +71,17 @@ struct TunnelTests {
 
     @Test("a backend abort closes the client connection after delivering its data")
     func backendBreaks() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try changing { connection in
             try connection.send("half a mess")
-            try gate.wait()
+            try latch.wait()
             connection.reset()
         }
         try await serve(backend) { node in
             let client = try node.client()
             #expect(try client.exchange(WebSocket.request()).status == 101)
             #expect(try client.stream.read(11) == Array("half a mess".utf8))
-            gate.open()
+            latch.open()
             #expect(try client.hasEnded())
         }
     }

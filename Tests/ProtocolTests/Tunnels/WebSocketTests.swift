@@ -30,10 +30,10 @@ struct WebSocketTests {
 
     @Test("data sent before the upgrade completes belongs to the WebSocket")
     func earlyMessages() async throws {
-        let gate = ThreadLatch()
+        let latch = ThreadLatch()
         let backend = try Backend { connection in
             guard let request = try connection.request() else { return }
-            try gate.wait()
+            try latch.wait()
             try connection.send(WebSocket.response(to: request))
             try connection.echo()
         }
@@ -44,7 +44,7 @@ struct WebSocketTests {
             try client.send(Array(WebSocket.request().utf8) + socket.bytes(of: .text(messages[0])))
             try backend.record.wait("the request") { $0.requests.count == 1 }
             try socket.send(.text(messages[1]))
-            gate.open()
+            latch.open()
             _ = try WebSocket.opened(on: client.stream)
             try socket.send(.text(messages[2]))
             for message in messages { #expect(try socket.next() == .text(message)) }

@@ -54,7 +54,7 @@ import Testing
         let server = try ProxyServer(
             configuration: configuration,
             nodeName: "a",
-            loops: .threads(4),
+            workerFactory: .dedicatedThreads(count: 4),
             controlLoop: MultiThreadedEventLoopGroup.singleton.next(),
             logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() },
             seed: 1

@@ -113,7 +113,7 @@ struct ChangedConnectionTests {
         let other = try await NamedServer("other")
         func app(_ host: String) -> Pool.Backend {
             var backend = Sample.backend("app", .host("app.test", port: old.port))
-            backend.resolved = [.ip(host, port: old.port)]
+            backend.resolvedAddresses = [.ip(host, port: old.port)]
             return backend
         }
         try await DynamicPoolServer.run([app("127.0.0.1"), other.backend()]) { node in
@@ -128,26 +128,26 @@ struct ChangedConnectionTests {
 
     @Test("discovery is notified once about an unreachable backend, despite many failures")
     func failures() async throws {
-        let told = NIOLockedValueBox<[String]>([])
-        let dead = try ListeningSocket.open(.ip("127.0.0.1", port: 0))
-        let port = try #require(dead.localAddress.port)
-        dead.close()
+        let reported = NIOLockedValueBox<[String]>([])
+        let reservation = try RefusingPort()
+        defer { withExtendedLifetime(reservation) {} }
+        let port = reservation.number
         var gone = Sample.backend("gone", .host("gone.test", port: port))
-        gone.resolved = [.ip("127.0.0.1", port: port)]
-        let backend = SharedBackend(gone, pool: "main") { pool, backend in
-            told.withLockedValue { $0.append("\(pool)/\(backend ?? "")") }
+        gone.resolvedAddresses = [.ip("127.0.0.1", port: port)]
+        let backend = SharedBackendState(gone, poolName: "main") { pool, backend in
+            reported.withLockedValue { $0.append("\(pool)/\(backend ?? "")") }
         }
         for now in [5, 6, 1_000_000_004, 1_000_000_005, 1_000_000_006] as [UInt64] {
             backend.reportUnreachable(now: now)
         }
-        #expect(told.withLockedValue { $0 } == ["main/gone", "main/gone"])
-        told.withLockedValue { $0 = [] }
+        #expect(reported.withLockedValue { $0 } == ["main/gone", "main/gone"])
+        reported.withLockedValue { $0 = [] }
         try await DynamicPoolServer.run(
             [gone],
-            failedToConnect: { pool, backend in told.withLockedValue { $0.append("\(pool)/\(backend ?? "")") } }
+            failedToConnect: { pool, backend in reported.withLockedValue { $0.append("\(pool)/\(backend ?? "")") } }
         ) { node async throws in
             #expect(try await node.client().response().hasPrefix("HTTP/1.1 502 "))
         }
-        #expect(told.withLockedValue { $0 }.first == "main/gone")
+        #expect(reported.withLockedValue { $0 }.first == "main/gone")
     }
 }

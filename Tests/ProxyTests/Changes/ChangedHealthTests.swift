@@ -37,7 +37,7 @@ struct ChangedHealthTests {
             #expect(try await node.supervise { $0.backends[1].checker.map { ObjectIdentifier($0) } } == checker)
             // One initial check, plus one each time it was added under another name.
             try await one.waitForRequests("/held", 2)
-            #expect(try await node.report("127.0.0.1:\(one.port)")?.counts.checkSuccesses == 1)
+            #expect(try await node.report("127.0.0.1:\(one.port)")?.counts.healthCheckSuccesses == 1)
         }
     }
 
@@ -62,13 +62,13 @@ struct ChangedHealthTests {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         let keys = ", slow_start: {window: 1h}\(isChecked ? self.check : "")"
         try await DynamicPoolServer.run([one.backend()], keys: keys) { node in
-            #expect(try await node.supervise { $0.slowStartFactor(0, now: $0.now()) } == 1)
+            #expect(try await node.supervise { $0.slowStartFactor(ofBackend: 0, now: $0.now()) } == 1)
             await node.change([one.backend(), two.backend()])
             try await node.until("127.0.0.1:\(two.port)", is: .up)
             let warmth = try await node.supervise { supervisor in
-                (0..<2).map { supervisor.slowStartFactor($0, now: supervisor.now()) }
+                (0..<2).map { supervisor.slowStartFactor(ofBackend: $0, now: supervisor.now()) }
             }
-            #expect(warmth == [1, SlowStartRamp.minFactor])
+            #expect(warmth == [1, SlowStartRamp.minWeightFactor])
         }
     }
 
@@ -99,7 +99,8 @@ struct ChangedHealthTests {
         try await DynamicPoolServer.run([], keys: keys, more: "cluster: {address: \"127.0.0.1:0\", insecure: true}") {
             node in
             #expect(try await node.client().response().hasPrefix("HTTP/1.1 503 "))
-            _ = try await node.server.controlLoop.submit { node.server.cluster.makeLoadReport(at: .seconds(1)) }.get()
+            _ = try await node.server.controlLoop.submit { node.server.clusterBridge.makeLoadReport(at: .seconds(1)) }
+                .get()
             await node.change([one.backend()])
             #expect(try await node.client().get() == "one")
             await node.change([])
@@ -111,22 +112,28 @@ struct ChangedHealthTests {
     func entries() async throws {
         func backend(_ port: Int) -> Pool.Backend {
             var backend = Sample.backend("127.0.0.1:\(port)", .ip("127.0.0.1", port: port))
-            backend.entry = "app:80"
+            backend.parentEntryName = "app:80"
             return backend
         }
-        func decision(_ name: String, _ property: BackendOverride.Property, _ value: UInt32) -> BackendOverride {
+        func backendOverride(_ name: String, _ property: BackendOverride.Property, _ value: UInt32) -> BackendOverride {
             let subject = BackendOverride.Subject(pool: "main", backend: name, property: property)
-            return BackendOverride(subject: subject, value: value, time: HybridTime(milliseconds: 1), origin: "lb-1")
+            return BackendOverride(
+                subject: subject,
+                value: value,
+                time: HybridTime(milliseconds: 1),
+                originNodeName: "lb-1"
+            )
         }
         try await DynamicPoolServer.run([backend(1), backend(2)]) { node in
-            let decisions = [
-                decision("app:80", .weight, 7), decision("127.0.0.1:2", .weight, 3), decision("app:80", .drain, 1),
-                decision("127.0.0.1:3", .drain, 0),
+            let overrides = [
+                backendOverride("app:80", .weight, 7), backendOverride("127.0.0.1:2", .weight, 3),
+                backendOverride("app:80", .drain, 1),
+                backendOverride("127.0.0.1:3", .drain, 0),
             ]
-            try await node.server.controlLoop.submit { node.server.cluster.apply(decisions) }.get()
+            try await node.server.controlLoop.submit { node.server.clusterBridge.apply(overrides) }.get()
             #expect(try await node.report().backends.map(\.weight) == [7, 3])
             #expect(try await node.report().backends.map(\.state) == [.draining, .draining])
-            #expect(try await node.report().backends.map(\.entry) == ["app:80", "app:80"])
+            #expect(try await node.report().backends.map(\.configuredEntryName) == ["app:80", "app:80"])
             // Overrides also apply to new and re-added backends.
             await node.change([backend(3)])
             #expect(try await node.report().backends.map(\.weight) == [7])
@@ -146,7 +153,7 @@ struct ChangedHealthTests {
                 #expect(["one", "two", "three"].contains(try await client.get()))
                 await node.change([servers[number % 3].backend(), servers[(number + 1) % 3].backend()])
                 let pool = try await node.report()
-                #expect(pool.responses["200"] == number)
+                #expect(pool.responsesByStatus["200"] == number)
                 #expect(pool.backends.reduce(pool.removedBackendCounts.requests) { $0 + $1.counts.requests } == number)
             }
         }
@@ -156,13 +163,13 @@ struct ChangedHealthTests {
     func lastSuccess() async throws {
         let (one, two) = (try await NamedServer("one"), try await NamedServer("two"))
         try await DynamicPoolServer.run([one.backend()]) { node in
-            #expect(try await node.report().backends.map(\.lastSuccess) == [nil])
+            #expect(try await node.report().backends.map(\.lastSuccessUnixSeconds) == [nil])
             #expect(try await node.client().get() == "one")
-            let time = try #require(await node.report().backends[0].lastSuccess)
+            let time = try #require(await node.report().backends[0].lastSuccessUnixSeconds)
             // Seconds since 1970.
             #expect((1_700_000_000..<10_000_000_000).contains(time))
             await node.change([two.backend(), one.backend()])
-            #expect(try await node.report().backends.map(\.lastSuccess) == [nil, time])
+            #expect(try await node.report().backends.map(\.lastSuccessUnixSeconds) == [nil, time])
         }
     }
 
@@ -173,8 +180,8 @@ struct ChangedHealthTests {
         try await DynamicPoolServer.run([one.backend(), two.backend()], keys: keys) { node in
             let shared = try await node.supervise { $0.backendList.backends[1] }
             await node.change([two.backend(), one.backend()])
-            let pool = try await node.supervise { $0.shared }
-            pool.failureThresholdReached(backend: shared, .timeout)
+            let pool = try await node.supervise { $0.sharedPool }
+            pool.failureThresholdReached(backend: shared, lastFailure: .timeout)
             try await node.until("127.0.0.1:\(two.port)", is: .down)
             #expect(try await node.report("127.0.0.1:\(one.port)")?.state == .up)
             await node.change([one.backend(), two.backend()])

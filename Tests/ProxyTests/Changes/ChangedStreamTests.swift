@@ -26,8 +26,10 @@ struct ChangedStreamTests {
             #expect(try await client.get() == "one")
             let other = try await node.client()
             #expect(try await other.get() == "two")
-            let streams = try #require(await node.server.report().listeners.first?.streams)
-            #expect(streams.map(\.total).reduce(0, +) == 2 && streams.map(\.open).reduce(0, +) == 2)
+            let streams = try #require(await node.server.report().listeners.first?.tcpStatsByBackend)
+            #expect(
+                streams.map(\.totalConnections).reduce(0, +) == 2 && streams.map(\.openConnections).reduce(0, +) == 2
+            )
             withExtendedLifetime((client, other)) {}
         }
     }
@@ -45,8 +47,8 @@ struct ChangedStreamTests {
             await #expect(throws: (any Error).self) { try await response.get() }
             #expect(try await node.client().get() == "two")
             await node.change([])
-            let streams = try #require(await node.server.report().listeners.first?.streams)
-            #expect(streams.map(\.total).reduce(0, +) == 2)
+            let streams = try #require(await node.server.report().listeners.first?.tcpStatsByBackend)
+            #expect(streams.map(\.totalConnections).reduce(0, +) == 2)
             #expect(streams.map(\.bytesSent).reduce(0, +) > 0)
         }
     }
@@ -196,7 +198,7 @@ private final class NamedHTTP2Server: Sendable {
         for response in held { response() }
     }
 
-    private final class Connection: ChannelInboundHandler, StreamSessionDelegate, @unchecked Sendable {
+    private final class Connection: ChannelInboundHandler, StreamDelegateFactory, @unchecked Sendable {
         typealias InboundIn = ByteBuffer
 
         private let name: String
@@ -208,7 +210,7 @@ private final class NamedHTTP2Server: Sendable {
                 supportsExtendedConnect: false
             ),
             isSecure: false,
-            bufferPool: HeaderBufferPool(randomWord: { 0 })
+            bufferPool: HeaderBufferPool(nextRandomUInt64: { 0 })
         )
 
         init(_ name: String, _ state: NIOLockedValueBox<State>) {
@@ -217,7 +219,9 @@ private final class NamedHTTP2Server: Sendable {
             self.session.delegate = self
         }
 
-        func makeDelegate(for stream: MessageStream) -> any MessageStreamDelegate { Exchange(stream, self) }
+        func makeDelegate(for stream: MultiplexedHTTPStream) -> any MultiplexedHTTPStreamDelegate {
+            Exchange(stream, self)
+        }
 
         func channelRead(context: ChannelHandlerContext, data: NIOAny) {
             self.unwrapInboundIn(data).withUnsafeReadableBytes { self.session.receive($0, now: 0) }
@@ -246,12 +250,12 @@ private final class NamedHTTP2Server: Sendable {
         }
     }
 
-    private final class Exchange: MessageStreamDelegate, @unchecked Sendable {
-        private let stream: MessageStream
+    private final class Exchange: MultiplexedHTTPStreamDelegate, @unchecked Sendable {
+        private let stream: MultiplexedHTTPStream
         private let connection: Connection
         private var (text, body) = (ByteBuffer(), ByteBuffer())
 
-        init(_ stream: MessageStream, _ connection: Connection) {
+        init(_ stream: MultiplexedHTTPStream, _ connection: Connection) {
             self.stream = stream
             self.connection = connection
         }
@@ -259,13 +263,15 @@ private final class NamedHTTP2Server: Sendable {
         var isHeld: Bool { String(buffer: self.text).hasPrefix("GET /held ") }
         var pendingOutboundBytes: Int { self.body.readableBytes }
 
-        func bufferInbound(_ text: UnsafeRawBufferPointer) { self.text.writeBytes(text) }
+        func bufferInbound(_ bytes: UnsafeRawBufferPointer) { self.text.writeBytes(bytes) }
 
         func drainOutbound(into target: UnsafeMutableRawBufferPointer) {
             if let bytes = self.body.readBytes(length: target.count) { target.copyBytes(from: bytes) }
         }
 
-        func streamChanged(_ news: StreamEvents) { if news.contains(.complete) { self.connection.handle(self) } }
+        func streamChanged(_ news: StreamEvents) {
+            if news.contains(.inboundMessageComplete) { self.connection.handle(self) }
+        }
 
         func respond(_ head: String, _ body: String) {
             _ = Array(head.utf8).withUnsafeBytes { self.stream.write($0) }

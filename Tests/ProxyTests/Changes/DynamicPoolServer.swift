@@ -42,16 +42,16 @@ struct DynamicPoolServer: Sendable {
             configuration: configuration,
             nodeName: "lb-1",
             // One event loop: all connections to a backend are kept in one place.
-            loops: .threads(1),
+            workerFactory: .dedicatedThreads(count: 1),
             controlLoop: group.next(),
             logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() },
-            stickyKeys: { _ in try DynamicPoolServer.stickyKeys() },
-            failedToConnect: failedToConnect,
+            stickyKeyLoader: { _ in try DynamicPoolServer.stickyKeys() },
+            onBackendConnectFailure: failedToConnect,
             seed: 1
         )
         try await server.bindListeners()
         await server.start()
-        while isReady, !server.canServe { await Task.yield() }
+        while isReady, !server.areAllPoolsReady { await Task.yield() }
         try await server.beginAccepting()
         let changing = DynamicPoolServer(server: server, pool: configuration.pools[0])
         let result: Result<Void, any Error>
@@ -66,7 +66,7 @@ struct DynamicPoolServer: Sendable {
         return ["main": ring]
     }
 
-    var endpoint: Endpoint { self.server.listeners.first?.address ?? .unix("/nonexistent") }
+    var endpoint: Endpoint { self.server.listenerAddresses.first?.address ?? .unix("/nonexistent") }
 
     func client() async throws -> TextClient { try await TextClient(to: self.endpoint) }
 
@@ -91,7 +91,7 @@ struct DynamicPoolServer: Sendable {
     /// Waits until a backend is in a state, and the event loop knows it.
     func until(_ backend: String, is state: BackendReport.State) async throws {
         while try await self.report(backend)?.state != state { await Task.yield() }
-        _ = await self.server.heartbeat()
+        _ = await self.server.pingWorkers()
     }
 
     /// Reads or changes the pool's supervisor on its event loop.

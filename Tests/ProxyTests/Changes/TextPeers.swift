@@ -78,7 +78,7 @@ final class NamedServer: Sendable {
     /// A backend of this server, by its address or under a name.
     func backend(_ name: String? = nil, entry: String? = nil) -> Pool.Backend {
         var backend = Sample.backend(name ?? "127.0.0.1:\(self.port)", .ip("127.0.0.1", port: self.port))
-        backend.entry = entry
+        backend.parentEntryName = entry
         return backend
     }
 }

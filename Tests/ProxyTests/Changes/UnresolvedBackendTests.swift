@@ -12,18 +12,18 @@ struct UnresolvedBackendTests {
     /// Returns a backend whose host name resolves to `server`, or to nothing.
     private func app(_ server: NamedServer, isKnown: Bool = true) -> Pool.Backend {
         var backend = Sample.backend("app", .host("app.test", port: server.port))
-        backend.resolved = isKnown ? [.ip("127.0.0.1", port: server.port)] : []
+        backend.resolvedAddresses = isKnown ? [.ip("127.0.0.1", port: server.port)] : []
         return backend
     }
 
     @Test("reports, responses and discovery all see the failure", arguments: ["", ", panic_threshold: 50"])
     func lost(keys: String) async throws {
         let server = try await NamedServer("one")
-        let told = NIOLockedValueBox<[String?]>([])
+        let reported = NIOLockedValueBox<[String?]>([])
         try await DynamicPoolServer.run(
             [self.app(server)],
             keys: keys,
-            failedToConnect: { _, backend in told.withLockedValue { $0.append(backend) } }
+            failedToConnect: { _, backend in reported.withLockedValue { $0.append(backend) } }
         ) { node in
             let client = try await node.client()
             #expect(try await client.get() == "one")
@@ -33,14 +33,14 @@ struct UnresolvedBackendTests {
             try await server.waitForClosedConnections(1)
             let report = try await node.report("app")
             #expect(report?.state == .down)
-            #expect(report?.down?.reason == "its host name has no address")
-            #expect(node.server.arePoolsUp == [false])
+            #expect(report?.downStatus?.reason == "its host name has no address")
+            #expect(node.server.hasUpBackendByPool == [false])
             // The notification repeats every second while the request waits.
-            #expect(Set(told.withLockedValue { $0 }) == [nil])
+            #expect(Set(reported.withLockedValue { $0 }) == [nil])
             await node.change([self.app(server)])
             #expect(try await client.get() == "one")
             #expect(try await node.report("app")?.state == .up)
-            #expect(try await node.report("app")?.down == nil)
+            #expect(try await node.report("app")?.downStatus == nil)
         }
     }
 

@@ -37,14 +37,14 @@ import Testing
         let datagram = [UInt8](repeating: 0, count: 65_530)
         #expect(send(socket, datagram, datagram.count, 0) < 0 && errno == EMSGSIZE)
         #expect(self.hasError(socket))
-        DatagramSocket.dropError(of: socket)
+        DatagramSocket.discardQueuedError(of: socket)
         #expect(!self.hasError(socket))
     }
 
     @Test func all_icmp_errors_except_message_size_mean_unreachable() {
         for code in [ECONNREFUSED, EHOSTUNREACH, ENETUNREACH, EHOSTDOWN, ENOPROTOOPT, EACCES, EPROTO] {
-            #expect(DatagramSocket.isUnreachable(code))
+            #expect(DatagramSocket.isUnreachableErrno(code))
         }
-        for code in [EMSGSIZE, EAGAIN, ENOBUFS] { #expect(!DatagramSocket.isUnreachable(code)) }
+        for code in [EMSGSIZE, EAGAIN, ENOBUFS] { #expect(!DatagramSocket.isUnreachableErrno(code)) }
     }
 }

@@ -16,11 +16,23 @@ import Testing
             Issue.record("the datagram did not come")
             return
         }
-        #expect(DatagramSocket.stopReceiving(gone.inlet))
+        #expect(DatagramSocket.tryStopReceiving(gone.inlet))
         // Too many segments for one call. Each is refused, which is reported on the next send.
-        #expect(batch.forward(0, ReceivedDatagrams(byteCount: 1_000, segmentSize: 1), to: gone.outlet) != ECONNREFUSED)
+        #expect(
+            batch.forwardReturningErrno(
+                slot: 0,
+                ReceivedDatagramSizes(byteCount: 1_000, segmentSize: 1),
+                to: gone.outlet
+            ) != ECONNREFUSED
+        )
         // A later send from the slot includes all of its data.
-        #expect(batch.forward(0, ReceivedDatagrams(byteCount: 1_000, segmentSize: 500), to: backend.outlet) == 0)
+        #expect(
+            batch.forwardReturningErrno(
+                slot: 0,
+                ReceivedDatagramSizes(byteCount: 1_000, segmentSize: 500),
+                to: backend.outlet
+            ) == 0
+        )
         #expect(backend.next() + backend.next() == sent)
     }
 }
@@ -33,7 +45,7 @@ private final class UDPSocketPair {
     init() throws {
         let inlet = socket(AF_INET, CInt(SOCK_DGRAM.rawValue), 0)
         let any = try SocketAddress(ipAddress: "127.0.0.1", port: 0)
-        #expect(any.withSockAddr { bind(inlet, $0, socklen_t($1)) } == 0)
+        try #require(any.withSockAddr { bind(inlet, $0, socklen_t($1)) } == 0)
         let address = try #require(ListeningSocket.boundAddress(of: inlet))
         self.inlet = inlet
         self.outlet = try DatagramSocket.connect(to: address)

@@ -20,23 +20,23 @@ import Testing
         let held = Glibc.socket(AF_INET, CInt(SOCK_DGRAM.rawValue), 0)
         defer { close(held) }
         let any = try SocketAddress(ipAddress: "127.0.0.1", port: 0)
-        #expect(any.withSockAddr { bind(held, $0, socklen_t($1)) } == 0)
-        let (heard, continuation) = AsyncStream.makeStream(of: String.self)
+        try #require(any.withSockAddr { bind(held, $0, socklen_t($1)) } == 0)
+        let (received, continuation) = AsyncStream.makeStream(of: String.self)
         let client = try await self.socket(DatagramRecorder(continuation))
-        let place = try #require(ListeningSocket.boundAddress(of: held))
+        let boundAddress = try #require(ListeningSocket.boundAddress(of: held))
         func send(_ round: String) async throws {
-            let questions = Set((0..<50).map { "\(round) \($0)" })
-            for question in questions {
+            let requests = Set((0..<50).map { "\(round) \($0)" })
+            for request in requests {
                 try await client.writeAndFlush(
-                    AddressedEnvelope(remoteAddress: place, data: ByteBuffer(string: question))
+                    AddressedEnvelope(remoteAddress: boundAddress, data: ByteBuffer(string: request))
                 )
             }
             var responses: Set<String> = []
-            for await response in heard {
+            for await response in received {
                 responses.insert(response)
-                if responses.count == questions.count { break }
+                if responses.count == requests.count { break }
             }
-            #expect(responses == questions)
+            #expect(responses == requests)
         }
         let first = try await self.server(on: held, backend: address)
         let second = try await self.server(on: held, backend: address)
@@ -60,7 +60,7 @@ import Testing
         let server = try ProxyServer(
             configuration: try Configuration.load(yaml: yaml, file: "") { _ in nil },
             nodeName: "lb-1",
-            loops: .threads(2),
+            workerFactory: .dedicatedThreads(count: 2),
             controlLoop: self.group.next(),
             logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() },
             inheritedSockets: [InheritedSocket(name: "dns", descriptor: socket, kind: .datagram)],
@@ -93,11 +93,11 @@ private final class Echo: ChannelInboundHandler, Sendable {
 private final class DatagramRecorder: ChannelInboundHandler, Sendable {
     typealias InboundIn = AddressedEnvelope<ByteBuffer>
 
-    private let heard: AsyncStream<String>.Continuation
+    private let received: AsyncStream<String>.Continuation
 
-    init(_ heard: AsyncStream<String>.Continuation) { self.heard = heard }
+    init(_ received: AsyncStream<String>.Continuation) { self.received = received }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        self.heard.yield(String(buffer: self.unwrapInboundIn(data).data))
+        self.received.yield(String(buffer: self.unwrapInboundIn(data).data))
     }
 }

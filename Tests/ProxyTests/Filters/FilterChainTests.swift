@@ -19,7 +19,7 @@ import Testing
         func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult {
             self.requestCount += 1
             context.state(TestState.self).filter = self
-            context.changeResponseHeaders(ResponseHeaderChanges(added: [("X-Early", Array("1".utf8))]))
+            context.changeResponseHeaders(ResponseHeaderChanges(addedHeaders: [("X-Early", Array("1".utf8))]))
             return self.result
         }
     }
@@ -53,7 +53,7 @@ import Testing
     /// Sends a request through both filters.
     private func start() throws -> (ProxyHarness, FakeConnection) {
         let harness = try ProxyHarness()
-        harness.worker.listeners[0].settings.filters.beforeRouting = FilterChain([self.first, self.second])
+        harness.worker.listeners[0].settings.filterChains.preRoutingChain = FilterChain([self.first, self.second])
         let client = try harness.client()
         client.send(Self.get)
         harness.settle()
@@ -72,7 +72,7 @@ import Testing
     }
 
     @Test func rejectionSkipsLaterFiltersAndPassesTheResponseHooks() throws {
-        self.first.result = .reject(RequestRejection(.rateLimited, retryAfter: 7))
+        self.first.result = .reject(RequestRejection(.rateLimited, retryAfterSeconds: 7))
         let (harness, client) = try self.start()
         defer { harness.end() }
         #expect(client.text.contains("Retry-After: 7\r\n") && client.text.contains("X-Early: 1\r\n"))
@@ -86,11 +86,15 @@ import Testing
         self.first.result = .suspend { suspended = $0 }
         let (harness, _) = try self.start()
         defer { harness.end() }
-        #expect(self.second.requestCount == 0 && harness.worker.requestMemory.bytes == Self.get.utf8.count)
+        #expect(self.second.requestCount == 0 && harness.worker.requestBufferUsage.bufferedBytes == Self.get.utf8.count)
         try harness.reload(", algorithm: round_robin")
         suspended?.resume { _, _ in .next }
         harness.settle()
-        #expect([self.first.requestCount, self.second.requestCount, harness.worker.requestMemory.bytes] == [1, 1, 0])
+        #expect(
+            [self.first.requestCount, self.second.requestCount, harness.worker.requestBufferUsage.bufferedBytes] == [
+                1, 1, 0,
+            ]
+        )
         #expect(try harness.accept()?.takeText().hasPrefix("GET /a ") == true)
     }
 
@@ -101,15 +105,15 @@ import Testing
         defer { harness.end() }
         gone.close()
         harness.settle()
-        #expect(self.first.completedStatuses == [0] && harness.worker.requestMemory.bytes == 0)
+        #expect(self.first.completedStatuses == [0] && harness.worker.requestBufferUsage.bufferedBytes == 0)
         try harness.client().send(Self.get)
         harness.settle()
         try #require(suspended.count == 2)
         suspended[0].resume { _, _ in .next }
-        #expect(self.second.requestCount == 0 && suspended[1].isWaiting)
+        #expect(self.second.requestCount == 0 && suspended[1].isSuspended)
     }
 
-    @Test func suspendedRequestTimesOutIfItsFilterAsksForThat() throws {
+    @Test func suspendedRequestTimesOutIfItsFilterRequestsIt() throws {
         self.first.result = .suspend { $0.startIdleTimeout() }
         let (harness, client) = try self.start()
         defer { harness.end() }

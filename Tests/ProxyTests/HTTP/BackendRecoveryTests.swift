@@ -1,4 +1,5 @@
 import NIOConcurrencyHelpers
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
@@ -7,7 +8,7 @@ import Testing
 @testable import Proxy
 
 /// Requests for which all backends are down or refuse connections, such as while the only one restarts.
-@Suite("Requests that wait for a backend to recover") struct BackendRecoveryTests {
+@Suite("Requests that wait for a backend to recover", DedicatedThreadsTrait.cpuBound) struct BackendRecoveryTests {
     private static let ok = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 
     /// A pool with one backend.
@@ -24,8 +25,11 @@ import Testing
         let harness = try ProxyHarness(Self.configuration(keys))
         try script(harness)
         harness.end()
-        #expect(harness.inFlight == [0] && harness.worker.exchangeCount == 0 && harness.worker.requestMemory.bytes == 0)
-        #expect(harness.pool.shared.outage.waitingRequestCount == 0)
+        #expect(
+            harness.inFlight == [0] && harness.worker.inFlightCount == 0
+                && harness.worker.requestBufferUsage.bufferedBytes == 0
+        )
+        #expect(harness.pool.shared.outageTracker.waitingRequestCount == 0)
     }
 
     private func sendRequest(_ harness: ProxyHarness, _ method: String = "GET", body: String = "") throws
@@ -73,7 +77,9 @@ import Testing
             let clients = try (0..<20).map { try self.sendRequest(harness, $0 % 2 == 0 ? "GET" : "POST", body: "") }
             let count = self.refuse(harness, for: .milliseconds(1_500))
             #expect(20...40 ~= count)
-            #expect(clients.allSatisfy { $0.text.isEmpty } && harness.pool.shared.outage.waitingRequestCount >= 19)
+            #expect(
+                clients.allSatisfy { $0.text.isEmpty } && harness.pool.shared.outageTracker.waitingRequestCount >= 19
+            )
             _ = try self.serve(harness)
             #expect(clients.allSatisfy { $0.takeText().hasPrefix("HTTP/1.1 200 ") })
         }
@@ -166,13 +172,13 @@ import Testing
     func noneListed() throws {
         try self.runScript { harness in
             let supervisor = harness.server.state.withLockedValue { $0.supervisors[0] }
-            let backends = supervisor.backends.map(\.configured)
-            supervisor.replaceBackends(to: []) { _ in nil }
+            let backends = supervisor.backends.map(\.configuration)
+            supervisor.replaceBackends(with: []) { _ in nil }
             harness.settle()
             let client = try self.sendRequest(harness)
             harness.advanceTime(.seconds(2))
             #expect(client.text.isEmpty && harness.connector.pendingConnects.isEmpty)
-            supervisor.replaceBackends(to: backends) { _ in nil }
+            supervisor.replaceBackends(with: backends) { _ in nil }
             harness.settle()
             #expect(harness.connector.pendingConnects.count == 1)
             _ = try self.serve(harness)
@@ -199,7 +205,7 @@ import Testing
             if isHalfClosed { client.finish() } else { client.close() }
             harness.settle()
             #expect(
-                harness.pool.shared.outage.waitingRequestCount == 0
+                harness.pool.shared.outageTracker.waitingRequestCount == 0
                     && client.text.hasPrefix("HTTP/1.1 502 ") == isHalfClosed
             )
         }

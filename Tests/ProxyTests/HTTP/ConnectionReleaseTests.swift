@@ -61,7 +61,7 @@ struct ConnectionReleaseTests {
         let clients = try self.http2Clients(40, in: harness)
         for (milliseconds, expected) in [(3_990, 0...0), (510, 8...32), (500, 40...40)] {
             harness.advanceTime(.milliseconds(milliseconds))
-            harness.worker.releaseExpiredConnections()
+            harness.worker.closeExpiredConnections()
             #expect(expected.contains(self.goAwayCount(clients, in: harness)))
         }
     }
@@ -73,7 +73,7 @@ struct ConnectionReleaseTests {
         for (milliseconds, expected) in [(900, 0...0), (1_100, 8...32), (2_000, 40...40), (1_000, 40...40)] {
             #expect(!idle.isClosed)
             harness.advanceTime(.milliseconds(milliseconds))
-            harness.worker.releaseConnections(inDrainSince: 0, window: 4_000_000_000)
+            harness.worker.closeConnectionsGracefully(drainStartedAt: 0, spreadOver: 4_000_000_000)
             #expect(expected.contains(self.goAwayCount(clients, in: harness)))
         }
         #expect(idle.isClosed)
@@ -86,9 +86,12 @@ struct ConnectionReleaseTests {
         for client in clients { #expect(try !self.closes(client, in: harness)) }
         harness.advanceTime(.seconds(11), step: .seconds(1))
         for client in clients[..<6] { #expect(try !self.closes(client, in: harness)) }
-        #expect(harness.worker.release((count: 2, candidates: 6), of: "web") == (0, 0))
-        #expect(harness.worker.activeConnections(of: "web") == ActiveConnections(staying: 4, released: 2))
-        #expect(harness.worker.activeConnections(of: "other").total == 0)
+        #expect(harness.worker.closeRandomConnections((count: 2, candidates: 6), onListener: "web") == (0, 0))
+        #expect(
+            harness.worker.activeConnectionCounts(onListener: "web")
+                == ActiveConnectionCounts(keptOpen: 4, markedForClose: 2)
+        )
+        #expect(harness.worker.activeConnectionCounts(onListener: "other").total == 0)
         #expect(try clients[..<6].count { try self.closes($0, in: harness) } == 2)
     }
 
@@ -109,7 +112,7 @@ struct ConnectionReleaseTests {
         harness.advanceTime(.seconds(6), step: .seconds(1))
         for remaining in [1_000_000, 0] {
             client.bytesInKernel = remaining
-            harness.worker.releaseConnections(inDrainSince: 0, window: 1_000_000_000)
+            harness.worker.closeConnectionsGracefully(drainStartedAt: 0, spreadOver: 1_000_000_000)
             #expect(client.isClosed == (remaining == 0))
         }
     }

@@ -79,6 +79,6 @@ import Testing
         ("a\r\nX: y", "\"a??X: y\""), ("a\u{7F}", "\"a?\""), ("~ ", "\"~ \""),
     ])
     func node_names_are_structured_items(name: String, item: String) {
-        #expect(ErrorResponseWriter.structuredItem(name) == item)
+        #expect(ErrorResponseWriter.structuredFieldItem(name) == item)
     }
 }

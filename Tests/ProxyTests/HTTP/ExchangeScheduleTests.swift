@@ -2,6 +2,7 @@ import Balancing
 import Base
 import NIOCore
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
@@ -12,7 +13,7 @@ import Testing
 ///
 /// Invariants: each backend slot is released once, no request gets two responses, none is lost while its client waits,
 /// and only retriable requests reach two backends.
-@Suite struct ExchangeScheduleTests {
+@Suite(DedicatedThreadsTrait.cpuBound) struct ExchangeScheduleTests {
     private static let pools = [
         "",
         ", keepalive: 0",
@@ -29,7 +30,7 @@ import Testing
             let seed = UInt64(part * 100 + number)
             var schedule = try Schedule(seed: seed, pools: pools)
             try schedule.run()
-            for fault in schedule.violations { Issue.record("seed \(seed): \(fault)") }
+            for failure in schedule.violations { Issue.record("seed \(seed): \(failure)") }
             if !schedule.violations.isEmpty { return }
         }
     }
@@ -51,12 +52,12 @@ import Testing
         struct Backend {
             let wire: FakeConnection
             var heads = 0
-            var answered = 0
+            var responseCount = 0
         }
 
         private let harness: ProxyHarness
         private let pools: [Configuration]
-        private var random: FastGenerator
+        private var random: FastRandomGenerator
         private var clients: [Client] = []
         private var backends: [Backend] = []
         /// For each request, whether it may be repeated and how many backends received it.
@@ -64,7 +65,7 @@ import Testing
         private(set) var violations: [String] = []
 
         init(seed: UInt64, pools: [Configuration]) throws {
-            self.random = FastGenerator(seed: seed)
+            self.random = FastRandomGenerator(seed: seed)
             self.pools = pools
             self.harness = try ProxyHarness(pools[Int(seed) % pools.count])
         }
@@ -80,22 +81,22 @@ import Testing
         }
 
         private mutating func step() throws {
-            switch self.random.below(20) {
+            switch self.random.nextIntBelow(20) {
             case 0..<3: self.clients.append(Client(wire: try self.harness.client()))
             case 3..<8: self.clientActs()
             case 8..<11: if let wire = try self.harness.accept() { self.backends.append(Backend(wire: wire)) }
             case 11: self.harness.refuse()
             case 12..<17: self.backendActs()
-            case 17, 18: self.harness.advanceTime(.milliseconds(self.random.below(1_500)))
+            case 17, 18: self.harness.advanceTime(.milliseconds(self.random.nextIntBelow(1_500)))
             default: try self.operatorActs()
             }
         }
 
         private mutating func clientActs() {
             guard !self.clients.isEmpty else { return }
-            let index = self.random.below(self.clients.count)
+            let index = self.random.nextIntBelow(self.clients.count)
             let wire = self.clients[index].wire
-            switch self.random.below(12) {
+            switch self.random.nextIntBelow(12) {
             case 0: wire.pause()
             case 1, 2: wire.resume()
             case 3:
@@ -112,13 +113,13 @@ import Testing
         private mutating func sendRequest(_ index: Int) {
             let wire = self.clients[index].wire
             guard self.clients[index].bodyLeft == 0 else {
-                let count = 1 + self.random.below(self.clients[index].bodyLeft)
+                let count = 1 + self.random.nextIntBelow(self.clients[index].bodyLeft)
                 self.clients[index].bodyLeft -= count
                 wire.send(String(repeating: "x", count: count))
                 return
             }
             let (number, isPost) = (self.requests.count, self.random.chance(40))
-            let size = isPost ? self.random.below(20) : 0
+            let size = isPost ? self.random.nextIntBelow(20) : 0
             self.requests.append((mayRepeat: !isPost, sent: 0))
             self.clients[index].requests.append(number)
             self.clients[index].bodyLeft = size
@@ -128,34 +129,34 @@ import Testing
 
         private mutating func backendActs() {
             guard !self.backends.isEmpty else { return }
-            let index = self.random.below(self.backends.count)
+            let index = self.random.nextIntBelow(self.backends.count)
             let wire = self.backends[index].wire
-            let isAsked = self.backends[index].answered < self.backends[index].heads
-            switch self.random.below(14) {
+            let hasPendingRequest = self.backends[index].responseCount < self.backends[index].heads
+            switch self.random.nextIntBelow(14) {
             case 0: wire.close()
             case 1: wire.finish()
             case 2: wire.pause()
             case 3, 4: wire.resume()
             // A partial head, followed by a timeout or a close.
-            case 5 where isAsked: wire.send("HTTP/1.1 200")
-            case 6 where isAsked: self.respond(index, "HTTP/1.1 503 Busy\r\nContent-Length: 1\r\n\r\nb")
-            case 7 where isAsked: self.respond(index, "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\npart")
-            case 8 where isAsked:
+            case 5 where hasPendingRequest: wire.send("HTTP/1.1 200")
+            case 6 where hasPendingRequest: self.respond(index, "HTTP/1.1 503 Busy\r\nContent-Length: 1\r\n\r\nb")
+            case 7 where hasPendingRequest: self.respond(index, "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\npart")
+            case 8 where hasPendingRequest:
                 self.respond(index, "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
-            case _ where isAsked: self.respond(index, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
+            case _ where hasPendingRequest: self.respond(index, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
             default: break
             }
         }
 
         private mutating func respond(_ index: Int, _ text: String) {
-            self.backends[index].answered += 1
+            self.backends[index].responseCount += 1
             self.backends[index].wire.send(text)
         }
 
         private mutating func operatorActs() throws {
-            switch self.random.below(3) {
+            switch self.random.nextIntBelow(3) {
             case 0: try self.harness.reload(self.random.element(self.pools))
-            case 1: self.harness.publish(down: [self.random.below(3)])
+            case 1: self.harness.publish(down: [self.random.nextIntBelow(3)])
             default: self.harness.publish(down: [])
             }
         }
@@ -182,7 +183,8 @@ import Testing
             for _ in 0..<8 {
                 while let wire = try self.harness.accept() { self.backends.append(Backend(wire: wire)) }
                 self.collectBackendRequests()
-                for index in self.backends.indices where self.backends[index].answered < self.backends[index].heads {
+                for index in self.backends.indices where self.backends[index].responseCount < self.backends[index].heads
+                {
                     self.respond(index, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok")
                 }
                 self.harness.advanceTime(.seconds(20), step: .milliseconds(200))
@@ -194,11 +196,11 @@ import Testing
             if self.harness.inFlight != [0, 0, 0] {
                 self.violations.append("in flight at the end: \(self.harness.inFlight)")
             }
-            if self.harness.worker.exchangeCount != 0 {
-                self.violations.append("\(self.harness.worker.exchangeCount) exchanges are left")
+            if self.harness.worker.inFlightCount != 0 {
+                self.violations.append("\(self.harness.worker.inFlightCount) exchanges are left")
             }
-            if self.harness.worker.requestMemory.bytes != 0 {
-                self.violations.append("\(self.harness.worker.requestMemory.bytes) bytes are held")
+            if self.harness.worker.requestBufferUsage.bufferedBytes != 0 {
+                self.violations.append("\(self.harness.worker.requestBufferUsage.bufferedBytes) bytes are held")
             }
             for client in self.clients {
                 let responses = client.wire.text.components(of: "HTTP/1.1 ")

@@ -1,12 +1,13 @@
 import NIOCore
 import NIOEmbedded
+import TestTraits
 import Testing
 
 @testable import EventLoops
 @testable import Proxy
 
 /// Scripted exchanges, without sockets and with a manual clock.
-@Suite struct ExchangeScriptTests {
+@Suite(DedicatedThreadsTrait.cpuBound) struct ExchangeScriptTests {
     private static let get = "GET /a HTTP/1.1\r\nHost: a\r\n\r\n"
     private static let ok = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 
@@ -16,7 +17,7 @@ import Testing
         try script(harness)
         harness.end()
         #expect(harness.inFlight == [0, 0, 0])
-        #expect(harness.worker.exchangeCount == 0 && harness.worker.requestMemory.bytes == 0)
+        #expect(harness.worker.inFlightCount == 0 && harness.worker.requestBufferUsage.bufferedBytes == 0)
     }
 
     /// Sends a request, and returns the client and backend connections.
@@ -40,7 +41,7 @@ import Testing
             backend.send(Self.ok)
             harness.settle()
             #expect(client.takeText().hasSuffix("\r\n\r\nok"))
-            #expect(harness.inFlight == [0, 0, 0] && harness.worker.exchangeCount == 0)
+            #expect(harness.inFlight == [0, 0, 0] && harness.worker.inFlightCount == 0)
             // Both connections are kept alive.
             client.send(Self.get)
             harness.settle()
@@ -81,7 +82,7 @@ import Testing
             client.send(Self.get)
             harness.settle()
             // No new request starts while the client is not reading.
-            #expect(harness.worker.exchangeCount == 0)
+            #expect(harness.worker.inFlightCount == 0)
         }
     }
 
@@ -186,8 +187,8 @@ import Testing
     @Test func requests_fail_over_when_a_backend_is_marked_down() throws {
         try self.runScript { harness in
             let (client, first) = try self.sendRequest(harness)
-            let place = try #require(harness.inFlight.firstIndex(of: 1))
-            harness.publish(down: [place])
+            let index = try #require(harness.inFlight.firstIndex(of: 1))
+            harness.publish(down: [index])
             #expect(first.isClosed)
             let second = try #require(try harness.accept())
             second.send(Self.ok)
@@ -248,7 +249,7 @@ import Testing
             gone.send(Self.get)
             gone.finish()
             harness.settle()
-            #expect(!harness.pool.hasQueuedRequests && gone.isClosed && harness.worker.exchangeCount == 1)
+            #expect(!harness.pool.hasQueuedRequests && gone.isClosed && harness.worker.inFlightCount == 1)
             backend.send(Self.ok)
             harness.settle()
             #expect(harness.connector.pendingConnects.isEmpty)
@@ -345,7 +346,7 @@ import Testing
 
     @Test func body_is_not_buffered_when_the_node_budget_is_spent() throws {
         try self.runScript(", request_buffering: true") { harness in
-            harness.worker.requestMemory.nodeBudget.adjust(by: 64 << 20)
+            harness.worker.requestBufferUsage.nodeBudget.adjustBufferedBytes(by: 64 << 20)
             let client = try harness.client()
             client.send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 6\r\n\r\nab")
             harness.settle()

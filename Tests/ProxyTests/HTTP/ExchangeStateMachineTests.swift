@@ -1,9 +1,10 @@
+import TestTraits
 import Testing
 
 @testable import Proxy
 @testable import Routing
 
-@Suite struct ExchangeStateMachineTests {
+@Suite(DedicatedThreadsTrait.cpuBound) struct ExchangeStateMachineTests {
     typealias Machine = ExchangeStateMachine
 
     private func machine(
@@ -29,10 +30,15 @@ import Testing
             #expect(!machine.isReplayable)
             machine.requestEnded()
             #expect(machine.request == .complete)
-            let head = machine.responseHead(status: 200, keepAlive: true, endsByClosing: false, draining: false)
+            let head = machine.responseHeadReceived(
+                status: 200,
+                keepAlive: true,
+                isCloseDelimited: false,
+                draining: false
+            )
             #expect(head == .forward(close: false))
             #expect(machine.response == .receivingBody)
-            #expect(machine.responseEnded(unreadBytes: false) == .init(keepUpstream: true, downstream: .keep))
+            #expect(machine.responseEnded(hasUnreadInput: false) == .init(keepUpstream: true, downstream: .keep))
             #expect(!machine.isActive && machine.upstream == .none && machine.response == .complete)
         }
     }
@@ -44,7 +50,7 @@ import Testing
             machine.upstreamAttached(reused: true)
             step(&machine)
             let before = machine.upstream
-            let leaves = machine.backendWentDown()
+            let leaves = machine.tryFailOverFromDownBackend()
             #expect(machine.upstream == (leaves ? .none : before))
             return leaves
         }
@@ -58,26 +64,35 @@ import Testing
                 $0.requestEnded()
             }
         )
-        #expect(!leaves { _ = $0.responseHead(status: 200, keepAlive: true, endsByClosing: false, draining: false) })
+        #expect(
+            !leaves {
+                _ = $0.responseHeadReceived(status: 200, keepAlive: true, isCloseDelimited: false, draining: false)
+            }
+        )
         #expect(!leaves { $0.requestQueued() })
-        #expect(!leaves { for _ in 1..<RetryRules.defaultAttempts { $0.upstreamAttached(reused: false) } })
+        #expect(!leaves { for _ in 1..<RetryRules.defaultMaxAttempts { $0.upstreamAttached(reused: false) } })
     }
 
     @Test func new_request_resets_the_state() {
         var machine = machine(idempotent: false, body: true, keepAlive: false, http10: true)
-        for _ in 0..<RetryRules.defaultAttempts { machine.connectStarted() }
+        for _ in 0..<RetryRules.defaultMaxAttempts { machine.connectStarted() }
         machine.markBodyNotReplayable()
-        _ = machine.responseHead(status: 200, keepAlive: true, endsByClosing: false, draining: true)
-        _ = machine.responseEnded(unreadBytes: false)
+        _ = machine.responseHeadReceived(status: 200, keepAlive: true, isCloseDelimited: false, draining: true)
+        _ = machine.responseEnded(hasUnreadInput: false)
         machine.requestBegan(isIdempotent: true, hasBody: false, keepAlive: true, isHTTP10: false)
         #expect(machine.isReplayable && !machine.closeAfterResponse && machine.request == .complete)
         machine.upstreamAttached(reused: true)
         #expect(machine.attemptFailed(.closed) == .retryOnNewConnection)
         machine.upstreamAttached(reused: false)
-        let interim = machine.responseHead(status: 103, keepAlive: true, endsByClosing: false, draining: false)
+        let interim = machine.responseHeadReceived(
+            status: 103,
+            keepAlive: true,
+            isCloseDelimited: false,
+            draining: false
+        )
         #expect(interim == .forwardInterim)
-        #expect(machine.localResponseBegan(closing: false, draining: false) == false)
-        #expect(machine.responseEnded(unreadBytes: false) == .init(keepUpstream: false, downstream: .keep))
+        #expect(machine.localResponseBegan(forcesClose: false, isDraining: false) == false)
+        #expect(machine.responseEnded(hasUnreadInput: false) == .init(keepUpstream: false, downstream: .keep))
     }
 
     // MARK: Attempts
@@ -141,14 +156,14 @@ import Testing
     @Test func attempts_have_a_limit() {
         for failure in [Machine.AttemptFailure.connect(.connectTimeout), .closed] {
             var machine = machine()
-            for attempt in 1...RetryRules.defaultAttempts {
+            for attempt in 1...RetryRules.defaultMaxAttempts {
                 machine.connectStarted()
                 // Connecting and attaching are one attempt.
                 if failure == .closed { machine.upstreamAttached(reused: false) }
                 let last = Machine.FailureAction.respond(failure.reason)
                 #expect(
                     machine.attemptFailed(failure)
-                        == (attempt < RetryRules.defaultAttempts ? .retryOnOtherBackend : last)
+                        == (attempt < RetryRules.defaultMaxAttempts ? .retryOnOtherBackend : last)
                 )
             }
         }
@@ -156,9 +171,9 @@ import Testing
 
     @Test func leased_connections_count_as_attempts() {
         var machine = machine()
-        for attempt in 1...RetryRules.defaultAttempts {
+        for attempt in 1...RetryRules.defaultMaxAttempts {
             machine.upstreamAttached(reused: true)
-            let isLast = attempt == RetryRules.defaultAttempts
+            let isLast = attempt == RetryRules.defaultMaxAttempts
             // A close counts as a stale connection only once.
             let next = attempt == 1 ? Machine.FailureAction.retryOnNewConnection : .retryOnOtherBackend
             #expect(machine.attemptFailed(.closed) == (isLast ? .respond(.connectionTerminated) : next))
@@ -176,7 +191,7 @@ import Testing
 
     @Test func queueing_is_not_an_attempt() {
         var machine = machine()
-        for _ in 0..<(2 * RetryRules.defaultAttempts) {
+        for _ in 0..<(2 * RetryRules.defaultMaxAttempts) {
             machine.requestQueued()
             #expect(machine.upstream == .queued)
             machine.upstreamDetached()
@@ -197,7 +212,12 @@ import Testing
         for status in [100, 102, 103, 199] {
             var machine = machine()
             machine.upstreamAttached(reused: true)
-            let action = machine.responseHead(status: status, keepAlive: true, endsByClosing: false, draining: true)
+            let action = machine.responseHeadReceived(
+                status: status,
+                keepAlive: true,
+                isCloseDelimited: false,
+                draining: true
+            )
             #expect(action == .forwardInterim)
             #expect(machine.response == .pending && !machine.closeAfterResponse)
             // Part of the response was forwarded, so the request must not be retried.
@@ -208,30 +228,34 @@ import Testing
     @Test func interim_heads_are_dropped_for_http_1_0() {
         var machine = machine(http10: true)
         #expect(
-            machine.responseHead(status: 100, keepAlive: true, endsByClosing: false, draining: false) == .dropInterim
+            machine.responseHeadReceived(status: 100, keepAlive: true, isCloseDelimited: false, draining: false)
+                == .dropInterim
         )
         #expect(
-            machine.responseHead(status: 204, keepAlive: true, endsByClosing: false, draining: false)
+            machine.responseHeadReceived(status: 204, keepAlive: true, isCloseDelimited: false, draining: false)
                 == .forward(close: false)
         )
     }
 
     @Test func unrequested_upgrade_is_invalid() {
         var machine = machine()
-        #expect(machine.responseHead(status: 101, keepAlive: true, endsByClosing: false, draining: false) == .invalid)
+        #expect(
+            machine.responseHeadReceived(status: 101, keepAlive: true, isCloseDelimited: false, draining: false)
+                == .invalid
+        )
     }
 
     @Test func requested_upgrade_is_accepted() {
         var machine = machine()
         machine.upgradeRequested()
         machine.upstreamAttached(reused: true)
-        let early = machine.responseHead(status: 103, keepAlive: true, endsByClosing: false, draining: false)
+        let early = machine.responseHeadReceived(status: 103, keepAlive: true, isCloseDelimited: false, draining: false)
         #expect(early == .forwardInterim)
-        let head = machine.responseHead(status: 101, keepAlive: true, endsByClosing: false, draining: false)
+        let head = machine.responseHeadReceived(status: 101, keepAlive: true, isCloseDelimited: false, draining: false)
         #expect(head == .upgrade)
         // The backend may still have switched to the wrong protocol.
         #expect(machine.request == .complete && machine.response == .pending && !machine.isTunnel)
-        #expect(machine.localResponseBegan(closing: false, draining: false) == false)
+        #expect(machine.localResponseBegan(forcesClose: false, isDraining: false) == false)
     }
 
     @Test(arguments: [true, false], [true, false])
@@ -239,16 +263,16 @@ import Testing
         var machine = machine()
         machine.upgradeRequested()
         machine.upstreamAttached(reused: true)
-        _ = machine.responseHead(status: 101, keepAlive: true, endsByClosing: false, draining: false)
+        _ = machine.responseHeadReceived(status: 101, keepAlive: true, isCloseDelimited: false, draining: false)
         machine.tunnelOpened()
         #expect(machine.isTunnel && machine.isActive && machine.request == .tunnel && machine.response == .tunnel)
-        let goesElsewhere = machine.backendWentDown()
+        let goesElsewhere = machine.tryFailOverFromDownBackend()
         #expect(!goesElsewhere)
         if clientFinishes { machine.requestEnded() }
         #expect(machine.response == .tunnel)
         if backendFinishes { machine.backendHalfClosed() }
         #expect(machine.isActive && machine.request == (clientFinishes ? .complete : .tunnel))
-        let end = machine.responseEnded(unreadBytes: false)
+        let end = machine.responseEnded(hasUnreadInput: false)
         #expect(end == .init(keepUpstream: false, downstream: clientFinishes ? .close : .linger))
         #expect(machine.isTunnel && !machine.isActive)
     }
@@ -257,21 +281,37 @@ import Testing
         var machine = machine()
         machine.upgradeRequested()
         machine.upstreamAttached(reused: false)
-        let rejection = machine.responseHead(status: 426, keepAlive: true, endsByClosing: false, draining: false)
+        let rejection = machine.responseHeadReceived(
+            status: 426,
+            keepAlive: true,
+            isCloseDelimited: false,
+            draining: false
+        )
         #expect(rejection == .forward(close: false))
-        #expect(machine.responseEnded(unreadBytes: false) == .init(keepUpstream: true, downstream: .keep))
+        #expect(machine.responseEnded(hasUnreadInput: false) == .init(keepUpstream: true, downstream: .keep))
         machine.requestBegan(isIdempotent: true, hasBody: false, keepAlive: true, isHTTP10: false)
         machine.upstreamAttached(reused: true)
-        #expect(machine.responseHead(status: 101, keepAlive: true, endsByClosing: false, draining: false) == .invalid)
+        #expect(
+            machine.responseHeadReceived(status: 101, keepAlive: true, isCloseDelimited: false, draining: false)
+                == .invalid
+        )
     }
 
     @Test func interim_heads_have_a_limit() {
         var machine = machine()
         for _ in 0..<Machine.maxInterimResponses {
-            let action = machine.responseHead(status: 103, keepAlive: true, endsByClosing: false, draining: false)
+            let action = machine.responseHeadReceived(
+                status: 103,
+                keepAlive: true,
+                isCloseDelimited: false,
+                draining: false
+            )
             #expect(action == .forwardInterim)
         }
-        #expect(machine.responseHead(status: 103, keepAlive: true, endsByClosing: false, draining: false) == .invalid)
+        #expect(
+            machine.responseHeadReceived(status: 103, keepAlive: true, isCloseDelimited: false, draining: false)
+                == .invalid
+        )
     }
 
     // MARK: Ends
@@ -284,10 +324,15 @@ import Testing
         var machine = machine(body: true, keepAlive: client)
         machine.upstreamAttached(reused: false)
         if !unfinished { machine.requestEnded() }
-        let head = machine.responseHead(status: 200, keepAlive: backend, endsByClosing: byClosing, draining: draining)
+        let head = machine.responseHeadReceived(
+            status: 200,
+            keepAlive: backend,
+            isCloseDelimited: byClosing,
+            draining: draining
+        )
         let close = !client || byClosing || draining || unfinished
         #expect(head == .forward(close: close))
-        let end = machine.responseEnded(unreadBytes: unread)
+        let end = machine.responseEnded(hasUnreadInput: unread)
         #expect(end.keepUpstream == (backend && !unfinished))
         #expect(end.downstream == (!close ? .keep : unfinished || unread ? .linger : .close))
     }
@@ -295,10 +340,10 @@ import Testing
     @Test func connection_close_holds_if_the_body_ends_during_the_response() {
         var machine = machine(body: true)
         machine.upstreamAttached(reused: false)
-        let head = machine.responseHead(status: 413, keepAlive: true, endsByClosing: false, draining: false)
+        let head = machine.responseHeadReceived(status: 413, keepAlive: true, isCloseDelimited: false, draining: false)
         #expect(head == .forward(close: true))
         machine.requestEnded()
-        #expect(machine.responseEnded(unreadBytes: false) == .init(keepUpstream: true, downstream: .close))
+        #expect(machine.responseEnded(hasUnreadInput: false) == .init(keepUpstream: true, downstream: .close))
     }
 
     @Test(arguments: [true, false], [true, false])
@@ -308,12 +353,12 @@ import Testing
             if ended { machine.requestEnded() }
             let isUnfinished = body && !ended
             let close = closing || draining || isUnfinished
-            #expect(machine.localResponseBegan(closing: closing, draining: draining) == close)
-            let end = machine.responseEnded(unreadBytes: false)
+            #expect(machine.localResponseBegan(forcesClose: closing, isDraining: draining) == close)
+            let end = machine.responseEnded(hasUnreadInput: false)
             #expect(end == .init(keepUpstream: false, downstream: !close ? .keep : isUnfinished ? .linger : .close))
         }
         var machine = machine(keepAlive: false)
-        #expect(machine.localResponseBegan(closing: closing, draining: draining) == true)
+        #expect(machine.localResponseBegan(forcesClose: closing, isDraining: draining) == true)
     }
 
     @Test func an_aborted_exchange_ends_its_connection() {

@@ -20,18 +20,18 @@ final class FakeConnection: Connection {
     /// Whether the connection is established.
     private var isOpen = false
     private var failure: (any Error)?
-    private var isToldOfEnd = false
+    private var wasNotifiedOfEnd = false
 
     private var waiting: [ByteBuffer] = []
     private var isReadRequested = false
     private var hasFinished = false
-    private var isFinishTold = false
+    private var isFinishReported = false
 
     /// Bytes that the node has written while this end does not read.
     private var unsent: [ByteBuffer] = []
     private var isPaused = false
     private var closesWhenSent = false
-    private var isRoomUntold = false
+    private var isWritableEventPending = false
     private var isOutputEndUntold = false
 
     /// Establishes the connection, unless the node has abandoned it.
@@ -65,7 +65,7 @@ final class FakeConnection: Connection {
         guard self.isPaused, !self.isClosed else { return }
         self.isPaused = false
         self.takeOutput()
-        self.isRoomUntold = !self.isWritable
+        self.isWritableEventPending = !self.isWritable
         self.isWritable = true
     }
 
@@ -84,15 +84,15 @@ final class FakeConnection: Connection {
     /// Delivers the next event to the node, if the node asked for it; returns false when there was none.
     func deliver() -> Bool {
         if self.isClosed {
-            guard !self.isToldOfEnd else { return false }
-            self.isToldOfEnd = true
+            guard !self.wasNotifiedOfEnd else { return false }
+            self.wasNotifiedOfEnd = true
             let user = self.delegate
             self.delegate = nil
             user?.connectionEnded(self.failure)
             return true
         }
-        if self.isRoomUntold {
-            self.isRoomUntold = false
+        if self.isWritableEventPending {
+            self.isWritableEventPending = false
             self.delegate?.becameWritable()
         } else if self.isOutputEndUntold {
             self.isOutputEndUntold = false
@@ -100,12 +100,12 @@ final class FakeConnection: Connection {
         } else if self.isReadRequested, !self.waiting.isEmpty {
             self.isReadRequested = false
             self.delegate?.received(self.waiting.removeFirst())
-            if !self.isClosed { self.delegate?.readEnded() }
-        } else if self.isReadRequested, self.hasFinished, !self.isFinishTold {
-            self.isFinishTold = true
+            if !self.isClosed { self.delegate?.readCompleted() }
+        } else if self.isReadRequested, self.hasFinished, !self.isFinishReported {
+            self.isFinishReported = true
             self.delegate?.inputEnded()
             if self.isOutputEnded { self.close() }
-            if !self.isClosed { self.delegate?.readEnded() }
+            if !self.isClosed { self.delegate?.readCompleted() }
         } else {
             return false
         }
@@ -146,7 +146,7 @@ final class FakeConnection: Connection {
         self.flush()
         self.isOutputEnded = true
         self.isOutputEndUntold = true
-        if self.isFinishTold { self.close() }
+        if self.isFinishReported { self.close() }
     }
 
     override func closeWhenSent() {

@@ -15,14 +15,14 @@ import NIOCore
 /// results.
 final class ProxyHarness {
     /// Opens connections to backends that a test accepts.
-    final class FakeConnector: Connector {
+    final class FakeConnector: BackendConnector {
         /// Connections that are being opened, with their ports.
         var pendingConnects: [(port: Int, wire: FakeConnection)] = []
 
         override func connect(
             to address: SocketAddress,
-            by tls: TLSConnectionState?,
-            after header: ByteBuffer?,
+            tls: TLSConnectionState?,
+            proxyHeader: ByteBuffer?,
             for worker: Worker
         ) -> Connection {
             let wire = FakeConnection()
@@ -33,8 +33,8 @@ final class ProxyHarness {
 
     /// A stub for a listening socket.
     private struct Acceptor: ConnectionAcceptor {
-        var isBroken: Bool { false }
-        func close(settle: () async -> Void) async {}
+        var hasSocketFailed: Bool { false }
+        func close(waitForEventLoops: () async -> Void) async {}
     }
 
     /// State shared by the node and the test, used only on the test's thread.
@@ -75,21 +75,21 @@ final class ProxyHarness {
         self.server = try ProxyServer(
             configuration: configuration,
             nodeName: "lb-1",
-            loops: WorkerFactory { log, responses, random in
+            workerFactory: WorkerFactory { log, responses, random in
                 let worker = Worker(
                     index: 0,
                     eventLoop: loop,
                     seed: random.next(),
-                    accessLog: log.map { LoopAccessLog($0) },
-                    errorResponses: responses,
-                    clock: shared.clock,
+                    accessLog: log.map { PerLoopAccessLogBuffer($0) },
+                    errorResponseWriter: responses,
+                    wallClock: shared.clock,
                     connector: shared.connector
                 )
                 return [worker]
             },
             controlLoop: loop,
             logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() }),
-            stickyKeys: { configuration in
+            stickyKeyLoader: { configuration in
                 let keys = try DynamicPoolServer.stickyKeys().values.first
                 return Dictionary(uniqueKeysWithValues: configuration.pools.map { ($0.name, keys) }).compactMapValues {
                     $0
@@ -106,27 +106,27 @@ final class ProxyHarness {
     private static func sanitized(_ configuration: Configuration) -> Configuration {
         var configuration = configuration
         for index in configuration.pools.indices { configuration.pools[index].healthCheck = nil }
-        if case .stdout = configuration.log.access { configuration.log.access = .off }
+        if case .stdout = configuration.log.accessDestination { configuration.log.accessDestination = .off }
         return configuration
     }
 
     /// Adds the listeners, as if their sockets were open.
     private func open(_ configuration: Configuration) throws {
-        try self.server.resources.mapLoader.read(configuration)
+        try self.server.listenerResources.mapLoader.loadMaps(configuration)
         for listener in configuration.listeners {
             let slots = ListenerConcurrencyLimits(listener)
             let settings = try ListenerSettings(
                 listener,
                 fallbackHost: "127.0.0.1:80",
                 tls: nil,
-                limits: self.server.resources.sharedResources(slots),
-                loopIdentity: self.server.resources.cdnLoopID
+                limits: self.server.listenerResources.sharedResources(slots),
+                loopIdentity: self.server.listenerResources.cdnLoopID
             )
-            self.worker.add(LoopListener(settings))
+            self.worker.add(PerLoopListenerState(settings))
             let open = OpenListener(
                 name: listener.name,
                 configuration: listener,
-                isInherited: false,
+                isSocketInherited: false,
                 address: try SocketAddress(ipAddress: "127.0.0.1", port: 80),
                 routes: settings.routes,
                 concurrencyLimits: slots,
@@ -141,7 +141,7 @@ final class ProxyHarness {
     /// Connects a client.
     func client(to listener: Int = 0) throws -> FakeConnection {
         let (wire, listener) = (FakeConnection(), self.worker.listeners[listener])
-        if let router = listener.settings.streamRouter {
+        if let router = listener.settings.tcpRouter {
             TCPProxyStream.begin(
                 on: wire,
                 dispatcher: ConnectionDispatcher(worker: self.worker, listener: listener),
@@ -211,24 +211,24 @@ final class ProxyHarness {
     func publish(down: Set<Int>, of pool: Int = 0) {
         let supervisor = self.server.state.withLockedValue { $0.supervisors[pool] }
         let present = supervisor.snapshot
-        let isUsable = present.isUsable.indices.map { !down.contains($0) }
+        let isUsable = present.isUsableByBackend.indices.map { !down.contains($0) }
         let snapshot = PoolSnapshot(
             backendList: present.backendList,
-            table: present.table,
-            isUsable: isUsable,
-            acceptsNewTraffic: isUsable,
-            isDown: isUsable.map { !$0 },
-            keepsIdleConnections: isUsable,
-            isDrained: present.isDrained,
-            shouldCloseTCPStreams: present.shouldCloseTCPStreams
+            selectionTable: present.selectionTable,
+            isUsableByBackend: isUsable,
+            acceptsNewTrafficByBackend: isUsable,
+            isDownByBackend: isUsable.map { !$0 },
+            keepsIdleConnectionsByBackend: isUsable,
+            isDrainingByBackend: present.isDrainingByBackend,
+            shouldCloseTCPStreamsByBackend: present.shouldCloseTCPStreamsByBackend
         )
-        self.worker.publish(snapshot, for: supervisor.shared)
+        self.worker.publish(snapshot, for: supervisor.sharedPool)
         self.settle()
     }
 
     /// Waits for credential checks on other threads, then delivers their results.
     func awaitAuthResults() {
-        while self.server.resources.authCache.hasPendingVerifications { usleep(20) }
+        while self.server.listenerResources.authCache.hasPendingVerifications { usleep(20) }
         self.loop.acceptCrossThreadTasks()
         self.settle()
     }
@@ -244,7 +244,7 @@ final class ProxyHarness {
         self.awaitAuthResults()
         while self.clock.now < end {
             let next = min(end, self.clock.now + step.nanoseconds)
-            self.clock.move(to: next)
+            self.clock.setManualTime(nanoseconds: next)
             self.loop.advance(to: next)
             self.settle()
         }
@@ -258,7 +258,7 @@ final class ProxyHarness {
     var inFlight: [Int] { self.worker.pools[0].backends.map(\.shared.load.inFlight) }
 
     /// The event loop's first pool.
-    var pool: LoopPool { self.worker.pools[0] }
+    var pool: PerLoopPoolState { self.worker.pools[0] }
 
     /// Shuts down the node and all its connections.
     func end() {

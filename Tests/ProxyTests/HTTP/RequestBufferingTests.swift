@@ -25,7 +25,10 @@ import Testing
 
     private func end(_ harness: ProxyHarness) {
         harness.end()
-        #expect(harness.inFlight == [0] && harness.worker.exchangeCount == 0 && harness.worker.requestMemory.bytes == 0)
+        #expect(
+            harness.inFlight == [0] && harness.worker.inFlightCount == 0
+                && harness.worker.requestBufferUsage.bufferedBytes == 0
+        )
     }
 
     @Test("Content-Length replaces chunked encoding, and a pipelined request is preserved", arguments: 0..<2)

@@ -22,7 +22,7 @@ import Testing
     @Test func empty_body_is_drained_immediately() throws {
         for framing in [ResponseFraming.none, .length(0)] {
             let drainer = try #require(self.drainer(framing))
-            #expect(drainer.isComplete && drainer.read(ByteBuffer()))
+            #expect(drainer.isComplete && drainer.tryDiscardBody(ByteBuffer()))
         }
     }
 
@@ -33,7 +33,7 @@ import Testing
             let drainer = try #require(self.drainer(.chunked))
             for start in stride(from: 0, to: bytes.count, by: step) {
                 #expect(!drainer.isComplete)
-                #expect(drainer.read(ByteBuffer(bytes: bytes[start..<min(start + step, bytes.count)])))
+                #expect(drainer.tryDiscardBody(ByteBuffer(bytes: bytes[start..<min(start + step, bytes.count)])))
             }
             #expect(drainer.isComplete, "steps of \(step)")
         }
@@ -42,14 +42,14 @@ import Testing
     @Test func extra_bytes_or_invalid_framing_prevent_reuse() throws {
         for (framing, text) in [(ResponseFraming.length(3), "abcd"), (.none, "H"), (.chunked, "x\r\n")] {
             let drainer = try #require(self.drainer(framing))
-            #expect(!drainer.read(ByteBuffer(string: text)))
+            #expect(!drainer.tryDiscardBody(ByteBuffer(string: text)))
         }
     }
 
     @Test func draining_stops_at_the_size_limit() throws {
         let drainer = try #require(self.drainer(.chunked))
         let chunk = ByteBuffer(string: "1000\r\n" + String(repeating: "x", count: 4_096) + "\r\n")
-        let read = (0..<100).prefix { _ in drainer.read(chunk) }
+        let read = (0..<100).prefix { _ in drainer.tryDiscardBody(chunk) }
         #expect(read.count == 16)
     }
 }

@@ -1,15 +1,16 @@
 import Balancing
 import Base
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite struct RetryBudgetTests {
+@Suite(DedicatedThreadsTrait.cpuBound) struct RetryBudgetTests {
     private static let second: UInt64 = 1_000_000_000
 
     @Test func a_few_retries_are_always_allowed() {
-        var budget = RetryBudget(percent: 0, minimum: 3)
+        var budget = RetryBudget(retryPercent: 0, minRetriesPerWindow: 3)
         let taken = (0..<5).map { _ in budget.tryConsumeRetry(now: 77 * Self.second) }
         #expect(taken == [true, true, true, false, false])
         // They expire after exactly ten seconds.
@@ -18,20 +19,20 @@ import Testing
     }
 
     @Test func percentage_of_requests_adds_to_the_minimum() {
-        var budget = RetryBudget(percent: 20, minimum: 1)
+        var budget = RetryBudget(retryPercent: 20, minRetriesPerWindow: 1)
         for _ in 0..<50 { budget.requestBegan(now: 5 * Self.second) }
         let taken = (0..<20).count { _ in budget.tryConsumeRetry(now: 6 * Self.second) }
         #expect(taken == 11)
     }
 
     @Test func nil_percentage_is_unlimited() {
-        var budget = RetryBudget(percent: nil, minimum: 0)
+        var budget = RetryBudget(retryPercent: nil, minRetriesPerWindow: 0)
         #expect((0..<1_000).allSatisfy { _ in budget.tryConsumeRetry(now: 0) })
     }
 
     @Test func event_loops_split_the_minimum() {
         for loops in [1, 4, 256] {
-            var budget = RetryBudget(percent: 0, loops: loops)
+            var budget = RetryBudget(retryPercent: 0, eventLoopCount: loops)
             let taken = (0..<1_000).count { _ in budget.tryConsumeRetry(now: 0) }
             #expect(taken == max(1, 100 / loops))
         }
@@ -40,16 +41,16 @@ import Testing
     /// Compares the budget with a model that records the time of every request and retry.
     @Test(arguments: 0..<20)
     func budget_matches_a_reference_model(seed: Int) {
-        var random = FastGenerator(seed: UInt64(seed))
-        let percent = random.below(101)
-        let minimum = random.below(5)
-        var budget = RetryBudget(percent: percent, minimum: minimum)
+        var random = FastRandomGenerator(seed: UInt64(seed))
+        let percent = random.nextIntBelow(101)
+        let minimum = random.nextIntBelow(5)
+        var budget = RetryBudget(retryPercent: percent, minRetriesPerWindow: minimum)
         var requests: [UInt64] = []
         var retries: [UInt64] = []
-        var now = UInt64(random.below(1 << 40))
+        var now = UInt64(random.nextIntBelow(1 << 40))
         for _ in 0..<3_000 {
             // Mostly dense traffic, with occasional gaps longer than the window.
-            now += UInt64(random.below(random.chance(2) ? 15_000_000_000 : 200_000_000))
+            now += UInt64(random.nextIntBelow(random.chance(2) ? 15_000_000_000 : 200_000_000))
             let second = now / Self.second
             if random.chance(60) {
                 budget.requestBegan(now: now)

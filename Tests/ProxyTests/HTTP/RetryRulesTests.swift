@@ -22,13 +22,13 @@ import Testing
     }
 
     @Test func only_configured_failures_are_retried() {
-        var refused = self.machine { $0.onConnectFailure = false }
+        var refused = self.machine { $0.retriesOnConnectFailure = false }
         refused.connectStarted()
         #expect(refused.attemptFailed(.connect(.connectionRefused)) == .respond(.connectionRefused))
-        var reset = self.machine { $0.onReset = false }
+        var reset = self.machine { $0.retriesOnConnectionReset = false }
         reset.upstreamAttached(reused: false)
         #expect(reset.attemptFailed(.closed) == .respond(.connectionTerminated))
-        reset = self.machine { $0.onConnectFailure = false }
+        reset = self.machine { $0.retriesOnConnectFailure = false }
         reset.upstreamAttached(reused: false)
         #expect(reset.attemptFailed(.closed) == .retryOnOtherBackend)
     }
@@ -48,7 +48,7 @@ import Testing
     @Test func a_stale_connection_costs_no_attempt() {
         var machine = self.machine {
             $0.maxAttempts = 1
-            $0.onReset = false
+            $0.retriesOnConnectionReset = false
         }
         machine.upstreamAttached(reused: true)
         #expect(machine.attemptFailed(.closed) == .retryOnNewConnection)
@@ -58,9 +58,9 @@ import Testing
     }
 
     @Test func budget_is_checked_only_for_otherwise_retriable_requests() {
-        var asked = 0
+        var callCount = 0
         func isAffordable() -> Bool {
-            asked += 1
+            callCount += 1
             return false
         }
         var machine = self.machine()
@@ -71,14 +71,14 @@ import Testing
         )
         machine.upstreamAttached(reused: true)
         #expect(machine.attemptFailed(.closed, hasRetryBudget: isAffordable()) == .retryOnNewConnection)
-        #expect(asked == 0)
+        #expect(callCount == 0)
         machine.upstreamAttached(reused: false)
         #expect(machine.attemptFailed(.closed, hasRetryBudget: isAffordable()) == .respond(.connectionTerminated))
-        #expect(asked == 1)
+        #expect(callCount == 1)
         var order = self.machine(idempotent: false)
         order.upstreamAttached(reused: false)
         #expect(order.attemptFailed(.closed, hasRetryBudget: isAffordable()) == .respond(.connectionTerminated))
-        #expect(asked == 1)
+        #expect(callCount == 1)
     }
 
     @Test func a_post_reaches_a_second_backend_only_where_the_rules_allow_it() {
@@ -104,11 +104,11 @@ import Testing
         machine.requestEnded()
         #expect(machine.canFailOver)
         var informed = machine
-        _ = informed.responseHead(status: 103, keepAlive: true, endsByClosing: false, draining: false)
+        _ = informed.responseHeadReceived(status: 103, keepAlive: true, isCloseDelimited: false, draining: false)
         #expect(!informed.canFailOver)
-        var answered = machine
-        _ = answered.responseHead(status: 503, keepAlive: true, endsByClosing: false, draining: false)
-        #expect(!answered.canFailOver)
+        var responded = machine
+        _ = responded.responseHeadReceived(status: 503, keepAlive: true, isCloseDelimited: false, draining: false)
+        #expect(!responded.canFailOver)
         machine.markBodyNotReplayable()
         #expect(!machine.canFailOver)
     }
@@ -118,7 +118,7 @@ import Testing
         machine.upstreamAttached(reused: true)
         machine.upstreamDetached()
         machine.connectStarted()
-        machine.upstreamReattached()
+        machine.fellBackToEarlierAttempt()
         // The connection no longer counts as reused, so its close is a failure. Both attempts are spent.
         #expect(machine.upstream == .attached(reused: false) && !machine.canFailOver)
         #expect(machine.attemptFailed(.closed) == .respond(.connectionTerminated))
@@ -138,13 +138,13 @@ import Testing
     @Test func a_plan_follows_from_the_configuration() {
         var retries = RetrySettings.defaults
         #expect(RetryPolicy(retries).rules == RetryRules())
-        retries.statuses = [502, 503]
-        retries.attempts = 2
-        retries.includesNonIdempotent = true
+        retries.retriableStatuses = [502, 503]
+        retries.maxAttempts = 2
+        retries.retriesNonIdempotent = true
         let plan = RetryPolicy(retries)
         #expect(plan.rules.retriesOnStatusOrTimeout && plan.rules.retriesNonIdempotent && plan.rules.maxAttempts == 2)
         #expect([200, 429, 500, 502, 503, 504].filter(plan.isRetriable(status:)) == [502, 503])
-        retries.statuses = []
+        retries.retriableStatuses = []
         retries.perTryTimeout = .milliseconds(20)
         #expect(RetryPolicy(retries).rules.retriesOnStatusOrTimeout && RetryPolicy(retries).perTryTimeout == 20_000_000)
     }

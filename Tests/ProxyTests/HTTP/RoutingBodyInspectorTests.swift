@@ -1,10 +1,11 @@
 import HTTPWire
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite struct RoutingBodyInspectorTests {
+@Suite(DedicatedThreadsTrait.cpuBound) struct RoutingBodyInspectorTests {
     private func inspector(_ framing: RequestFraming, limit: Int = 10) -> RoutingBodyInspector {
         let limits = HeadLimits(headerSize: 1_024, headerCount: 10)
         let head = ByteBuffer(string: "head")
@@ -13,7 +14,7 @@ import Testing
             headLimits: limits,
             framing: framing,
             maxPayloadBytes: limit,
-            routingCost: 0
+            spentMatchBudget: 0
         )
     }
 
@@ -28,7 +29,7 @@ import Testing
                 end = min(end + step, bytes.count)
                 progress = inspector.scan(input: ByteBuffer(bytes: bytes[..<end]))
             }
-            #expect(progress == .complete && String(buffer: inspector.payload) == "abcdefg", "steps of \(step)")
+            #expect(progress == .complete && String(buffer: inspector.decodedBody) == "abcdefg", "steps of \(step)")
         }
     }
 
@@ -36,7 +37,7 @@ import Testing
         var inspector = self.inspector(.length(5))
         #expect(inspector.scan(input: ByteBuffer(string: "abc")) == .needsMore)
         #expect(inspector.scan(input: ByteBuffer(string: "abcdeGET")) == .complete)
-        #expect(String(buffer: inspector.payload) == "abcde")
+        #expect(String(buffer: inspector.decodedBody) == "abcde")
         #expect(inspector.bufferedBytes == 14)
     }
 

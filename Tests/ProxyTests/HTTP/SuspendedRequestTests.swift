@@ -12,8 +12,8 @@ import Testing
     ///
     /// `-` skips a position.
     private static func configuration(_ pools: String, route: String) throws -> Configuration {
-        let lines = pools.split(separator: " ").enumerated().filter { $1 != "-" }.map { place, name in
-            "  \(name): {backends: [\"192.0.2.9:\(place + 1)\"]}"
+        let lines = pools.split(separator: " ").enumerated().filter { $1 != "-" }.map { index, name in
+            "  \(name): {backends: [\"192.0.2.9:\(index + 1)\"]}"
         }
         let yaml = """
             listeners: {web: {address: "127.0.0.1:0", routes: [\(route)]}}
@@ -43,7 +43,7 @@ import Testing
         #expect(client.takeText().hasPrefix("HTTP/1.1 200 "))
         #expect(harness.connector.pendingConnects.map(\.port) == copied)
         harness.end()
-        #expect(harness.worker.exchangeCount == 0 && harness.worker.requestMemory.bytes == 0)
+        #expect(harness.worker.inFlightCount == 0 && harness.worker.requestBufferUsage.bufferedBytes == 0)
     }
 
     @Test func body_routing_uses_the_reloaded_routes() throws {

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite struct GoAwayStateMachineTests {
+@Suite(DedicatedThreadsTrait.cpuBound) struct GoAwayStateMachineTests {
     @Test func streamsSuspendTheIdleTimer() {
         var machine = GoAwayStateMachine()
         #expect(machine.streamBegan() == .cancelIdleTimer)
@@ -57,8 +58,8 @@ import Testing
     @Test func failureEndsTheConnectionOnce() {
         var machine = GoAwayStateMachine()
         _ = machine.streamBegan()
-        #expect(machine.failed() == .end)
-        #expect(machine.failed() == .none)
+        #expect(machine.connectionFailed() == .end)
+        #expect(machine.connectionFailed() == .none)
         #expect(machine.streamEnded() == .none)
         #expect(machine.deadlinePassed() == .close)
     }

@@ -1,11 +1,12 @@
 import HTTPWire
 import NIOConcurrencyHelpers
+import TestTraits
 import Testing
 
 @testable import Multiplexing
 @testable import Proxy
 
-@Suite struct WindowBudgetTests {
+@Suite(DedicatedThreadsTrait.cpuBound) struct WindowBudgetTests {
     @Test("HTTP/2 connections grow their windows from the node's budget")
     func shared() throws {
         let harness = try ProxyHarness()
@@ -13,8 +14,8 @@ import Testing
         let configuration = HTTP2Configuration(responseLimits: .responseDefault)
         let connection = HTTP2Connection(configuration, worker: harness.server.workers[0], isSecure: false)
         #expect(
-            connection.session.windowBudget === harness.worker.http2Buffers.windowBudget
-                && connection.session.windowBudget != nil
+            connection.session.receiveWindowBudget === harness.worker.http2Buffers.windowBudget
+                && connection.session.receiveWindowBudget != nil
         )
     }
 }

@@ -10,19 +10,19 @@ import Testing
     @Test func heap_is_trimmed_when_memory_stays_unused() {
         var policy = HeapTrimPolicy()
         #expect(
-            [Self.much, 0, Self.much, Self.much - 1, Self.much].map { policy.shouldTrim(idle: $0) }
+            [Self.much, 0, Self.much, Self.much - 1, Self.much].map { policy.shouldTrim(freeBytes: $0) }
                 == [Bool](repeating: false, count: 5)
         )
-        let isDue = policy.shouldTrim(idle: Self.much)
+        let isDue = policy.shouldTrim(freeBytes: Self.much)
         #expect(isDue)
     }
 
     @Test func untrimmable_memory_is_not_retried() {
         var policy = HeapTrimPolicy()
         policy.didTrim(leaving: 2 * Self.much)
-        #expect((0..<9).map { _ in policy.shouldTrim(idle: 2 * Self.much) }.allSatisfy { !$0 })
+        #expect((0..<9).map { _ in policy.shouldTrim(freeBytes: 2 * Self.much) }.allSatisfy { !$0 })
         // Some of it was used in between, and is free again.
-        let checks = [Self.much, 2 * Self.much, 2 * Self.much].map { policy.shouldTrim(idle: $0) }
+        let checks = [Self.much, 2 * Self.much, 2 * Self.much].map { policy.shouldTrim(freeBytes: $0) }
         #expect(checks == [false, false, true])
     }
 
@@ -56,9 +56,9 @@ import Testing
     private func pagesInMemory(at addresses: [UInt], size: Int) -> Int {
         let page = sysconf(CInt(_SC_PAGESIZE))
         var states = [UInt8](repeating: 0, count: size / page + 1)
-        return addresses.reduce(0) { count, place in
-            let first = (Int(bitPattern: place) + page - 1) / page * page
-            let length = (Int(bitPattern: place) + size) / page * page - first
+        return addresses.reduce(0) { count, address in
+            let first = (Int(bitPattern: address) + page - 1) / page * page
+            let length = (Int(bitPattern: address) + size) / page * page - first
             guard mincore(UnsafeMutableRawPointer(bitPattern: first), length, &states) == 0 else { return count }
             return count + states[..<(length / page)].count { $0 & 1 == 1 }
         }

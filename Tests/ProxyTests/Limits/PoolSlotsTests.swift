@@ -28,24 +28,29 @@ import Testing
             """
         let pool = try Configuration.load(yaml: yaml, file: "test.yaml", checkRegex: { _ in nil }).pools[0]
         return PoolSupervisor(
-            shared: SharedPool(pool: pool, loops: 1, isClustered: true, previous: previous?.shared),
-            environment: PoolEnvironment(nodeName: "own", zone: nil, isClustered: true),
+            sharedPool: SharedPoolState(
+                configuration: pool,
+                loops: 1,
+                isClustered: true,
+                previous: previous?.sharedPool
+            ),
+            dependencies: PoolSupervisorDependencies(nodeName: "own", zone: nil, isClustered: true),
             eventLoop: EmbeddedEventLoop(),
             logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() }),
             seed: 1,
             previous: previous,
-            loopCallbacks: .init(publish: { _ in }, wakeQueuedRequests: { offers.count += 1 })
+            loopCallbacks: .init(publishSnapshot: { _ in }, wakeQueuedRequests: { offers.count += 1 })
         )
     }
 
-    private func loopPool(_ supervisor: PoolSupervisor) -> LoopPool {
-        LoopPool(worker: self.worker, shared: supervisor.shared, snapshot: supervisor.snapshot)
+    private func loopPool(_ supervisor: PoolSupervisor) -> PerLoopPoolState {
+        PerLoopPoolState(worker: self.worker, shared: supervisor.sharedPool, snapshot: supervisor.snapshot)
     }
 
     /// Describes a pick: the backend's index, or why there is none.
-    private func text(_ pick: borrowing BackendPick) -> String {
+    private func text(_ pick: borrowing BackendPickResult) -> String {
         switch pick {
-        case .backend(let lease): "\(lease.backend.index ?? -1)"
+        case .backend(let lease): "\(lease.backend.indexInPool ?? -1)"
         case .full: "full"
         case .awaitingGrant: "awaiting grant"
         case .none: "none"
@@ -53,30 +58,38 @@ import Testing
     }
 
     /// Picks a backend and describes the result.
-    private func pickResult(_ pool: LoopPool, tried: TriedBackends = TriedBackends()) -> String {
-        self.text(pool.acquire(key: 0, tried: tried, now: 0))
+    private func pickResult(_ pool: PerLoopPoolState, tried: TriedBackends = TriedBackends()) -> String {
+        self.text(pool.acquireBackend(hashKey: 0, tried: tried, now: 0))
     }
 
     /// Picks a sticky session's backend and describes the result.
-    private func pickResult(_ pool: LoopPool, at backend: LoopBackend, tried: TriedBackends = TriedBackends()) -> String
-    {
-        self.text(pool.acquire(session: backend, tried: tried, now: 0))
+    private func pickResult(
+        _ pool: PerLoopPoolState,
+        at backend: PerLoopBackendState,
+        tried: TriedBackends = TriedBackends()
+    ) -> String {
+        self.text(pool.acquireStickyBackend(backend, tried: tried, now: 0))
     }
 
     private func report(_ supervisor: PoolSupervisor, _ inFlight: Int, from member: String) {
-        supervisor.receive(.init(counts: [.init(backend: 1, inFlight: inFlight)]), from: member, at: .zero)
+        supervisor.receive(.init(counts: [.init(backendIndex: 1, inFlight: inFlight)]), from: member, at: .zero)
     }
 
     @Test func backend_state_is_created_lazily_without_losing_counts() throws {
         let before = try self.supervisor("max_connections: 3")
         let pool = self.loopPool(before)
-        pool.publish(before.snapshot)
-        #expect(pool.instantiatedBackends.isEmpty)
+        pool.applySnapshot(before.snapshot)
+        #expect(pool.backendsIfCreated.isEmpty)
         let after = try self.supervisor("max_connections: 4", previous: before)
-        let next = LoopPool(worker: self.worker, shared: after.shared, snapshot: after.snapshot, previous: pool)
+        let next = PerLoopPoolState(
+            worker: self.worker,
+            shared: after.sharedPool,
+            snapshot: after.snapshot,
+            previous: pool
+        )
         // A request that began before the reload.
         pool.backends[1].counts.requests += 1
-        #expect(next.instantiatedBackends.map(\.counts.requests) == [0, 1])
+        #expect(next.backendsIfCreated.map(\.counts.requests) == [0, 1])
     }
 
     @Test func the_pool_is_full_before_its_backends_are() throws {
@@ -84,9 +97,9 @@ import Testing
         let pool = self.loopPool(supervisor)
         #expect(supervisor.backendList.hasConnectionLimits)
         let first = pool.backends[0]
-        let pick = pool.acquire(key: 0, tried: TriedBackends(), now: 0)
-        let second = pool.acquire(key: 0, tried: TriedBackends(), now: 0)
-        let third = pool.acquire(key: 0, tried: TriedBackends(), now: 0)
+        let pick = pool.acquireBackend(hashKey: 0, tried: TriedBackends(), now: 0)
+        let second = pool.acquireBackend(hashKey: 0, tried: TriedBackends(), now: 0)
+        let third = pool.acquireBackend(hashKey: 0, tried: TriedBackends(), now: 0)
         let texts = [self.text(pick), self.text(second), self.text(third)]
         #expect(!texts.contains("full"))
         #expect(self.pickResult(pool) == "full")
@@ -104,15 +117,15 @@ import Testing
         for backend in pool.backends { tried.insert(backend) }
         #expect(self.pickResult(pool, tried: tried) == "none")
         #expect(self.pickResult(pool, at: pool.backends[1], tried: tried) == "none")
-        #expect(supervisor.shared.requestSlots?.count == 0)
+        #expect(supervisor.sharedPool.requestSlots?.count == 0)
     }
 
     @Test func limit_accounts_for_other_members_requests() throws {
         let offers = Offers()
         let supervisor = try self.supervisor("max_connections: 10", offers: offers)
-        let slots = try #require(supervisor.shared.requestSlots)
+        let slots = try #require(supervisor.sharedPool.requestSlots)
         func free() -> Int {
-            let taken = (0..<20).prefix { _ in slots.acquire() }.count
+            let taken = (0..<20).prefix { _ in slots.tryAcquire() }.count
             for _ in 0..<taken { slots.release() }
             return taken
         }
@@ -128,14 +141,14 @@ import Testing
         // A member that has not reported is assumed to use its share.
         #expect(free() == 5)
         supervisor.healthCheckingMembers = ["own"]
-        supervisor.recordReportedInFlight()
+        supervisor.recordInFlightCountSentToPeers()
         #expect(free() == 10)
     }
 
     @Test func in_flight_requests_still_count_after_a_reload() throws {
         let before = try self.supervisor("max_connections: 2")
         let old = self.loopPool(before)
-        let pick = old.acquire(key: 0, tried: TriedBackends(), now: 0)
+        let pick = old.acquireBackend(hashKey: 0, tried: TriedBackends(), now: 0)
         let found = self.text(pick)
         #expect(found != "full")
         let after = try self.supervisor("max_connections: 1, keepalive: 0", previous: before)

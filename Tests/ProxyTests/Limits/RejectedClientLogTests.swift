@@ -8,7 +8,7 @@ import Testing
 @Suite("Logging of clients rejected by limits") struct RejectedClientLogTests {
     private func rejected(_ count: Int, from client: String = "192.0.2.1") -> RejectedClientLog {
         var rejected = RejectedClientLog()
-        for _ in 0..<count { rejected.add(.clientLimit, by: IPAddress(client), at: "db") }
+        for _ in 0..<count { rejected.addRejection(.clientLimit, from: IPAddress(client), onListener: "db") }
         return rejected
     }
 
@@ -16,11 +16,13 @@ import Testing
     func sums() {
         var all = RejectedClientLog()
         func logged(at seconds: Int) -> [String] {
-            all.takeEntriesDueForLogging(now: .seconds(seconds)).map { "\($0.refusals.client) \($0.refusals.count)" }
+            all.takeEntriesDueForLogging(now: .seconds(seconds)).map {
+                "\($0.rejections.firstClientAddress) \($0.rejections.count)"
+            }
         }
         var worker = self.rejected(2)
-        all.merge(worker.take())
-        all.merge(worker.take())
+        all.merge(worker.takeAllEntries())
+        all.merge(worker.takeAllEntries())
         #expect(logged(at: 5) == ["192.0.2.1 2"])
         for second in 6...64 {
             all.merge(self.rejected(3, from: "192.0.2.9"))
@@ -35,8 +37,8 @@ import Testing
     @Test("each limit is logged separately")
     func limits() {
         var all = self.rejected(1)
-        all.add(.rateLimited, by: nil, at: "db")
-        all.add(.clientLimit, by: nil, at: "dns")
+        all.addRejection(.rateLimited, from: nil, onListener: "db")
+        all.addRejection(.clientLimit, from: nil, onListener: "dns")
         #expect(all.takeEntriesDueForLogging(now: .zero).count == 3)
     }
 }

@@ -14,7 +14,7 @@ struct QUICSocketsTests {
     private let key = QUICKeys(SymmetricKey(data: [1])).current
 
     init() throws {
-        let reserved = try DatagramSocket.reserve(.ip("127.0.0.1", port: 0))
+        let reserved = try DatagramSocket.reservePort(.ip("127.0.0.1", port: 0))
         reserved.close()
         self.sockets = try QUICSockets.open(reserved.localAddress, count: 4)
     }
@@ -36,22 +36,28 @@ struct QUICSocketsTests {
     @Test("a packet goes to the slot in its connection ID, even if that slot is not accepting")
     func issuedIDs() throws {
         #expect(
-            !self.sockets.updateSteering(Array(self.sockets.claimSlots(4).prefix(1)), accepting: true)
-                .steeringAttachFailed
+            !self.sockets.updateConnectionSteering(
+                forSockets: Array(self.sockets.claimSocketIndices(maxCount: 4).prefix(1)),
+                accepting: true
+            )
+            .steeringAttachFailed
         )
         for slot in 0..<4 {
-            let id = self.key.makeConnectionID(QUICSocketGroupID(.node("a"), addressHash: "", port: 1), slot: slot)
-                .withBytes {
-                    Array($0)
-                }
+            let id = self.key.makeConnectionID(
+                QUICSocketGroupID(.node("a"), addressHash: "", port: 1),
+                socketIndex: slot
+            )
+            .withBytes {
+                Array($0)
+            }
             #expect(try [self.slot(of: [0x40] + id + [0]), self.slot(of: self.long(id))] == [slot, slot])
         }
     }
 
     @Test("all packets of a new connection go to the same accepting slot", arguments: [8, 20])
     func newConnections(length: Int) throws {
-        _ = self.sockets.claimSlots(4)
-        _ = self.sockets.updateSteering([1, 3], accepting: true)
+        _ = self.sockets.claimSocketIndices(maxCount: 4)
+        _ = self.sockets.updateConnectionSteering(forSockets: [1, 3], accepting: true)
         var slots: Set<Int?> = []
         for number: UInt8 in 0..<20 {
             let packet = self.long((0..<length).map { number &+ UInt8($0) })

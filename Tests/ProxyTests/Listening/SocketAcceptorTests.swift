@@ -29,23 +29,28 @@ struct SocketAcceptorTests {
     )
     func crowd(host: String) async throws {
         let directory = try TemporaryDirectory()
-        let socket = try ListeningSocket.open(host == "unix" ? .unix("\(directory.path)/socket") : .ip(host, port: 0))
-        var random = FastGenerator(seed: 1)
-        let workers = try Worker.start(
+        // The clients keep connecting after the socket has closed.
+        let reservation = try RefusingPort(host: host == "unix" ? "127.0.0.1" : host)
+        defer { withExtendedLifetime(reservation) {} }
+        let socket = try ListeningSocket.open(
+            host == "unix" ? .unix("\(directory.path)/socket") : .ip(host, port: reservation.number)
+        )
+        var random = FastRandomGenerator(seed: 1)
+        let workers = try Worker.startWorkers(
             count: 1,
             log: nil,
             errorResponses: ErrorResponseWriter(nodeName: "lb-1"),
             random: &random
         )
         let (worker, listener) = (workers[0], try Sample.listener())
-        let entrance = ConnectionDispatcher(worker: worker, listener: listener)
+        let dispatcher = ConnectionDispatcher(worker: worker, listener: listener)
         try await worker.eventLoop.submit { worker.add(listener) }.get()
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
         let acceptor = try await SocketAcceptor.start(
             socket,
-            on: entrance,
-            dispatchers: [entrance],
-            errorLogger: AcceptErrorLogger(listener: "web", logger: logger)
+            onLoopOf: dispatcher,
+            dispatchers: [dispatcher],
+            errorLogger: AcceptErrorLogger(listenerName: "web", logger: logger)
         )
         let connected = NIOLockedValueBox(0)
         let clients = NIOThreadPool(numberOfThreads: 4)
@@ -62,6 +67,6 @@ struct SocketAcceptorTests {
         #expect(accepted == connected.withLockedValue { $0 })
         try await clients.shutdownGracefully()
         try await worker.eventLoop.submit { worker.stop() }.get()
-        try await worker.socketLoop.shutdownGracefully()
+        try await worker.epollLoop.shutdownGracefully()
     }
 }

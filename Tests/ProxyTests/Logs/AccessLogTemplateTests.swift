@@ -1,42 +1,52 @@
 import HTTPWire
 import NIOCore
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
 @testable import Proxy
 @testable import Routing
 
-@Suite("Access log templates") struct AccessLogTemplateTests {
+@Suite("Access log templates", DedicatedThreadsTrait.cpuBound) struct AccessLogTemplateTests {
     /// Renders a template for a request.
     ///
     /// `head` is nil for a request that was rejected unparsed.
     private func line(
         _ text: String,
         _ head: String?,
-        _ outcome: AccessLogOutcome = AccessLogOutcome(),
+        _ outcome: AccessLogResultFields = AccessLogResultFields(),
         redacts: Bool = true,
         isStdout: Bool = false
     ) throws -> String {
-        let template = AccessLogTemplate(Template(text, isForLog: true), redactsURLs: redacts, isStdout: isStdout)
+        let template = AccessLogTemplate(
+            Template(text, isAccessLogFormat: true),
+            redactsURLs: redacts,
+            isStdout: isStdout
+        )
         var kept = ByteBuffer()
-        template.begin(
-            &kept,
+        template.captureConnectionFields(
+            into: &kept,
             time: "2026-12-22T13:00:00.001Z",
-            commonTime: "22/Dec/2026:13:00:00 +0000",
+            commonLogTime: "22/Dec/2026:13:00:00 +0000",
             client: "192.0.2.1",
             listener: "web",
             tls: nil
         )
         if let head {
             let isParsed: Bool? = Sample.withRequest(head) { parser, bytes in
-                template.captureRequest(&kept, RequestView(parser, bytes), version: "HTTP/1.1", requestID: "id")
+                template.captureRequestFields(
+                    into: &kept,
+                    from: RequestView(parser, bytes),
+                    version: "HTTP/1.1",
+                    requestID: "id"
+                )
                 return true
             }
             try #require(isParsed == true)
         }
         var output: [UInt8] = []
-        template.finish(kept, outcome, into: &output)
+        template.writeLine(capturedValues: kept, outcome, into: &output)
         return String(decoding: output, as: UTF8.self)
     }
 
@@ -45,14 +55,14 @@ import Testing
     private static let head = "GET /a?b=c HTTP/1.1\r\nHost: a.example\r\nUser-Agent: curl/8 \"x\"\r\nX-A: \\\r\n\r\n"
 
     @Test func renders_the_combined_format() throws {
-        let outcome = AccessLogOutcome(status: 200, bytes: (0, 123))
+        let outcome = AccessLogResultFields(status: 200, byteCounts: (0, 123))
         #expect(
             try self.line(Self.combined, Self.head, outcome) == """
                 192.0.2.1 - - [22/Dec/2026:13:00:00 +0000] "GET /a?b=c HTTP/1.1" 200 123 "-" "curl/8 \\x22x\\x22"
 
                 """
         )
-        let refused = AccessLogOutcome(status: 400, reason: .malformedRequest)
+        let refused = AccessLogResultFields(status: 400, failureReason: .malformedRequest)
         #expect(
             try self.line(Self.combined, nil, refused)
                 == "192.0.2.1 - - [22/Dec/2026:13:00:00 +0000] \"-\" 400 0 \"-\" \"-\"\n"
@@ -77,12 +87,12 @@ import Testing
     @Test func keeps_the_template_order() throws {
         let text =
             "${status} ${path} ${client} ${reason|fine} ${query:b} ${header:x-a} ${total_ms} ${request_id} ${header:x}"
-        let outcome = AccessLogOutcome(status: 204, totalDuration: 1_002_003)
+        let outcome = AccessLogResultFields(status: 204, totalDuration: 1_002_003)
         #expect(try self.line(text, Self.head, outcome) == "204 /a 192.0.2.1 fine c \\x5c 1.002 id -\n")
     }
 
     @Test func renders_times_in_seconds() throws {
-        let outcome = AccessLogOutcome(status: 204, totalDuration: 2_345_678_901)
+        let outcome = AccessLogResultFields(status: 204, totalDuration: 2_345_678_901)
         #expect(try self.line("${total_ms} ${total_s} ${sent_s}", Self.head, outcome) == "2345.678 2.345 -\n")
     }
 
@@ -92,7 +102,7 @@ import Testing
     }
 
     @Test func escapes_spaces_in_the_user_name() throws {
-        let user = AccessLogOutcome(user: "ann \"b\" \n[x] ")
+        let user = AccessLogResultFields(user: "ann \"b\" \n[x] ")
         #expect(try self.line("- ${user} [", Self.head, user) == #"- ann\x20\x22b\x22\x20\x0a[x]\x20 ["# + "\n")
         #expect(try self.line("- ${user} [", Self.head) == "- - [\n")
         #expect(try self.line(#"{"user":"${user}"}"#, Self.head, user) == #"{"user":"ann \"b\" \u000a[x] "}"# + "\n")
@@ -100,22 +110,36 @@ import Testing
 
     @Test func includes_identity_headers_set_after_authentication() throws {
         let template = AccessLogTemplate(
-            Template("${client} ${path} ${header:x-a} ${user_agent} ${header:x-b} ${header:referer}", isForLog: true)
+            Template(
+                "${client} ${path} ${header:x-a} ${user_agent} ${header:x-b} ${header:referer}",
+                isAccessLogFormat: true
+            )
         )
         let (before, names) = (IdentityHeaders(HeaderNameSet(["x-a"])), HeaderNameSet(["x-a"]))
-        let after = IdentityHeaders(before, adding: names, IdentityHeaderLines([("X-A", Array("ann".utf8))]))
+        let after = IdentityHeaders(
+            before,
+            adding: names,
+            IdentityHeaderLines([("X-A", Array("ann".utf8))])
+        )
         var kept = ByteBuffer()
-        template.begin(&kept, time: "", commonTime: "", client: "192.0.2.1", listener: "web", tls: nil)
+        template.captureConnectionFields(
+            into: &kept,
+            time: "",
+            commonLogTime: "",
+            client: "192.0.2.1",
+            listener: "web",
+            tls: nil
+        )
         func line() -> String {
             var output: [UInt8] = []
-            template.finish(kept, AccessLogOutcome(), into: &output)
+            template.writeLine(capturedValues: kept, AccessLogResultFields(), into: &output)
             return String(decoding: output, as: UTF8.self)
         }
         let head = Self.head.replacing("\r\n\r\n", with: "\r\nX-B: b\r\nReferer: /?token=x\r\n\r\n")
         _ = Sample.withRequest(head) { parser, bytes in
-            template.captureRequest(
-                &kept,
-                RequestView(parser, bytes, identityHeaders: before),
+            template.captureRequestFields(
+                into: &kept,
+                from: RequestView(parser, bytes, identityHeaders: before),
                 version: "HTTP/1.1",
                 requestID: ""
             )
@@ -139,21 +163,21 @@ import Testing
         #expect(try self.line("<6>${user_agent}", head, isStdout: true) == "<6><0>a\n")
     }
 
-    @Test func random_values_produce_well_formed_lines_trials() async throws {
+    @Test func random_values_produce_well_formed_lines_fuzz() async throws {
         let names = [
             "header:x-a", "query:a", "cookie:c", "path", "user_agent", "request", "status", "reason|none", "total_ms",
         ]
         let values = [
             "a", "\"", "\\", " ", "\t", "%0A", "%22", "%5C", "%00", "%FF", "é", "+", "=", "\u{7F}", "12345678",
         ]
-        try await checkProperty(1_000) { maker in
-            func value() -> String { maker.text(of: values, below: 8) }
+        try await checkProperty(1_000) { generator in
+            func value() -> String { generator.text(of: values, below: 8) }
             let query = value().filter { $0 > " " && $0 < "\u{7F}" }
             let (field, agent, cookie) = (value(), value(), value())
             let head =
                 "GET /x?a=\(query) HTTP/1.1\r\nHost: a\r\nX-A: \(field)\r\nUser-Agent: \(agent)\r\nCookie: c=\(cookie)\r\n\r\n"
             guard Sample.withRequest(head, { _, _ in true }) == true else { return }
-            let shown = (0...maker.below(5)).map { _ in maker.element(names) }
+            let shown = (0...generator.below(5)).map { _ in generator.element(names) }
             let plain = try self.line(shown.map { "[${\($0)}]" }.joined(), head)
             try #require(plain.utf8.allSatisfy { (0x20...0x7E).contains($0) || $0 == 10 }, "\(plain.debugDescription)")
             try #require(plain.utf8.firstIndex(of: 10) == plain.utf8.index(before: plain.utf8.endIndex))
@@ -161,8 +185,8 @@ import Testing
             let json = try self.line("{\(members)}", head)
             let read = try #require(FlatJSONParser.members(of: json.utf8.dropLast()), "\(json)")
             try #require(read.count == shown.count)
-            if let place = shown.firstIndex(of: "header:x-a"), !field.contains("é"), !field.trimmingBlanks.isEmpty {
-                try #require(read["\(place)"] == .string(field.trimmingBlanks), "\(json)")
+            if let index = shown.firstIndex(of: "header:x-a"), !field.contains("é"), !field.trimmingBlanks.isEmpty {
+                try #require(read["\(index)"] == .string(field.trimmingBlanks), "\(json)")
             }
         }
     }

@@ -5,8 +5,8 @@ import Testing
 
 @Suite("Rate limits of failure messages")
 struct FailureLoggerTests {
-    private func counts(_ reason: LocalResponseReason = .noBackend, pools: Int = 1) -> FailureCounts {
-        var counts = FailureCounts()
+    private func counts(_ reason: LocalResponseReason = .noBackend, pools: Int = 1) -> ProxyFailureCountsByCause {
+        var counts = ProxyFailureCountsByCause()
         for pool in 0..<pools { counts.add(reason, listener: "web", pool: "p\(pool)") }
         return counts
     }
@@ -15,7 +15,8 @@ struct FailureLoggerTests {
     func repeated() {
         var throttle = FailureLogger.Throttle()
         let logged = [0, 1, 59, 60].map { second in
-            throttle.takeDue(adding: [self.counts(), self.counts()], now: .seconds(second)).values.map(\.count)
+            throttle.takeFailuresDueForLogging(adding: [self.counts(), self.counts()], now: .seconds(second)).values
+                .map(\.count)
         }
         #expect(logged == [[2], [], [], [6]])
     }
@@ -24,10 +25,12 @@ struct FailureLoggerTests {
     func bounded() {
         var throttle = FailureLogger.Throttle()
         let counts = self.counts(pools: 1_000)
-        #expect(counts.entries.count == FailureCounts.maxKinds + 1)
-        var logged = throttle.takeDue(adding: [counts], now: .zero).values.map(\.count)
+        #expect(counts.entries.count == ProxyFailureCountsByCause.maxDistinctFailureKinds + 1)
+        var logged = throttle.takeFailuresDueForLogging(adding: [counts], now: .zero).values.map(\.count)
         #expect(logged.count == 20)
-        for minute in 1...20 { logged += throttle.takeDue(adding: [], now: .seconds(60 * minute)).values.map(\.count) }
+        for minute in 1...20 {
+            logged += throttle.takeFailuresDueForLogging(adding: [], now: .seconds(60 * minute)).values.map(\.count)
+        }
         #expect(logged.reduce(0, +) == 1_000)
     }
 

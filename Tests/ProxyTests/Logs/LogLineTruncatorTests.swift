@@ -2,18 +2,19 @@ import HTTPWire
 import Logs
 import NIOCore
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
 @testable import Proxy
 @testable import Routing
 
-@Suite("Truncation of long log lines") struct LogLineTruncatorTests {
+@Suite("Truncation of long log lines", DedicatedThreadsTrait.cpuBound) struct LogLineTruncatorTests {
     private func object(_ members: [(String, String)]) -> [UInt8] {
         var line = ByteBuffer(string: "{\"time\":\"2026-12-22T13:00:00.001Z\"")
         for (name, value) in members {
             line.writeString(",\"\(name)\":\"")
-            line.writeEscaped(value)
+            line.writeJSONEscaped(value)
             line.writeString("\"")
         }
         line.writeString(",\"status\":200}\n")
@@ -37,12 +38,12 @@ import Testing
 
     @Test func line_that_fits_exactly_is_unchanged() async throws {
         let directory = try TemporaryDirectory()
-        let place = Configuration.Log.AccessDestination.file(directory.file("file"))
+        let destination = Configuration.Log.AccessDestination.file(directory.file("file"))
         let agent = String(repeating: "x", count: 1_000)
         let whole = self.object([("user_agent", agent)])
-        var settings = Configuration.Log(level: .info, access: place)
+        var settings = Configuration.Log(level: .info, accessDestination: destination)
         settings.maxMessageSize = whole.count
-        let log = LoopAccessLog(try #require(AccessLog(settings, counts: LogLossCounters())))
+        let log = PerLoopAccessLogBuffer(try #require(AccessLog(settings, counts: LogLossCounters())))
         log.append(ByteBuffer(bytes: whole))
         log.append(ByteBuffer(bytes: self.object([("user_agent", agent + "x")])))
         log.flush()
@@ -53,14 +54,31 @@ import Testing
     }
 
     private func line(_ template: String, _ head: String, maxLine: Int) -> [UInt8] {
-        let template = AccessLogTemplate(Template(template, isForLog: true))
+        let template = AccessLogTemplate(Template(template, isAccessLogFormat: true))
         var kept = ByteBuffer()
-        template.begin(&kept, time: "t", commonTime: "c", client: "192.0.2.1", listener: "web", tls: nil)
+        template.captureConnectionFields(
+            into: &kept,
+            time: "t",
+            commonLogTime: "c",
+            client: "192.0.2.1",
+            listener: "web",
+            tls: nil
+        )
         _ = Sample.withRequest(head) { parser, bytes in
-            template.captureRequest(&kept, RequestView(parser, bytes), version: "HTTP/1.1", requestID: "id")
+            template.captureRequestFields(
+                into: &kept,
+                from: RequestView(parser, bytes),
+                version: "HTTP/1.1",
+                requestID: "id"
+            )
         }
         var output = Array("before\n".utf8)
-        template.finish(kept, AccessLogOutcome(status: 200, bytes: (0, 123)), maxLineLength: maxLine, into: &output)
+        template.writeLine(
+            capturedValues: kept,
+            AccessLogResultFields(status: 200, byteCounts: (0, 123)),
+            maxLineLength: maxLine,
+            into: &output
+        )
         #expect(output.starts(with: "before\n".utf8))
         return Array(output.dropFirst("before\n".utf8.count))
     }
@@ -85,16 +103,16 @@ import Testing
         #expect(String(decoding: line, as: UTF8.self) == String(repeating: "é", count: 510) + "…\n")
     }
 
-    @Test func random_lines_fit_and_stay_well_formed_trials() async throws {
+    @Test func random_lines_fit_and_stay_well_formed_fuzz() async throws {
         let pieces = ["a", "\"", "\\", "é", "€", "👩", "\u{7F}", "\t", ":", "\\u00c3", "12345678", ",", "}", "…"]
-        try await checkProperty(1_000) { maker in
+        try await checkProperty(1_000) { generator in
             var members: [(String, String)] = []
-            for place in 0..<1 + maker.below(6) {
-                let text = maker.text(of: pieces, below: 20)
-                members.append(("m\(place)", String(repeating: text, count: 1 + maker.below(20))))
+            for fieldIndex in 0..<1 + generator.below(6) {
+                let text = generator.text(of: pieces, below: 20)
+                members.append(("m\(fieldIndex)", String(repeating: text, count: 1 + generator.below(20))))
             }
             let line = self.object(members)
-            let maxSize = 250 + maker.below(1_000)
+            let maxSize = 250 + generator.below(1_000)
             guard line.count > maxSize else { return }
             let short = LogLineTruncator(object: line).truncated(to: maxSize)
             // No more is removed than necessary. An escaped character takes up to 24 bytes.

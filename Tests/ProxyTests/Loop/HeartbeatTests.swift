@@ -19,20 +19,20 @@ import Testing
         let server = try ProxyServer(
             configuration: try Configuration.load(yaml: yaml, file: "") { _ in nil },
             nodeName: "lb-1",
-            loops: .threads(2),
+            workerFactory: .dedicatedThreads(count: 2),
             controlLoop: control.next(),
             logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() },
             seed: 1
         )
-        #expect(await server.isAlive())
-        let gate = DispatchSemaphore(value: 0)
+        #expect(await server.pingAllEventLoops())
+        let latch = DispatchSemaphore(value: 0)
         let isReleased = NIOLockedValueBox(false)
-        control.next().execute { gate.wait() }
-        let response = Task { (await server.isAlive(), isReleased.withLockedValue { $0 }) }
+        control.next().execute { latch.wait() }
+        let response = Task { (await server.pingAllEventLoops(), isReleased.withLockedValue { $0 }) }
         // The data plane loops keep responding meanwhile.
-        for _ in 0..<100 { #expect(await server.heartbeat()) }
+        for _ in 0..<100 { #expect(await server.pingWorkers()) }
         isReleased.withLockedValue { $0 = true }
-        gate.signal()
+        latch.signal()
         #expect(await response.value == (true, true))
         await server.shutdown()
         try await control.shutdownGracefully()

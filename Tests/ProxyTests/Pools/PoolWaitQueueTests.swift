@@ -10,17 +10,17 @@ import Testing
     private let worker = Sample.worker()
     private let list = PoolWaitQueue()
 
-    private func handlers(_ count: Int) throws -> [BackendWaiter] {
+    private func handlers(_ count: Int) throws -> [QueuedRequest] {
         let listener = try Sample.listener()
         let connection = ClientConnection(worker: self.worker, listener: listener)
-        return (0..<count).map { _ in BackendWaiter.of(Exchange(for: connection)) }
+        return (0..<count).map { _ in QueuedRequest.findOrCreate(for: Exchange(for: connection)) }
     }
 
     /// Follows the links from the front.
-    private var waiting: [BackendWaiter] {
+    private var waiting: [QueuedRequest] {
         Array(
             sequence(first: self.list.first) { $0?.nextWaiter }.prefix { $0 != nil }.compactMap {
-                $0 as? BackendWaiter
+                $0 as? QueuedRequest
             }
         )
     }
@@ -29,9 +29,9 @@ import Testing
         let handlers = try self.handlers(5)
         for handler in handlers { self.list.insert(handler) }
         for handler in handlers {
-            #expect(self.list.first === handler && handler.isWaiting)
+            #expect(self.list.first === handler && handler.isQueued)
             #expect(self.list.remove(handler))
-            #expect(!handler.isWaiting && handler.nextWaiter == nil && handler.previousWaiter == nil)
+            #expect(!handler.isQueued && handler.nextWaiter == nil && handler.previousWaiter == nil)
         }
         #expect(self.list.first == nil)
     }
@@ -39,7 +39,7 @@ import Testing
     @Test func order_follows_arrival_time_rather_than_insertion() throws {
         let handlers = try self.handlers(5)
         for (handler, started) in zip(handlers, [30, 10, 20, 10, 40] as [UInt64]) {
-            handler.exchange.record.startedAt = started
+            handler.exchange.timingsAndOutcome.startedAt = started
             self.list.insert(handler)
         }
         let order = [1, 3, 2, 0, 4].map { ObjectIdentifier(handlers[$0]) }
@@ -59,19 +59,19 @@ import Testing
 
     @Test(arguments: 0..<40)
     func queue_matches_an_array_model(seed: Int) throws {
-        var random = FastGenerator(seed: UInt64(seed))
+        var random = FastRandomGenerator(seed: UInt64(seed))
         let handlers = try self.handlers(12)
-        var model: [BackendWaiter] = []
+        var model: [QueuedRequest] = []
         for _ in 0..<500 {
             let handler = random.element(handlers)
-            if handler.isWaiting {
+            if handler.isQueued {
                 #expect(self.list.remove(handler))
                 model.removeAll { $0 === handler }
             } else {
-                handler.exchange.record.startedAt = UInt64(random.below(10))
+                handler.exchange.timingsAndOutcome.startedAt = UInt64(random.nextIntBelow(10))
                 self.list.insert(handler)
-                let place = model.firstIndex { $0.arrivalTime > handler.arrivalTime }
-                model.insert(handler, at: place ?? model.count)
+                let index = model.firstIndex { $0.arrivalTime > handler.arrivalTime }
+                model.insert(handler, at: index ?? model.count)
             }
             #expect(self.waiting.map { ObjectIdentifier($0) } == model.map { ObjectIdentifier($0) })
         }
@@ -79,7 +79,7 @@ import Testing
     }
 
     @Test func removed_waiter_is_not_retained() throws {
-        weak var left: BackendWaiter?
+        weak var left: QueuedRequest?
         do {
             let handlers = try self.handlers(3)
             for handler in handlers { self.list.insert(handler) }
@@ -87,7 +87,7 @@ import Testing
             for handler in handlers {
                 _ = self.list.remove(handler)
                 // An exchange drops its waiter when it ends.
-                handler.exchange.extras = nil
+                handler.exchange.rarelyUsedState = nil
             }
         }
         #expect(left == nil)

@@ -11,8 +11,8 @@ final class FuzzBackend {
     private var framed: SimulatedHTTP2Peer?
     /// The numbers of the requests received.
     private(set) var seen: Set<String> = []
-    private var answeredCount = 0
-    private var answeredStreams: Set<Int> = []
+    private var responseCount = 0
+    private var respondedStreams: Set<Int> = []
     /// The unsent part of the current response.
     private var rest = RandomResponse(chunks: [])
     private var isWithin = false
@@ -29,13 +29,13 @@ final class FuzzBackend {
 
     var hasPendingRequest: Bool {
         guard !self.wire.isClosed else { return false }
-        if let framed { return !self.unanswered(framed).isEmpty }
-        return self.isWithin || self.answeredCount < self.text.heads.count
+        if let framed { return !self.streamsAwaitingResponse(framed).isEmpty }
+        return self.isWithin || self.responseCount < self.text.heads.count
     }
 
-    private func unanswered(_ framed: SimulatedHTTP2Peer) -> [Int] {
+    private func streamsAwaitingResponse(_ framed: SimulatedHTTP2Peer) -> [Int] {
         framed.streams.filter {
-            !$0.value.isLocalClosed && !$0.value.wasReset && !self.answeredStreams.contains($0.key)
+            !$0.value.isLocalClosed && !$0.value.wasReset && !self.respondedStreams.contains($0.key)
         }
         .keys.sorted()
     }
@@ -60,14 +60,14 @@ final class FuzzBackend {
     private func note(_ number: String?) { if let number { self.seen.insert(number) } }
 
     /// Takes a random action, usually responding.
-    func act(_ maker: inout FuzzInputGenerator) {
-        switch maker.below(40) {
+    func act(_ generator: inout FuzzInputGenerator) {
+        switch generator.below(40) {
         case 0: self.wire.close()
         case 1: self.wire.finish()
         case 2: self.wire.pause()
         case 3, 4: self.wire.resume()
         case 5: self.wire.fail(IOError(errnoCode: 104, reason: "read"))
-        default: self.respond { RandomResponse.random(to: $0, &maker) }
+        default: self.respond { RandomResponse.random(to: $0, &generator) }
         }
     }
 
@@ -79,9 +79,9 @@ final class FuzzBackend {
             return
         }
         if !self.isWithin {
-            let method = self.text.heads[safe: self.answeredCount]?.method ?? "GET"
+            let method = self.text.heads[safe: self.responseCount]?.method ?? "GET"
             self.rest = make(method)
-            self.answeredCount += 1
+            self.responseCount += 1
         }
         if !self.rest.chunks.isEmpty { self.wire.send(self.rest.chunks.removeFirst()) }
         self.isWithin = !self.rest.chunks.isEmpty
@@ -95,8 +95,8 @@ final class FuzzBackend {
 
     /// Sends a response as HTTP/2 frames, sometimes with a reset.
     private func respond(on framed: SimulatedHTTP2Peer, _ make: (String) -> RandomResponse) {
-        guard let id = self.unanswered(framed).first else { return }
-        self.answeredStreams.insert(id)
+        guard let id = self.streamsAwaitingResponse(framed).first else { return }
+        self.respondedStreams.insert(id)
         let method = framed.streams[id]?.sections.first?.first(name: ":method") ?? "GET"
         let response = make(method)
         guard response.end != .reset, !response.chunks.isEmpty else {

@@ -11,7 +11,7 @@ final class FuzzClient {
     /// The unsent parts of the current request.
     private var rest: [[UInt8]] = []
     private(set) var hasLeft = false
-    private var askedCount = 0
+    private var requestCount = 0
     /// Each stream's request, for failure messages.
     private var sentRequests: [Int: String] = [:]
 
@@ -23,20 +23,20 @@ final class FuzzClient {
     }
 
     /// Sends a request, or a part of it.
-    func send(_ request: RandomRequest, number: Int, _ maker: inout FuzzInputGenerator) {
+    func send(_ request: RandomRequest, number: Int, _ generator: inout FuzzInputGenerator) {
         var request = request
         request.headers.append(("x-number", "\(number)"))
-        self.askedCount += 1
+        self.requestCount += 1
         if let framed {
             let stream = framed.request(request.section, body: request.body.map { Array($0.utf8) })
             self.sentRequests[stream] =
                 "\(request.method) \(request.target) with \(request.body?.utf8.count ?? 0) bytes"
-            if maker.chance(4) { framed.reset(1 + 2 * maker.below(self.askedCount)) }
+            if generator.chance(4) { framed.reset(1 + 2 * generator.below(self.requestCount)) }
             return
         }
         self.text.methods?.append(request.method)
-        let bytes = Array(request.text(isChunked: maker.chance(30)).utf8)
-        let end = maker.chance(20) ? maker.below(bytes.count) : bytes.count
+        let bytes = Array(request.text(isChunked: generator.chance(30)).utf8)
+        let end = generator.chance(20) ? generator.below(bytes.count) : bytes.count
         self.rest = [Array(bytes[..<end]), Array(bytes[end...])].filter { !$0.isEmpty }
         self.sendNextPart()
     }
@@ -54,9 +54,9 @@ final class FuzzClient {
     /// Whether another request may be sent.
     ///
     /// Some clients pipeline.
-    func canSend(_ maker: inout FuzzInputGenerator) -> Bool {
+    func canSend(_ generator: inout FuzzInputGenerator) -> Bool {
         guard !self.hasLeft, !self.wire.isClosed, self.rest.isEmpty, !self.text.isTunnel else { return false }
-        guard let framed else { return self.text.completeCount == self.askedCount || maker.chance(20) }
+        guard let framed else { return self.text.completeCount == self.requestCount || generator.chance(20) }
         return !framed.isGoingAway
     }
 
@@ -77,16 +77,16 @@ final class FuzzClient {
         let violations = self.text.violations + (self.framed?.violations ?? [])
         guard isOver, violations.isEmpty, !self.wire.isClosed, !self.hasLeft else { return violations }
         if let framed {
-            let open = framed.streams.filter { !$0.value.isRemoteClosed && !$0.value.wasGivenUp }
+            let open = framed.streams.filter { !$0.value.isRemoteClosed && !$0.value.wasAborted }
             return open.map { id, stream in
                 let state = stream.isLocalClosed ? "wholly sent" : "partly sent"
                 return
                     "no end of stream \(id), \(state), \(stream.sections.count) sections: \(self.sentRequests[id] ?? "")"
             }
         }
-        guard !self.text.isTunnel, !self.text.isCloseDelimited, self.text.completeCount < self.askedCount else {
+        guard !self.text.isTunnel, !self.text.isCloseDelimited, self.text.completeCount < self.requestCount else {
             return []
         }
-        return ["\(self.text.completeCount) answers to \(self.askedCount) requests on an open connection"]
+        return ["\(self.text.completeCount) answers to \(self.requestCount) requests on an open connection"]
     }
 }

@@ -107,10 +107,10 @@ struct MessageReader {
     /// The offset of the empty line that ends the head, if it has arrived.
     private var headEnd: Int? {
         self.unread.withUnsafeBytes { bytes in
-            var place = 0
-            while let start = bytes.baseAddress, let found = memchr(start + place, 10, bytes.count - place) {
-                place = UnsafeRawPointer(found) - start + 1
-                if place >= 4, memcmp(start + place - 4, "\r\n\r\n", 4) == 0 { return place - 4 }
+            var offset = 0
+            while let start = bytes.baseAddress, let found = memchr(start + offset, 10, bytes.count - offset) {
+                offset = UnsafeRawPointer(found) - start + 1
+                if offset >= 4, memcmp(start + offset - 4, "\r\n\r\n", 4) == 0 { return offset - 4 }
             }
             return nil
         }
@@ -183,8 +183,8 @@ struct MessageReader {
         self.completeCount += 1
     }
 
-    private mutating func fail(_ fault: String) -> Bool {
-        self.violations.append(fault)
+    private mutating func fail(_ failure: String) -> Bool {
+        self.violations.append(failure)
         return false
     }
 }

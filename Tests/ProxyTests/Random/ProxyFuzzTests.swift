@@ -1,4 +1,5 @@
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
@@ -6,7 +7,7 @@ import Testing
 @testable import Routing
 
 /// Fuzzes nodes with random configurations built from all keys that the parser knows.
-@Suite struct ProxyFuzzTests {
+@Suite(DedicatedThreadsTrait.cpuBound) struct ProxyFuzzTests {
     /// Keys that do not affect exchanges, or that need sockets, name servers or certificates.
     private static let excludedKeys: Set<String> = [
         "include", "certificates", "cluster", "traces", "listeners.protocol", "listeners.tls", "listeners.socket",
@@ -31,20 +32,21 @@ import Testing
         init(_ host: FuzzEnvironment) { self.host = host }
 
         /// Returns some of the configurations for a seed.
-        mutating func configurations(for seed: UInt64, _ maker: inout FuzzInputGenerator) throws -> [Configuration] {
+        mutating func configurations(for seed: UInt64, _ generator: inout FuzzInputGenerator) throws -> [Configuration]
+        {
             let group = seed / Self.neighbours
             if self.group != group {
                 self.configurations = try (0..<Self.count).map { try self.make(Self.first + group * Self.count + $0) }
                 self.group = group
             }
-            return Array(self.configurations.shuffled(using: &maker).prefix(3))
+            return Array(self.configurations.shuffled(using: &generator).prefix(3))
         }
 
         private func make(_ number: UInt64) throws -> Configuration {
-            var maker = FuzzInputGenerator(seed: number)
-            var drafts = RandomConfigurationGenerator(host: self.host, checkRegex: RegularExpression.validate)
-            let pools = ["a", "b", "c", "d"].shuffled(using: &maker).prefix(2 + maker.below(3))
-            return try drafts.make(pools: Array(pools), &maker).configuration
+            var generator = FuzzInputGenerator(seed: number)
+            var drafts = RandomConfigurationGenerator(host: self.host, checkRegex: RegularExpression.compilationError)
+            let pools = ["a", "b", "c", "d"].shuffled(using: &generator).prefix(2 + generator.below(3))
+            return try drafts.make(pools: Array(pools), &generator).configuration
         }
     }
 
@@ -54,14 +56,14 @@ import Testing
         host.excludedKeys = Self.excludedKeys
         var cache = ConfigurationCache(host)
         var all = ProxyFuzzer.Counters()
-        try await checkProperty(ConfigurationCache.neighbours) { maker in
-            var play = try ProxyFuzzer(try cache.configurations(for: maker.seed, &maker))
-            try play.run(steps: 300, &maker)
+        try await checkProperty(ConfigurationCache.neighbours) { generator in
+            var play = try ProxyFuzzer(try cache.configurations(for: generator.seed, &generator))
+            try play.run(steps: 300, &generator)
             try #require(play.violations == [])
-            all.add(play.tally)
+            all.add(play.counters)
         }
         // The ratio is meaningful only over many seeds.
-        if all.asked > 1_000 { #expect(all.reached * 6 > all.asked, "a sixth has to reach a backend: \(all)") }
+        if all.requested > 1_000 { #expect(all.reached * 6 > all.requested, "a sixth has to reach a backend: \(all)") }
         withExtendedLifetime(directory) {}
     }
 }

@@ -17,14 +17,14 @@ struct ProxyFuzzer {
     /// The outcome counts of a run.
     struct Counters {
         /// Requests that clients have sent, and those that a backend has seen.
-        var (asked, reached) = (0, 0)
+        var (requested, reached) = (0, 0)
         /// Local error responses, by reason.
         var reasons: [String: Int] = [:]
         /// Completed reloads.
         var reloads = 0
 
         mutating func add(_ other: Self) {
-            self.asked += other.asked
+            self.requested += other.requested
             self.reached += other.reached
             self.reloads += other.reloads
             self.reasons.merge(other.reasons, uniquingKeysWith: +)
@@ -37,10 +37,10 @@ struct ProxyFuzzer {
     private var backends: [FuzzBackend] = []
     private var reload: HarnessReload?
     /// Every pool that has existed, since requests may still be in flight on replaced ones.
-    private var pools: [SharedPool] = []
+    private var pools: [SharedPoolState] = []
     /// The pools that any configuration mirrors to.
     private let mirrors: Set<String>
-    private(set) var tally = Counters()
+    private(set) var counters = Counters()
     private(set) var violations: [String] = []
 
     init(_ configurations: [Configuration]) throws {
@@ -48,7 +48,9 @@ struct ProxyFuzzer {
         self.configurations = configurations
         self.mirrors = Set(
             configurations.flatMap { configuration in
-                configuration.listeners.flatMap(\.routes).compactMap(\.mirror).map { configuration.pools[$0.pool].name }
+                configuration.listeners.flatMap(\.routes).compactMap(\.mirror).map {
+                    configuration.pools[$0.poolIndex].name
+                }
             }
         )
         self.harness = try ProxyHarness(configurations[0])
@@ -60,11 +62,11 @@ struct ProxyFuzzer {
         var configuration = configuration
         for index in configuration.pools.indices {
             let base = 100 * (configuration.pools[index].name.utf8.first.map { Int($0) - 0x60 } ?? 0)
-            for place in configuration.pools[index].backends.indices {
-                guard case .ip(let host, let port) = configuration.pools[index].backends[place].address else {
+            for slot in configuration.pools[index].backends.indices {
+                guard case .ip(let host, let port) = configuration.pools[index].backends[slot].address else {
                     continue
                 }
-                configuration.pools[index].backends[place].address = .ip(host, port: base + port)
+                configuration.pools[index].backends[slot].address = .ip(host, port: base + port)
             }
         }
         return configuration
@@ -78,9 +80,9 @@ struct ProxyFuzzer {
     }
 
     /// Runs the given number of steps, then lets everything finish.
-    mutating func run(steps: Int, _ maker: inout FuzzInputGenerator) throws {
+    mutating func run(steps: Int, _ generator: inout FuzzInputGenerator) throws {
         for _ in 0..<steps where self.violations.isEmpty {
-            try self.step(&maker)
+            try self.step(&generator)
             self.readPeers()
         }
         guard self.violations.isEmpty else { return }
@@ -90,49 +92,50 @@ struct ProxyFuzzer {
 
     // MARK: Steps
 
-    private mutating func step(_ maker: inout FuzzInputGenerator) throws {
-        switch maker.below(40) {
-        case 0..<2: try self.connect(&maker)
-        case 2..<16: self.clientActs(&maker)
+    private mutating func step(_ generator: inout FuzzInputGenerator) throws {
+        switch generator.below(40) {
+        case 0..<2: try self.connect(&generator)
+        case 2..<16: self.clientActs(&generator)
         case 16..<21: try self.accept()
-        case 21 where maker.chance(50): self.harness.refuse()
+        case 21 where generator.chance(50): self.harness.refuse()
         case 22..<33:
-            if let backend = self.backends.isEmpty ? nil : maker.element(self.backends) { backend.act(&maker) }
-        case 33: self.harness.advanceTime(.milliseconds(maker.below(300)))
-        case 34 where maker.chance(20): self.harness.advanceTime(.seconds(maker.below(100)), step: .milliseconds(500))
+            if let backend = self.backends.isEmpty ? nil : generator.element(self.backends) { backend.act(&generator) }
+        case 33: self.harness.advanceTime(.milliseconds(generator.below(300)))
+        case 34 where generator.chance(20):
+            self.harness.advanceTime(.seconds(generator.below(100)), step: .milliseconds(500))
         case 34: self.harness.awaitAuthResults()
-        case 35, 36: self.advanceReload(&maker)
+        case 35, 36: self.advanceReload(&generator)
         case 37 where self.reload == nil:
             let pools = self.harness.worker.pools
-            let pool = maker.below(pools.count)
-            let down = (0..<pools[pool].backends.count).filter { _ in maker.chance(40) }
+            let pool = generator.below(pools.count)
+            let down = (0..<pools[pool].backends.count).filter { _ in generator.chance(40) }
             self.harness.publish(down: Set(down), of: pool)
         default: if self.reload != nil { self.harness.resumeTasks() }
         }
         self.harness.settle()
     }
 
-    private mutating func connect(_ maker: inout FuzzInputGenerator) throws {
-        let listener = maker.below(self.harness.worker.listeners.count)
+    private mutating func connect(_ generator: inout FuzzInputGenerator) throws {
+        let listener = generator.below(self.harness.worker.listeners.count)
         let settings = self.harness.worker.listeners[listener].settings
-        let isFramed = settings.isHTTP2Enabled && maker.chance(30)
+        let isFramed = settings.isHTTP2Enabled && generator.chance(30)
         self.clients.append(FuzzClient(try self.harness.client(to: listener), to: settings.name, isFramed: isFramed))
     }
 
-    private mutating func clientActs(_ maker: inout FuzzInputGenerator) {
-        guard let client = self.clients.isEmpty ? nil : maker.element(self.clients) else { return }
-        switch maker.below(40) {
+    private mutating func clientActs(_ generator: inout FuzzInputGenerator) {
+        guard let client = self.clients.isEmpty ? nil : generator.element(self.clients) else { return }
+        switch generator.below(40) {
         case 0: client.wire.pause()
         case 1, 2: client.wire.resume()
-        case 3: client.disconnect(isOrderly: maker.chance(50))
+        case 3: client.disconnect(isOrderly: generator.chance(50))
         default:
-            guard !client.sendNextPart(), client.canSend(&maker) else { return }
+            guard !client.sendNextPart(), client.canSend(&generator) else { return }
             // A few clients still target the previous configuration.
             let present = self.harness.server.state.withLockedValue { $0.configuration }
-            let configuration = maker.chance(90) ? present : maker.element(self.configurations)
+            let configuration = generator.chance(90) ? present : generator.element(self.configurations)
             guard let listener = configuration.listeners.first(where: { $0.name == client.listener }) else { return }
-            client.send(RandomRequest(for: listener, &maker), number: self.tally.asked, &maker)
-            self.tally.asked += 1
+            client.send(RandomRequest(for: listener, &generator), number: self.counters.requested, &generator)
+            self.counters.requested += 1
         }
     }
 
@@ -144,10 +147,10 @@ struct ProxyFuzzer {
     }
 
     /// Starts or advances a reload, sometimes running it to completion.
-    private mutating func advanceReload(_ maker: inout FuzzInputGenerator) {
-        let reload = self.reload ?? self.harness.beginReload(maker.element(self.configurations))
+    private mutating func advanceReload(_ generator: inout FuzzInputGenerator) {
+        let reload = self.reload ?? self.harness.beginReload(generator.element(self.configurations))
         self.reload = reload
-        let isWhole = maker.chance(70)
+        let isWhole = generator.chance(70)
         repeat { self.harness.resumeTasks() } while isWhole && reload.isInProgress
     }
 
@@ -155,7 +158,7 @@ struct ProxyFuzzer {
     private mutating func readPeers() {
         if let reload, !reload.isInProgress {
             self.reload = nil
-            self.tally.reloads += 1
+            self.counters.reloads += 1
             self.notePools()
             if let error = reload.error { self.violations.append("reload: \(error)") }
         }
@@ -214,7 +217,7 @@ struct ProxyFuzzer {
         let pools = self.harness.worker.pools.map { pool in
             "\(pool.settings.name): \(pool.backends.map(\.shared.load.inFlight)) in flight, \(pool.shared.queuedRequestCount) waiting"
         }
-        return "\(self.harness.worker.exchangeCount) exchanges; \(pools.joined(separator: "; "))"
+        return "\(self.harness.worker.inFlightCount) exchanges; \(pools.joined(separator: "; "))"
     }
 
     /// Checks for leaked resources.
@@ -223,13 +226,13 @@ struct ProxyFuzzer {
         func expectNone(_ count: Int, _ what: String) {
             if count != 0 { self.violations.append("\(count) \(what) at the end") }
         }
-        expectNone(worker.exchangeCount, "exchanges")
-        expectNone(worker.requestMemory.bytes, "held bytes")
+        expectNone(worker.inFlightCount, "exchanges")
+        expectNone(worker.requestBufferUsage.bufferedBytes, "held bytes")
         expectNone(worker.clients.connectionCount, "client connections")
-        expectNone(self.harness.server.overloadMonitor.connectionCounter.count, "slots of clients")
-        expectNone(self.harness.server.resources.requestCounter?.count ?? 0, "slots of requests")
+        expectNone(self.harness.server.overloadMonitor.connectionSemaphore.count, "slots of clients")
+        expectNone(self.harness.server.listenerResources.inFlightRequestSemaphore?.count ?? 0, "slots of requests")
         expectNone(
-            self.harness.server.resources.clientConnectionCounts.clientCount,
+            self.harness.server.listenerResources.clientConnectionCounts.clientCount,
             "clients with connections that are counted"
         )
         for pool in self.pools {
@@ -246,15 +249,15 @@ struct ProxyFuzzer {
                 "\(pool.metrics.mirroredRequests) copies to \(pool.settings.name), which no route mirrors to"
             )
         }
-        self.tally.reached = self.backends.reduce(into: Set<String>()) { $0.formUnion($1.seen) }.count
+        self.counters.reached = self.backends.reduce(into: Set<String>()) { $0.formUnion($1.seen) }.count
         for reason in LocalResponseReason.allCases {
-            let place = Int(reason.rawValue)
+            let slot = Int(reason.rawValue)
             let count =
                 worker.pools.flatMap(\.metrics.errorsByReason.entries).reduce(0) {
-                    $1.number == place ? $0 + $1.count : $0
+                    $1.number == slot ? $0 + $1.count : $0
                 }
-                + worker.listeners.map(\.metrics.errorsByReason).reduce(0) { $0 + $1[place] }
-            if count > 0 { self.tally.reasons["\(reason.name)", default: 0] += Int(count) }
+                + worker.listeners.map(\.metrics.errorsByReason).reduce(0) { $0 + $1[slot] }
+            if count > 0 { self.counters.reasons["\(reason.name)", default: 0] += Int(count) }
         }
         self.harness.end()
     }

@@ -13,7 +13,7 @@ final class SimulatedHTTP2Peer {
         var wasReset = false
         /// Whether this end has ended it, or reset it.
         var isLocalClosed = false
-        var wasGivenUp = false
+        var wasAborted = false
         fileprivate var window = 0
         /// Bytes blocked by flow control.
         fileprivate var waiting: [UInt8] = []
@@ -108,7 +108,7 @@ final class SimulatedHTTP2Peer {
 
     func reset(_ id: Int, code: Int = 8) {
         self.streams[id]?.isLocalClosed = true
-        self.streams[id]?.wasGivenUp = true
+        self.streams[id]?.wasAborted = true
         self.streams[id]?.waiting = []
         self.send([Frame(type: Frame.Kind.reset, stream: id, payload: Frame.number(code, 4))])
     }
@@ -174,7 +174,7 @@ final class SimulatedHTTP2Peer {
             self.isGoingAway = true
             // The node did not process streams above the GOAWAY's last stream ID.
             for id in self.streams.keys where id > frame.number() & Self.largestWindow {
-                self.streams[id]?.wasGivenUp = true
+                self.streams[id]?.wasAborted = true
             }
         case Frame.Kind.windowUpdate:
             if frame.stream == 0 {

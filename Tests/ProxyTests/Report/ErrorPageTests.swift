@@ -25,8 +25,8 @@ import Testing
         return section.split(separator: "\n").filter { $0.hasPrefix("| `") }.map { line in
             let cells = line.split(separator: " | ").map(String.init)
             // Text between backticks has an odd index.
-            let pieces = cells[0].split(separator: "`", omittingEmptySubsequences: false).enumerated()
-            return Row(names: pieces.filter { $0.offset % 2 == 1 }.map { String($0.element) }, cells: cells)
+            let segments = cells[0].split(separator: "`", omittingEmptySubsequences: false).enumerated()
+            return Row(names: segments.filter { $0.offset % 2 == 1 }.map { String($0.element) }, cells: cells)
         }
     }
 
@@ -48,7 +48,7 @@ import Testing
     }
 
     @Test("lists each handshake failure") func handshakes() throws {
-        try Self.expect(HandshakeFailure.allCases.map { "\($0.name)" }, under: "TLS handshakes")
+        try Self.expect(TLSHandshakeFailure.allCases.map { "\($0.name)" }, under: "TLS handshakes")
     }
 
     @Test("lists each UDP session end reason and drop reason") func datagrams() throws {

@@ -1,13 +1,14 @@
 import Base
 import Statistics
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite struct HeavyHitterTableTests {
+@Suite(DedicatedThreadsTrait.cpuBound) struct HeavyHitterTableTests {
     @Test("counts merged across tables and nodes are never too high, and too low only within the error bound")
     func error() throws {
-        var random = FastGenerator(seed: 1)
+        var random = FastRandomGenerator(seed: 1)
         var (truth, cluster) = ([String: Int](), TopTrafficHistory())
         for _ in 0..<3 {
             var table = HeavyHitterTable()
@@ -17,28 +18,34 @@ import Testing
                     // One request in ten is for one of five paths; the rest are nearly all distinct.
                     let number = random.next() % 10 == 0 ? random.next() % 5 : 5 + random.next() % 1_000_000
                     truth["/\(number)", default: 0] += 1
-                    Array("/\(number)".utf8).withUnsafeBytes { table.count(HashMixer.mix(number), text: $0) }
+                    Array("/\(number)".utf8).withUnsafeBytes {
+                        table.increment(keyHash: HashMixer.mix(number), key: $0)
+                    }
                 }
-                var traffic = TopTraffic()
+                var traffic = TopTrafficRankings()
                 traffic.paths = table.takeCounts { String(decoding: $0, as: UTF8.self) }
                 node.add(traffic, minute: minute)
             }
-            cluster.add(try #require(Packer.value(TopTrafficHistory.self, in: Packer.bytes(node.trimmed(100)))))
+            cluster.add(
+                try #require(
+                    BinaryPacker.decode(TopTrafficHistory.self, in: BinaryPacker.encode(node.trimmed(toTop: 100)))
+                )
+            )
         }
-        let top = cluster.minutes.reduce(into: TopCounts()) { $0.add($1.paths) }
-        #expect(truth.allSatisfy { (0...top.error).contains($0.value - top.counts[$0.key, default: 0]) })
-        #expect(top.error < 180_000 / 500)
+        let top = cluster.trafficByMinute.reduce(into: TopKCounts()) { $0.add($1.paths) }
+        #expect(truth.allSatisfy { (0...top.maxUndercount).contains($0.value - top.countsByItem[$0.key, default: 0]) })
+        #expect(top.maxUndercount < 180_000 / 500)
         #expect(top.top(5).map(\.key).sorted() == ["/0", "/1", "/2", "/3", "/4"])
     }
 
     @Test("counts older than five minutes expire")
     func forgetting() {
-        var (minutes, traffic) = (TopTrafficHistory(), TopTraffic())
-        traffic.clients.counts = ["192.0.2.1": 1]
+        var (minutes, traffic) = (TopTrafficHistory(), TopTrafficRankings())
+        traffic.clients.countsByItem = ["192.0.2.1": 1]
         minutes.add(traffic, minute: 100)
-        minutes.add(TopTraffic(), minute: 104)
-        #expect(minutes.minutes.map(\.clients.counts.count) == [0, 0, 0, 0, 1])
-        minutes.add(TopTraffic(), minute: 105)
-        #expect(minutes.minutes.allSatisfy { $0 == TopTraffic() })
+        minutes.add(TopTrafficRankings(), minute: 104)
+        #expect(minutes.trafficByMinute.map(\.clients.countsByItem.count) == [0, 0, 0, 0, 1])
+        minutes.add(TopTrafficRankings(), minute: 105)
+        #expect(minutes.trafficByMinute.allSatisfy { $0 == TopTrafficRankings() })
     }
 }

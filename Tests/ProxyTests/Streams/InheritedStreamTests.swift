@@ -24,16 +24,16 @@ import Testing
         let held = Glibc.socket(AF_INET, CInt(SOCK_STREAM.rawValue), 0)
         defer { close(held) }
         let any = try SocketAddress(ipAddress: "127.0.0.1", port: 0)
-        #expect(any.withSockAddr { bind(held, $0, socklen_t($1)) } == 0)
-        #expect(listen(held, 64) == 0)
-        let place = try #require(ListeningSocket.boundAddress(of: held))
+        try #require(any.withSockAddr { bind(held, $0, socklen_t($1)) } == 0)
+        try #require(listen(held, 64) == 0)
+        let boundAddress = try #require(ListeningSocket.boundAddress(of: held))
         let first = try await self.server(on: held, backend: address)
         let second = try await self.server(on: held, backend: address)
-        for _ in 0..<20 { #expect(try await self.greeting(at: place) == "hello") }
+        for _ in 0..<20 { #expect(try await self.greeting(at: boundAddress) == "hello") }
         await first.stopAccepting()
         #expect(await first.drain(deadline: .now + .seconds(20)) == 0)
         await first.shutdown()
-        for _ in 0..<20 { #expect(try await self.greeting(at: place) == "hello") }
+        for _ in 0..<20 { #expect(try await self.greeting(at: boundAddress) == "hello") }
         await second.shutdown()
         try await backend.close()
     }
@@ -48,7 +48,7 @@ import Testing
         let server = try ProxyServer(
             configuration: try Configuration.load(yaml: yaml, file: "") { _ in nil },
             nodeName: "lb-1",
-            loops: .threads(2),
+            workerFactory: .dedicatedThreads(count: 2),
             controlLoop: self.group.next(),
             logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() },
             inheritedSockets: [InheritedSocket(name: "lines", descriptor: socket, kind: .stream)],

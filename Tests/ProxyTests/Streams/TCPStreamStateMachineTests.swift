@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite struct TCPStreamStateMachineTests {
+@Suite(DedicatedThreadsTrait.cpuBound) struct TCPStreamStateMachineTests {
     /// Returns a stream with a connected backend.
     private func open() -> TCPStreamStateMachine {
         var machine = TCPStreamStateMachine()
@@ -17,12 +18,12 @@ import Testing
         for first in [TCPStreamStateMachine.Side.client, .backend] {
             var machine = self.open()
             machine.bytesForwarded()
-            #expect(machine.halfClosed(first, isEarly: true) == .finish(first.other))
-            #expect(machine.halfClosed(first, isEarly: true) == .none)
-            #expect(machine.halfClosed(first.other, isEarly: true) == .finish(first))
+            #expect(machine.halfClosed(first, isWithinConnectTimeout: true) == .finish(first.other))
+            #expect(machine.halfClosed(first, isWithinConnectTimeout: true) == .none)
+            #expect(machine.halfClosed(first.other, isWithinConnectTimeout: true) == .finish(first))
             // Once both directions have ended, even a close with an error needs no action.
-            #expect(machine.closed(first, isBroken: true, isEarly: false) == .none)
-            #expect(machine.closed(first.other, isBroken: false, isEarly: false) == .none)
+            #expect(machine.closed(first, withError: true, isWithinConnectTimeout: false) == .none)
+            #expect(machine.closed(first.other, withError: false, isWithinConnectTimeout: false) == .none)
         }
     }
 
@@ -30,35 +31,35 @@ import Testing
         for side in [TCPStreamStateMachine.Side.client, .backend] {
             var machine = self.open()
             machine.bytesForwarded()
-            #expect(machine.closed(side, isBroken: true, isEarly: true) == .reset(side.other))
+            #expect(machine.closed(side, withError: true, isWithinConnectTimeout: true) == .reset(side.other))
             #expect(machine.phase == .finished)
-            #expect(machine.closed(side.other, isBroken: true, isEarly: true) == .none)
+            #expect(machine.closed(side.other, withError: true, isWithinConnectTimeout: true) == .none)
         }
     }
 
     @Test func close_after_the_peers_half_close_is_clean() {
         var machine = self.open()
         machine.bytesForwarded()
-        #expect(machine.halfClosed(.backend, isEarly: false) == .finish(.client))
-        #expect(machine.closed(.client, isBroken: false, isEarly: false) == .finish(.backend))
-        #expect(machine.closed(.backend, isBroken: false, isEarly: false) == .none)
+        #expect(machine.halfClosed(.backend, isWithinConnectTimeout: false) == .finish(.client))
+        #expect(machine.closed(.client, withError: false, isWithinConnectTimeout: false) == .finish(.backend))
+        #expect(machine.closed(.backend, withError: false, isWithinConnectTimeout: false) == .none)
     }
 
     @Test func close_after_half_close_lets_the_peer_linger() {
         var machine = self.open()
         machine.bytesForwarded()
-        #expect(machine.halfClosed(.client, isEarly: false) == .finish(.backend))
-        #expect(machine.closed(.client, isBroken: true, isEarly: false) == .linger(.backend))
+        #expect(machine.halfClosed(.client, isWithinConnectTimeout: false) == .finish(.backend))
+        #expect(machine.closed(.client, withError: true, isWithinConnectTimeout: false) == .linger(.backend))
     }
 
     @Test func early_client_half_close_is_propagated_on_connect() {
         var machine = TCPStreamStateMachine()
         machine.preambleCompleted()
-        #expect(machine.halfClosed(.client, isEarly: false) == .none)
+        #expect(machine.halfClosed(.client, isWithinConnectTimeout: false) == .none)
         machine.connectStarted()
         #expect(machine.connected() == .finish(.backend))
         // The backend closes in response to the client's half-close, so there is no retry.
-        #expect(machine.halfClosed(.backend, isEarly: true) == .finish(.client))
+        #expect(machine.halfClosed(.backend, isWithinConnectTimeout: true) == .finish(.client))
     }
 
     @Test func connect_failures_are_retried_up_to_the_limit() {
@@ -66,7 +67,7 @@ import Testing
         machine.preambleCompleted()
         for attempt in 1...TCPStreamStateMachine.maxAttempts {
             machine.connectStarted()
-            #expect(machine.closed(.backend, isBroken: true, isEarly: false) == .retry)
+            #expect(machine.closed(.backend, withError: true, isWithinConnectTimeout: false) == .retry)
             #expect(machine.canTryAnotherBackend == (attempt < TCPStreamStateMachine.maxAttempts))
         }
     }
@@ -75,18 +76,18 @@ import Testing
         for isClosed in [false, true] {
             func end(_ machine: inout TCPStreamStateMachine, isEarly: Bool) -> TCPStreamStateMachine.Action {
                 isClosed
-                    ? machine.closed(.backend, isBroken: true, isEarly: isEarly)
-                    : machine.halfClosed(.backend, isEarly: isEarly)
+                    ? machine.closed(.backend, withError: true, isWithinConnectTimeout: isEarly)
+                    : machine.halfClosed(.backend, isWithinConnectTimeout: isEarly)
             }
-            let given: TCPStreamStateMachine.Action = isClosed ? .reset(.client) : .finish(.client)
+            let expectedAction: TCPStreamStateMachine.Action = isClosed ? .reset(.client) : .finish(.client)
             var early = self.open()
             #expect(end(&early, isEarly: true) == .retry)
             #expect(early.phase == .pickingBackend)
             var late = self.open()
-            #expect(end(&late, isEarly: false) == given)
+            #expect(end(&late, isEarly: false) == expectedAction)
             var touched = self.open()
             touched.bytesForwarded()
-            #expect(end(&touched, isEarly: true) == given)
+            #expect(end(&touched, isEarly: true) == expectedAction)
         }
     }
 
@@ -94,15 +95,15 @@ import Testing
         var machine = TCPStreamStateMachine()
         machine.preambleCompleted()
         machine.connectStarted()
-        #expect(machine.closed(.client, isBroken: false, isEarly: false) == .reset(.backend))
+        #expect(machine.closed(.client, withError: false, isWithinConnectTimeout: false) == .reset(.backend))
         #expect(machine.phase == .finished)
     }
 
     @Test func events_are_ignored_after_an_abort() {
         var machine = self.open()
-        machine.abandoned()
-        #expect(machine.halfClosed(.client, isEarly: false) == .none)
-        #expect(machine.closed(.client, isBroken: true, isEarly: false) == .none)
-        #expect(machine.closed(.backend, isBroken: true, isEarly: false) == .none)
+        machine.markFinished()
+        #expect(machine.halfClosed(.client, isWithinConnectTimeout: false) == .none)
+        #expect(machine.closed(.client, withError: true, isWithinConnectTimeout: false) == .none)
+        #expect(machine.closed(.backend, withError: true, isWithinConnectTimeout: false) == .none)
     }
 }

@@ -46,8 +46,8 @@ import Tracing
     }
 
     private func spans(of harness: ProxyHarness) -> (count: Int, text: String) {
-        let batch = harness.worker.spans.takeAll()
-        return (batch.count, String(decoding: batch.bytes, as: UTF8.self))
+        let batch = harness.worker.spanBuffer.takeAll()
+        return (batch.spanCount, String(decoding: batch.encodedSpans, as: UTF8.self))
     }
 
     @Test func incoming_trace_is_continued() throws {

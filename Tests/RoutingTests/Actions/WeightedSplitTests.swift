@@ -8,7 +8,7 @@ import Testing
 @Suite struct WeightedSplitTests {
     private func split(_ weights: [Int]) -> WeightedSplit {
         WeightedSplit(
-            weights.enumerated().map { Route.WeightedTarget(pool: $0.offset, weight: $0.element) },
+            weights.enumerated().map { Route.WeightedTarget(poolIndex: $0.offset, weight: $0.element) },
             hashKeySource: nil
         )
     }
@@ -18,7 +18,7 @@ import Testing
         let split = self.split(weights)
         let steps: UInt64 = 100_000
         var counts = weights.map { _ in 0 }
-        for step in 0..<steps { counts[split.target(for: step &* (UInt64.max / steps))?.pool ?? 0] += 1 }
+        for step in 0..<steps { counts[split.target(for: step &* (UInt64.max / steps))?.poolIndex ?? 0] += 1 }
         let total = weights.reduce(0, +)
         for (count, weight) in zip(counts, weights) {
             #expect(abs(Double(count) / Double(steps) - Double(weight) / Double(total)) < 0.001)
@@ -28,25 +28,26 @@ import Testing
 
     @Test func extreme_numbers_skip_zero_weight_pools() {
         let split = self.split([0, 2, 3, 0])
-        #expect(split.target(for: 0)?.pool == 1)
-        #expect(split.target(for: .max)?.pool == 2)
+        #expect(split.target(for: 0)?.poolIndex == 1)
+        #expect(split.target(for: .max)?.poolIndex == 2)
     }
 
     @Test func a_growing_canary_keeps_its_clients() {
         let (small, large) = (self.split([95, 5]), self.split([80, 20]))
-        var random = FastGenerator(seed: 3)
+        var random = FastRandomGenerator(seed: 3)
         for _ in 0..<10_000 {
             let number = random.next()
-            if small.target(for: number)?.pool == 1 { #expect(large.target(for: number)?.pool == 1) }
+            if small.target(for: number)?.poolIndex == 1 { #expect(large.target(for: number)?.poolIndex == 1) }
         }
     }
 
     @Test func keys_that_differ_little_are_spread() {
         let split = self.split([1, 1])
-        let counts = (0..<10_000).map { split.target(for: WeightedSplit.remixHashKey(UInt64($0)))?.pool ?? 0 }.reduce(
-            0,
-            +
-        )
+        let counts = (0..<10_000).map { split.target(for: WeightedSplit.remixHashKey(UInt64($0)))?.poolIndex ?? 0 }
+            .reduce(
+                0,
+                +
+            )
         #expect((4_600...5_400).contains(counts))
     }
 }

@@ -38,17 +38,19 @@ import Testing
         let table = ByteStringTable(Dictionary(uniqueKeysWithValues: names.enumerated().map { (Array($1.utf8), $0) }))
         try await checkProperty(2_000) { generator in
             let text = generator.text(of: Self.pieces, below: 14)
-            var expected = [FormScanner.LookupResult](repeating: .missing, count: names.count)
+            var expected = [URLEncodedFormScanner.LookupResult](repeating: .missing, count: names.count)
             for (name, value) in Self.pairs(text) {
                 guard let name = Self.decoded(name) else {
                     expected = expected.map { _ in .ambiguous }
                     break
                 }
-                guard let place = names.firstIndex(where: { $0.utf8.elementsEqual(name) }) else { continue }
-                let found = Self.decoded(value).map(FormScanner.LookupResult.found) ?? .ambiguous
-                expected[place] = expected[place] == .missing ? found : .ambiguous
+                guard let index = names.firstIndex(where: { $0.utf8.elementsEqual(name) }) else { continue }
+                let found = Self.decoded(value).map(URLEncodedFormScanner.LookupResult.found) ?? .ambiguous
+                expected[index] = expected[index] == .missing ? found : .ambiguous
             }
-            let found = withBytes(text) { FormScanner.values(of: table, in: $0, within: MatchBudget()) }
+            let found = withBytes(text) {
+                URLEncodedFormScanner.lookUpFields(named: table, in: $0, within: RuleMatchingCPUBudget())
+            }
             try #require(found == expected, "\(text)")
         }
     }

@@ -16,10 +16,10 @@ import Testing
     private func find(
         _ pointers: [[String]: Int],
         in text: String,
-        within budget: MatchBudget = MatchBudget()
+        within budget: RuleMatchingCPUBudget = RuleMatchingCPUBudget()
     ) -> [String] {
         withBytes(text) { bytes in
-            JSONScanner.values(at: JSONPointerTree(pointers), in: bytes, within: budget).map { finding in
+            JSONScanner.lookUpPointers(JSONPointerTree(pointers), in: bytes, within: budget).map { finding in
                 switch finding {
                 case .missing: "missing"
                 case .ambiguous: "unclear"
@@ -73,8 +73,8 @@ import Testing
     @Test func an_exhausted_budget_makes_results_ambiguous() {
         let text = "[\(String(repeating: "1,", count: 3_000))1]"
         #expect(self.find([["0"]: 0], in: text) == ["1"])
-        let budget = MatchBudget()
-        budget.reset(usedNanoseconds: MatchBudget.maxCPUNanoseconds + 1)
+        let budget = RuleMatchingCPUBudget()
+        budget.reset(usedNanoseconds: RuleMatchingCPUBudget.maxCPUNanoseconds + 1)
         #expect(self.find([["0"]: 0], in: text, within: budget) == ["unclear"])
     }
 
@@ -126,23 +126,27 @@ import Testing
 
     @Test func truncated_and_mutated_documents_do_not_crash() {
         let text = Array(#"{"a":[1,{"b":"\u0041\n","c":[true,null,-1.5e3]}],"d":{"e":"f"}}"#.utf8)
-        var random = FastGenerator(seed: 7)
+        var random = FastRandomGenerator(seed: 7)
         for end in text.indices {
             let part = String(decoding: text[..<end], as: UTF8.self)
             #expect(self.find("/d/e", in: part) == "unclear")
             for _ in 0..<20 {
                 var changed = text
-                changed[end] = UInt8(random.below(128))
+                changed[end] = UInt8(random.nextIntBelow(128))
                 _ = self.find("/a/1/b", in: String(decoding: changed, as: UTF8.self))
             }
         }
     }
 }
 
-@Suite struct FormScannerTests {
-    private func find(_ name: String, in text: String) -> FormScanner.LookupResult {
+@Suite struct URLEncodedFormScannerTests {
+    private func find(_ name: String, in text: String) -> URLEncodedFormScanner.LookupResult {
         withBytes(text) {
-            FormScanner.values(of: ByteStringTable([Array(name.utf8): 0]), in: $0, within: MatchBudget())[0]
+            URLEncodedFormScanner.lookUpFields(
+                named: ByteStringTable([Array(name.utf8): 0]),
+                in: $0,
+                within: RuleMatchingCPUBudget()
+            )[0]
         }
     }
 
@@ -156,7 +160,9 @@ import Testing
 
     @Test func several_fields_are_found_at_once() {
         let names = ByteStringTable([Array("a".utf8): 0, Array("b".utf8): 1, Array("c".utf8): 2, Array("d".utf8): 3])
-        let found = withBytes("b=1&a=x&%61=y&c=%") { FormScanner.values(of: names, in: $0, within: MatchBudget()) }
+        let found = withBytes("b=1&a=x&%61=y&c=%") {
+            URLEncodedFormScanner.lookUpFields(named: names, in: $0, within: RuleMatchingCPUBudget())
+        }
         #expect(found == [.ambiguous, .found(Array("1".utf8)), .ambiguous, .missing])
     }
 

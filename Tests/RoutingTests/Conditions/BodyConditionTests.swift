@@ -7,23 +7,26 @@ import Testing
 
 @Suite struct BodyConditionTests {
     private func verdict(
-        _ place: Route.Body.Selector,
+        _ bodySelector: Route.Body.Selector,
         _ test: Route.Body.Test,
         limit: Int = 100,
         headers: [String] = ["Content-Length: 50"],
         body: String?
     ) throws -> BodyCondition.MatchResult {
-        var book = RequestAttributeRegistry()
-        let condition = try BodyCondition(Route.Body(selector: place, test: test, limit: limit), &book)
-        let places = RequestAttributeIndex(book)
+        var registry = RequestAttributeRegistry()
+        let condition = try BodyCondition(
+            Route.Body(selector: bodySelector, test: test, maxBodyBytes: limit),
+            &registry
+        )
+        let attributeIndex = RequestAttributesUsedByRoutes(registry)
         let verdict = Sample.withRequest(line: "POST / HTTP/1.1", headers: headers) { parser, raw in
             func verdict(_ body: RequestBodyView) -> BodyCondition.MatchResult {
                 let request = RouteMatchContext(
                     RequestView(parser, raw),
                     path: parser.request.path.slice(of: raw),
                     body: body,
-                    budget: MatchBudget(),
-                    attributes: places
+                    budget: RuleMatchingCPUBudget(),
+                    attributes: attributeIndex
                 )
                 return condition.evaluate(request)
             }
@@ -90,7 +93,7 @@ import Testing
     }
 
     @Test func body_conditions_preserve_route_order() throws {
-        let body = Route.Body(selector: .json(pointer: ["a"]), test: .text("x"), limit: 100)
+        let body = Route.Body(selector: .json(pointer: ["a"]), test: .text("x"), maxBodyBytes: 100)
         let routes = [
             Route(match: .init(path: .exact("/first")), pool: 0), Route(match: .init(body: body), pool: 1),
             Route(match: .init(), pool: 2),

@@ -23,10 +23,10 @@ import Testing
 
     @Test(arguments: 0..<40)
     func lookups_match_a_dictionary(seed: Int) {
-        var random = FastGenerator(seed: UInt64(seed))
-        func key() -> [UInt8] { (0..<random.below(4)).map { _ in UInt8(random.below(6)) } }
+        var random = FastRandomGenerator(seed: UInt64(seed))
+        func key() -> [UInt8] { (0..<random.nextIntBelow(4)).map { _ in UInt8(random.nextIntBelow(6)) } }
         var values: [[UInt8]: Int] = [:]
-        for value in 0..<random.below(400) { values[key()] = value }
+        for value in 0..<random.nextIntBelow(400) { values[key()] = value }
         let table = ByteStringTable(values)
         #expect(table.isEmpty == values.isEmpty)
         for (key, value) in values { #expect(key.withUnsafeBytes { table.value(of: $0) } == value) }

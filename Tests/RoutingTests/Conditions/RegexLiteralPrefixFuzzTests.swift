@@ -21,14 +21,14 @@ import Testing
                 guard let plain = try? RegularExpression(pattern, isUnanchored: searches),
                     let other = try? RegularExpression(grouped, isUnanchored: searches)
                 else { continue }
-                try #require(RegexLiteralPrefix.bytes(of: grouped, isUnanchored: searches).isEmpty)
+                try #require(RegexLiteralPrefix.extract(from: grouped, isUnanchored: searches).isEmpty)
                 for _ in 0..<8 {
                     let value = generator.text(
                         of: ["a", "b", "/", "A", "é", " ", ".", "1", "#", "{", "2}", "\n"],
                         below: 6
                     )
                     let results = withBytes(value) { value in
-                        [plain, other].map { $0.matches(value, within: MatchBudget()) }
+                        [plain, other].map { $0.matches(value, within: RuleMatchingCPUBudget()) }
                     }
                     try #require(results[0] == results[1], "\(pattern) with \(value)")
                 }
@@ -41,6 +41,6 @@ import Testing
         ("^/a\\E*", "/"), ("^/a|b", ""), ("/a", ""), ("^(?i)a", ""), ("^\\d", ""), ("^", ""), ("", ""),
     ])
     func the_literal_prefix_is_extracted(pattern: String, beginning: String) {
-        #expect(RegexLiteralPrefix.bytes(of: pattern, isUnanchored: true) == Array(beginning.utf8))
+        #expect(RegexLiteralPrefix.extract(from: pattern, isUnanchored: true) == Array(beginning.utf8))
     }
 }

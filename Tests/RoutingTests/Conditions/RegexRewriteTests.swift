@@ -5,7 +5,7 @@ import Testing
 
 @Suite struct RegexRewriteTests {
     private func matches(_ regex: String, _ subject: String) throws -> Bool? {
-        try withBytes(subject) { try RegularExpression(regex).matches($0, within: MatchBudget()) }
+        try withBytes(subject) { try RegularExpression(regex).matches($0, within: RuleMatchingCPUBudget()) }
     }
 
     @Test(arguments: [
@@ -13,12 +13,12 @@ import Testing
         ("a(?#()|b", "/a/", "c"), ("a|\u{301}", "/a/", "c"), (#"a\Q$"#, "a$b", "a"),
     ])
     func searchKeepsItsMeaningAsAFullMatch(regex: String, matching: String, other: String) throws {
-        let rewritten = Pattern(kind: .regexSearch, text: regex).regex
+        let rewritten = StringMatchPattern(kind: .regexSearch, text: regex).regex
         #expect(try matches(rewritten, matching) == true)
         #expect(try matches(rewritten, other) == false)
     }
 
     @Test func negationAnchorsEveryAlternative() throws {
-        #expect(try matches(Pattern.negatedRegex(of: "(?:a)|(?:b)"), "ab") == true)
+        #expect(try matches(StringMatchPattern.negatedRegex(of: "(?:a)|(?:b)"), "ab") == true)
     }
 }

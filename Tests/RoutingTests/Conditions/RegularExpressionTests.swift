@@ -7,7 +7,7 @@ import Testing
     /// Matches a value; nil if the match is aborted.
     private func matches(_ pattern: String, _ value: String) throws -> Bool? {
         let regex = try RegularExpression(pattern)
-        return withBytes(value) { regex.matches($0, within: MatchBudget()) }
+        return withBytes(value) { regex.matches($0, within: RuleMatchingCPUBudget()) }
     }
 
     @Test(arguments: [
@@ -25,7 +25,7 @@ import Testing
     @Test func values_are_bytes() throws {
         let regex = try RegularExpression("a.b")
         let bytes: [UInt8] = [0x61, 0xFF, 0x62]
-        let budget = MatchBudget()
+        let budget = RuleMatchingCPUBudget()
         #expect(bytes.withUnsafeBytes { regex.matches($0, within: budget) } == true)
         #expect([UInt8]([0x61, 0, 0x62]).withUnsafeBytes { regex.matches($0, within: budget) } == true)
         let nothing = UnsafeRawBufferPointer(start: nil, count: 0)
@@ -66,11 +66,11 @@ import Testing
     }
 
     @Test func compilation_errors_are_reported() throws {
-        #expect(RegularExpression.validate("/a[0-9]+") == nil)
-        let message = try #require(RegularExpression.validate("/a(b"))
+        #expect(RegularExpression.compilationError(for: "/a[0-9]+") == nil)
+        let message = try #require(RegularExpression.compilationError(for: "/a(b"))
         #expect(message.contains("parenthes") && message.hasSuffix("at offset 4"))
-        #expect(RegularExpression.validate("a{2,1}") != nil)
-        #expect(RegularExpression.validate("[z-a]") != nil)
+        #expect(RegularExpression.compilationError(for: "a{2,1}") != nil)
+        #expect(RegularExpression.compilationError(for: "[z-a]") != nil)
     }
 
     @Test func a_regex_is_thread_safe() async throws {
@@ -80,7 +80,7 @@ import Testing
                 group.addTask {
                     (0..<2_000).count { number in
                         let path = "/ab\(number % 2 == 0 ? "" : "c")/\(number)"
-                        return withBytes(path) { regex.matches($0, within: MatchBudget()) } == true
+                        return withBytes(path) { regex.matches($0, within: RuleMatchingCPUBudget()) } == true
                     }
                 }
             }
@@ -108,24 +108,24 @@ import Testing
     }
 
     @Test(arguments: [("<a>.{0,4000}</a>", "<a>", "</b>"), ("(a+)+b", "a", "cb")])
-    func an_expensive_search_is_aborted_and_counted(pattern: String, piece: String, end: String) throws {
+    func an_expensive_search_is_aborted_and_counted(pattern: String, fragment: String, end: String) throws {
         let regex = try RegularExpression(pattern, isUnanchored: true)
         let before = RegularExpression.abortedMatchCount
         // The end keeps PCRE2 from seeing at once that there is no match.
-        let text = String(repeating: piece, count: 1_000_000 / piece.utf8.count) + end
+        let text = String(repeating: fragment, count: 1_000_000 / fragment.utf8.count) + end
         #expect(self.finds(regex, text) == nil)
         #expect(RegularExpression.abortedMatchCount > before)
     }
 
     private func finds(_ regex: RegularExpression, _ text: String) -> Bool? {
-        withBytes(text) { regex.matches($0, within: MatchBudget()) }
+        withBytes(text) { regex.matches($0, within: RuleMatchingCPUBudget()) }
     }
 
     @Test func the_budget_bounds_many_matches() throws {
         let regex = try RegularExpression("(?:a|aa)+b|a*bc")
         // Each takes some ten thousand steps, which is within the limit of one match.
         let value = String(repeating: "a", count: 18) + "bd"
-        let budget = MatchBudget()
+        let budget = RuleMatchingCPUBudget()
         let results = withBytes(value) { value in
             (0..<20_000).map { _ in regex.matches(value, within: budget) }
         }
@@ -138,7 +138,7 @@ import Testing
     @Test(arguments: [7, 18])
     func the_budget_bounds_many_searches(letters: Int) throws {
         let regex = try RegularExpression("(?:a|aa)+b", isUnanchored: true)
-        let budget = MatchBudget()
+        let budget = RuleMatchingCPUBudget()
         // The `b` at the end keeps PCRE2 from seeing at once that there is no match.
         let results = withBytes(String(repeating: "a", count: letters) + "cb") { value in
             (0..<200_000).map { _ in regex.matches(value, within: budget) }
@@ -148,7 +148,7 @@ import Testing
 
     @Test func the_clock_is_not_read_for_each_regex() throws {
         let regexes = try (0..<1_000).map { try RegularExpression("/x\($0)/", isUnanchored: true) }
-        let budget = MatchBudget()
+        let budget = RuleMatchingCPUBudget()
         let found = withBytes("/a/path/that/none/of/them/matches") { value in
             regexes.contains { $0.matches(value, within: budget) != false }
         }

@@ -44,24 +44,24 @@ import Testing
     }
 
     @Test func a_limit_waits_for_authentication_only_if_its_key_needs_it() throws {
-        let office = ValueMap(
+        let office = VariableMapDefinition(
             name: "who",
-            key: "${client_ip}",
+            keyTemplate: "${client_ip}",
             tables: [.init(kind: .networks, source: .entries([.init(key: "10.0.0.0/8", value: "${header:x-user}")]))],
-            fallback: "${client_ip}"
+            defaultValue: "${client_ip}"
         )
-        let tables = try office.tables.map { try MapTable($0, ignoresCase: false) }
-        let maps = MapEvaluator(
-            try #require(CompiledMaps([CompiledMap(office, tables: tables)].compactMap(\.self))),
-            budget: MatchBudget()
+        let tables = try office.tables.map { try VariableMapTable($0, ignoresCase: false) }
+        let maps = VariableMapEvaluator(
+            try #require(CompiledVariableMaps([CompiledVariableMap(office, tables: tables)].compactMap(\.self))),
+            budget: RuleMatchingCPUBudget()
         )
         func waits(_ key: Pool.HashKey?, from client: String = "192.0.2.1") throws -> Bool {
-            let rate = RateLimit(requests: 1, period: .seconds(1), burst: 1, key: key)
+            let rate = RateLimit(requestsPerPeriod: 1, period: .seconds(1), burst: 1, bucketKey: key)
             let limit = RequestLimit.rate(RateLimiter(rate, owner: "web", table: TokenBucketTable(setCount: 1)))
-            let client = RequestClient(address: IPAddress(client))
+            let client = EffectiveClientInfo(address: IPAddress(client))
             let found = Sample.withRequest(headers: ["X-User: root"]) { parser, bytes in
                 let request = RequestView(parser, bytes, client: client, maps: maps, identityHeaders: self.before)
-                return limit.dependsOn(Self.names, of: request)
+                return limit.keyDependsOnHeaders(Self.names, of: request)
             }
             return try #require(found as Bool?)
         }

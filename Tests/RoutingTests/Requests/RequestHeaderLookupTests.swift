@@ -8,7 +8,7 @@ struct RequestHeaderLookupTests {
     @Test("A client cannot supply a TLS pseudo-header", arguments: ["apus-tls-subject", "Apus-TLS-Subject"])
     func forgedPseudoHeader(name: String) {
         let isFound = Sample.withRequest(headers: ["\(name): CN=admin"]) { parser, bytes in
-            RequestHeaderLookup(name).contains(in: RequestView(parser, bytes)) { _ in true }
+            RequestHeaderLookup(name).hasValue(in: RequestView(parser, bytes)) { _ in true }
         }
         #expect(isFound == false)
     }

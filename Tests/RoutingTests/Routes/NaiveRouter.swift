@@ -32,7 +32,7 @@ struct PlainRequest {
 /// A reference router that tries routes sequentially, as the manual describes.
 enum NaiveRouter {
     static func pool(_ routes: [Route], for request: PlainRequest) -> Int? {
-        routes.first { self.matches($0.match, request) }?.forwardOnlyPoolIndex
+        routes.first { self.matches($0.match, request) }?.poolIndexIfOnlyForwarding
     }
 
     private static func matches(_ match: Route.Match, _ request: PlainRequest) -> Bool {
@@ -105,9 +105,9 @@ enum NaiveRouter {
 
 /// Random routes and requests over a small alphabet, so that many routes match and their order decides.
 struct RouteGenerator {
-    var random: FastGenerator
+    var random: FastRandomGenerator
 
-    init(seed: Int) { self.random = FastGenerator(seed: UInt64(seed)) }
+    init(seed: Int) { self.random = FastRandomGenerator(seed: UInt64(seed)) }
 
     private static let hosts = ["a.test", "x.a.test", "y.x.a.test", "b.test", "test", "other", "[::1]"]
     private static let suffixes = ["test", "a.test", "x.a.test"]
@@ -142,7 +142,7 @@ struct RouteGenerator {
     }
 
     private mutating func pathPattern() -> Route.Path {
-        switch self.random.below(5) {
+        switch self.random.nextIntBelow(5) {
         case 0, 1: return .exact(self.path())
         case 2, 3: return .prefix(normalizing: self.path())
         default: return .regex(self.random.element(Self.regexes))
@@ -150,12 +150,12 @@ struct RouteGenerator {
     }
 
     private mutating func path() -> String {
-        (0...self.random.below(5)).map { _ in "/" + self.random.element(Self.segments) }.joined()
+        (0...self.random.nextIntBelow(5)).map { _ in "/" + self.random.element(Self.segments) }.joined()
     }
 
     private mutating func condition(_ names: [String]) -> Route.NamedValue {
         let value: Route.Value =
-            switch self.random.below(5) {
+            switch self.random.nextIntBelow(5) {
             case 0: .exact(self.random.element(Self.values))
             case 1: .prefix(self.random.element(["1", "o"]))
             case 2: .regex(self.random.element(["[0-9]+", "on|off"]))
@@ -170,21 +170,21 @@ struct RouteGenerator {
         request.method = self.random.element(["GET", "PUT", "POST", "get"])
         request.host = self.random.element(Self.hosts + Self.unnamed)
         let isLiteral = request.host.hasPrefix("[")
-        switch self.random.below(4) {
+        switch self.random.nextIntBelow(4) {
         case 0: request.writtenHost = request.host.uppercased()
         case 1: request.writtenHost = request.host + ":8080"
         case 2 where !isLiteral: request.writtenHost = request.host + ".:80"
         default: break
         }
         request.path = self.path()
-        for _ in 0..<self.random.below(3) {
+        for _ in 0..<self.random.nextIntBelow(3) {
             let value = self.random.chance(20) ? nil : self.random.element(Self.values)
             request.query.append((self.random.element(["q", "qq", "Q", "p"]), value))
         }
-        for _ in 0..<self.random.below(3) {
+        for _ in 0..<self.random.nextIntBelow(3) {
             request.headers.append((self.random.element(["x-a", "X-B", "X-Ab"]), self.random.element(Self.values)))
         }
-        for _ in 0..<self.random.below(3) {
+        for _ in 0..<self.random.nextIntBelow(3) {
             request.cookies.append((self.random.element(["c", "C", "cc"]), self.random.element(Self.values)))
         }
         return request

@@ -6,8 +6,10 @@ import Testing
 @testable import Routing
 
 @Suite struct PathDependenceTests {
-    private static let service = Route.AuthenticationMethod.forwardAuth(.init(pool: 0, path: "/", copiedHeaders: []))
-    private static let byPath = RateLimit(requests: 1, period: .seconds(1), burst: 1, key: .path)
+    private static let service = Route.AuthenticationMethod.forwardAuth(
+        .init(poolIndex: 0, path: "/", copiedResponseHeaders: [])
+    )
+    private static let byPath = RateLimit(requestsPerPeriod: 1, period: .seconds(1), burst: 1, bucketKey: .path)
 
     /// A route to one pool, with a modification.
     private static func route(_ change: (inout Route) -> Void) -> Route {
@@ -28,10 +30,12 @@ import Testing
         "routes that may depend on the path resolve dot segments",
         arguments: [
             Self.route { $0.authentication = Self.service },
-            Self.route { $0.authentication = .basicAuth(.init(users: ["a": "b"])) },
+            Self.route { $0.authentication = .basicAuth(.init(passwordHashesByUser: ["a": "b"])) },
             Self.route { $0.rateLimit = Self.byPath },
-            Self.route { $0.clientLimit = ClientLimit(connections: 1, key: .template("${host}${path}")) },
-            Self.route { $0.clientLimit = ClientLimit(connections: 1, key: .template("${map:a}")) },
+            Self.route {
+                $0.clientLimit = ClientConcurrencyLimit(maxConnections: 1, clientKey: .template("${host}${path}"))
+            },
+            Self.route { $0.clientLimit = ClientConcurrencyLimit(maxConnections: 1, clientKey: .template("${map:a}")) },
             Self.route { $0.requestHeaders.set = [.init(name: "x-role", value: "${map:a}")] },
             Self.route { $0.rewrite.host = "${map:a}" },
         ]
@@ -46,8 +50,10 @@ import Testing
         "other routes leave dot segments alone",
         arguments: [
             Self.route { $0.authentication = .open(hiding: ["x"]) },
-            Self.route { $0.rateLimit = RateLimit(requests: 1, period: .seconds(1), burst: 1, key: .clientIP) },
-            Self.route { $0.clientLimit = ClientLimit(connections: 1, key: .template("${host}")) },
+            Self.route {
+                $0.rateLimit = RateLimit(requestsPerPeriod: 1, period: .seconds(1), burst: 1, bucketKey: .clientIP)
+            },
+            Self.route { $0.clientLimit = ClientConcurrencyLimit(maxConnections: 1, clientKey: .template("${host}")) },
             Self.route { $0.requestHeaders.set = [.init(name: "x-path", value: "${path}")] },
         ]
     )

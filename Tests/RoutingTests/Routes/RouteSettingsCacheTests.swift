@@ -15,7 +15,7 @@ struct RouteSettingsCacheTests {
             pool: number
         )
         route.options = options
-        route.limitScope = "ingress \(number)"
+        route.limitCounterName = "ingress \(number)"
         change(&route)
         return route
     }
@@ -44,7 +44,7 @@ struct RouteSettingsCacheTests {
     @Test("any other difference prevents sharing")
     func apart() throws {
         let changes: [(inout Route) -> Void] = [
-            { $0.timeouts.response = .seconds(7) }, { $0.upgrades = [] },
+            { $0.timeouts.response = .seconds(7) }, { $0.allowedUpgradeProtocols = [] },
             { $0.requestHeaders.remove = ["x"] }, { $0.responseSettings.interceptedStatuses = [500...599] },
             { $0.target = .respond(.init()) },
         ]

@@ -7,10 +7,10 @@ import Testing
 
 @Suite struct RouterPropertyTests {
     @Test func the_first_route_that_matches_wins_fuzz() async throws {
-        try await checkProperty(120) { maker in
-            var generator = RouteGenerator(seed: maker.below(1 << 40))
+        try await checkProperty(120) { inputGenerator in
+            var generator = RouteGenerator(seed: inputGenerator.below(1 << 40))
             // With the longer lists some hosts have many routes and others few.
-            let count = 1 + maker.below(maker.element([10, 30, 100]))
+            let count = 1 + inputGenerator.below(inputGenerator.element([10, 30, 100]))
             try self.compare(generator.routes(count), &generator, requests: 60)
         }
     }
@@ -27,9 +27,9 @@ import Testing
         let hosts = (0..<300).map { Route(match: Route.Match(hosts: [.exact("h\($0).a.test")]), pool: $0) }
         let wildcards: [Route.Host] = [.wildcard(suffix: "test"), .wildcard(suffix: "a.test")]
         let below = Route(match: Route.Match(hosts: wildcards), pool: 0)
-        #expect(try Router(paths + hosts + [below]).groups[0].routeIndex.count == 602)
-        let names = (0..<300).map { StreamRoute(names: [.exact("h\($0).test")], pool: $0) }
-        let protocols = (0..<300).map { StreamRoute(protocols: ["p\($0)"], pool: $0) }
+        #expect(try Router(paths + hosts + [below]).groups[0].routeIndex.hostRoutePairCount == 602)
+        let names = (0..<300).map { TCPListenerRoute(sniPatterns: [.exact("h\($0).test")], poolIndex: $0) }
+        let protocols = (0..<300).map { TCPListenerRoute(alpnProtocols: ["p\($0)"], poolIndex: $0) }
         #expect(TCPRouter(names + protocols).routeLists.count == 600)
     }
 

@@ -16,7 +16,7 @@ import Testing
         line: String = "POST / HTTP/1.1",
         headers: [String] = [],
         body: String? = nil,
-        budget: MatchBudget = MatchBudget()
+        budget: RuleMatchingCPUBudget = RuleMatchingCPUBudget()
     ) throws -> RouteTarget {
         let router = try Router((0..<Self.count).map { Route(match: match("t\($0)"), pool: $0) })
         let target = Sample.withRequest(line: line, headers: headers) { parser, raw in
@@ -34,7 +34,11 @@ import Testing
     @Test func a_document_is_read_once() throws {
         let members = self.padding.map { "\"\($0)\":1" }.joined(separator: ",")
         let target = try self.target(
-            { Route.Match(body: Route.Body(selector: .json(pointer: ["tenant"]), test: .text($0), limit: 1 << 16)) },
+            {
+                Route.Match(
+                    body: Route.Body(selector: .json(pointer: ["tenant"]), test: .text($0), maxBodyBytes: 1 << 16)
+                )
+            },
             body: "{\(members),\"tenant\":\"t999\"}"
         )
         #expect(target == self.last)
@@ -42,7 +46,7 @@ import Testing
 
     @Test func a_form_is_read_once() throws {
         let target = try self.target(
-            { Route.Match(body: Route.Body(selector: .form(name: "tenant"), test: .text($0), limit: 1 << 16)) },
+            { Route.Match(body: Route.Body(selector: .form(name: "tenant"), test: .text($0), maxBodyBytes: 1 << 16)) },
             headers: ["Content-Type: application/x-www-form-urlencoded"],
             body: self.padding.map { "\($0)=1&" }.joined() + "tenant=t999"
         )
@@ -66,8 +70,8 @@ import Testing
     }
 
     @Test func an_exhausted_budget_yields_no_route() throws {
-        let budget = MatchBudget()
-        budget.reset(usedNanoseconds: MatchBudget.maxCPUNanoseconds + 1)
+        let budget = RuleMatchingCPUBudget()
+        budget.reset(usedNanoseconds: RuleMatchingCPUBudget.maxCPUNanoseconds + 1)
         let target = try self.target(
             { Route.Match(cookies: [Route.NamedValue(name: "tenant", value: .exact($0))]) },
             headers: ["Cookie: tenant=t1"],

@@ -14,7 +14,10 @@ struct SchemeRedirectTests {
         let router = try Router(none + [route, Route(match: Route.Match(), pool: 1)])
         return [false, true].map { isSecure in
             Sample.withRequest(line: "GET / HTTP/1.1", host: "a", headers: []) {
-                router.target(for: RequestView($0, $1, client: RequestClient(isSecure: isSecure)), body: .unusable)
+                router.target(
+                    for: RequestView($0, $1, client: EffectiveClientInfo(isSecure: isSecure)),
+                    body: .unusable
+                )
             }
         }
     }

@@ -12,8 +12,8 @@ import Testing
     /// The escaped form of a value between two configured literals.
     private static func written(
         _ value: [UInt8],
-        _ kind: EscapingContext.ValueEncoding,
-        _ context: EscapingContext,
+        _ kind: TemplateEscapingContext.ValueEncoding,
+        _ context: TemplateEscapingContext,
         after start: String
     ) -> [UInt8] {
         var output = Array(start.utf8)
@@ -38,8 +38,8 @@ import Testing
             let members = FlatJSONParser.members(of: Array("{\"a\":\"".utf8) + json + Array("\"}".utf8))
             try #require(members == ["a": .string(String(decoding: value, as: UTF8.self))])
             try #require(!json.contains(UInt8(ascii: "<")), "a script's end")
-            for context in [EscapingContext.uri, .path] {
-                for kind in [EscapingContext.ValueEncoding.text, .path, .query] {
+            for context in [TemplateEscapingContext.uri, .path] {
+                for kind in [TemplateEscapingContext.ValueEncoding.text, .path, .query] {
                     let uri = Self.written(value, kind, context, after: "/a")
                     try #require(uri.allSatisfy { (0x21...0x7E).contains($0) && $0 != UInt8(ascii: "\\") })
                 }

@@ -23,7 +23,7 @@ struct BalancingSimulation<Policy: DispatchPolicy> {
     private var packets: [[PublishedLoad]]
     private var sent: [Int]
     /// Random numbers for the policies and the network; the traffic has a source of its own.
-    private var random: FastGenerator
+    private var random: FastRandomGenerator
     private var outcome: BalancingOutcome
 
     /// The number of packets retained per node, far more than can be in transit.
@@ -44,7 +44,7 @@ struct BalancingSimulation<Policy: DispatchPolicy> {
         upcoming = traffic.next()
         packets = policies.map { _ in [] }
         sent = policies.map { _ in 0 }
-        random = FastGenerator(seed: seed &+ 0x9E37)
+        random = FastRandomGenerator(seed: seed &+ 0x9E37)
     }
 
     /// Runs a scenario `scenario.runs` times and returns the combined measurements.

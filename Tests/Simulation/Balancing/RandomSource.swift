@@ -2,7 +2,7 @@ import Balancing
 import Base
 import Glibc
 
-extension FastGenerator {
+extension FastRandomGenerator {
     /// A number at least 0 and below 1.
     mutating func unit() -> Double {
         let bits: UInt64 = next()

@@ -18,7 +18,7 @@ struct SimulatedTraffic {
     private let serviceTime: BalancingScenario.ServiceTime
     /// The cumulative traffic share of each node.
     private var cumulative: [Double]
-    private var random: FastGenerator
+    private var random: FastRandomGenerator
     private var now = 0.0
 
     init(_ scenario: BalancingScenario, seed: UInt64) {
@@ -26,7 +26,7 @@ struct SimulatedTraffic {
         meanService = scenario.meanService
         serviceTime = scenario.serviceTime
         cumulative = Self.sums(scenario.nodeShares)
-        random = FastGenerator(seed: seed)
+        random = FastRandomGenerator(seed: seed)
     }
 
     /// Generates the next request.

@@ -1,25 +1,34 @@
 import Balancing
 import Base
 
-/// The policy of real nodes: a ``PickTable`` for least connections, with a ``PoolCoordinator`` that computes its targets.
+/// The policy of real nodes: a ``BackendSelectionTable`` for least connections, with a ``PoolLoadCoordinator`` that computes its targets.
 struct WaterFilledPolicy: DispatchPolicy {
-    private var backends: [PickTable.Backend]
-    private var table: PickTable
-    private var coordinator: PoolCoordinator
+    private var backends: [BackendSelectionTable.Backend]
+    private var table: BackendSelectionTable
+    private var coordinator: PoolLoadCoordinator
     private let loads: [BackendLoad]
 
     init(member: Int, weights: [Int]) {
         let loads = weights.map { _ in BackendLoad() }
         let backends = weights.indices.map { index in
-            PickTable.Backend(name: "10.0.0.\(index):80", weight: weights[index], isUsable: true, load: loads[index])
+            BackendSelectionTable.Backend(
+                name: "10.0.0.\(index):80",
+                weight: weights[index],
+                isUsable: true,
+                load: loads[index]
+            )
         }
         self.loads = loads
         self.backends = backends
-        coordinator = PoolCoordinator(node: Self.name(member), backends: backends)
-        table = PickTable(algorithm: .leastConnections, backends: backends, loadTargets: coordinator.loadTargets)
+        coordinator = PoolLoadCoordinator(node: Self.name(member), backends: backends)
+        table = BackendSelectionTable(
+            algorithm: .leastConnections,
+            backends: backends,
+            targetTrafficShares: coordinator.targetTrafficShares
+        )
     }
 
-    mutating func pick(random: inout FastGenerator, at now: Double) -> Int? {
+    mutating func pick(random: inout FastRandomGenerator, at now: Double) -> Int? {
         guard case .backend(let backend) = table.acquire(key: 0, random: &random) else { return nil }
         return backend
     }
@@ -29,18 +38,20 @@ struct WaterFilledPolicy: DispatchPolicy {
     }
 
     mutating func publish(at now: Double) -> PublishedLoad {
-        let report = coordinator.publish(now: .seconds(now)).report
-        return PublishedLoad(inFlight: report.counts.map(\.inFlight), arrivalRate: report.arrivalRate ?? 0)
+        let report = coordinator.makeLoadReport(now: .seconds(now)).report
+        return PublishedLoad(inFlight: report.counts.map(\.inFlight), arrivalRate: report.picksPerSecond ?? 0)
     }
 
     mutating func receive(_ load: PublishedLoad, from member: Int, at now: Double) {
-        let counts = load.inFlight.enumerated().map { ClusterLoadEstimator.Report.Count(backend: $0, inFlight: $1) }
-        let report = ClusterLoadEstimator.Report(counts: counts, arrivalRate: load.arrivalRate)
+        let counts = load.inFlight.enumerated().map {
+            ClusterLoadEstimator.Report.BackendInFlight(backendIndex: $0, inFlight: $1)
+        }
+        let report = ClusterLoadEstimator.Report(counts: counts, picksPerSecond: load.arrivalRate)
         coordinator.receive(report, from: Self.name(member), now: .seconds(now))
     }
 
     mutating func refresh(at now: Double) {
-        coordinator.refresh(now: .seconds(now))
+        coordinator.refreshTargetShares(now: .seconds(now))
     }
 
     mutating func setMembers(_ live: [Int], at now: Double) {
@@ -53,11 +64,11 @@ struct WaterFilledPolicy: DispatchPolicy {
             backends[index].isUsable = weights[index] > 0
         }
         coordinator.setBackends(backends)
-        table = PickTable(
+        table = BackendSelectionTable(
             algorithm: .leastConnections,
             backends: backends,
             reusing: table,
-            loadTargets: coordinator.loadTargets
+            targetTrafficShares: coordinator.targetTrafficShares
         )
     }
 

@@ -29,7 +29,7 @@ struct BackendGroundTruth: Sendable {
         /// The affected hosts; nil for all.
         var hosts: Set<Int>?
         /// The affected backends; nil for all.
-        var places: Set<BackendID>?
+        var backendIDs: Set<BackendID>?
         var response = Response.bad
         /// Whether requests are affected too.
         ///
@@ -38,51 +38,55 @@ struct BackendGroundTruth: Sendable {
         /// The share of checks and requests that it affects.
         var share = 1.0
 
-        func affects(_ host: Int, _ place: BackendID) -> Bool {
-            hosts?.contains(host) ?? true && places?.contains(place) ?? true
+        func affects(_ host: Int, _ backendID: BackendID) -> Bool {
+            hosts?.contains(host) ?? true && backendIDs?.contains(backendID) ?? true
         }
     }
 
     /// All backends.
-    let places: [BackendID]
+    let backendIDs: [BackendID]
     var faults: [Fault] = []
 
     /// - Parameter pools: The number of backends by pool.
     init(pools: [Int]) {
-        places = pools.indices.flatMap { pool in (0..<pools[pool]).map { BackendID(pool: pool, backend: $0) } }
+        backendIDs = pools.indices.flatMap { pool in (0..<pools[pool]).map { BackendID(pool: pool, backend: $0) } }
     }
 
     /// The response that a host gets.
-    func response(_ place: BackendID, to host: Int, isCheck: Bool, using random: inout SeededGenerator) -> Response {
-        for fault in faults where fault.affects(host, place) && (isCheck || fault.isForRequests) {
-            if fault.share >= 1 || random.fraction() < fault.share { return fault.response }
+    func response(_ backendID: BackendID, to host: Int, isCheck: Bool, using random: inout SeededRandomGenerator)
+        -> Response
+    {
+        for fault in faults where fault.affects(host, backendID) && (isCheck || fault.isForRequests) {
+            if fault.share >= 1 || random.nextFraction() < fault.share { return fault.response }
         }
         return .good
     }
 
     /// Whether a host gets healthy responses, apart from random loss.
-    func isGood(_ host: Int, _ place: BackendID) -> Bool {
-        !faults.contains { $0.share >= 1 && $0.affects(host, place) }
+    func isGood(_ host: Int, _ backendID: BackendID) -> Bool {
+        !faults.contains { $0.share >= 1 && $0.affects(host, backendID) }
     }
 
     /// Whether all of a host's requests reach a backend.
-    func reaches(_ host: Int, _ place: BackendID) -> Bool {
-        !faults.contains { $0.isForRequests && $0.affects(host, place) }
+    func reaches(_ host: Int, _ backendID: BackendID) -> Bool {
+        !faults.contains { $0.isForRequests && $0.affects(host, backendID) }
     }
 
     /// Whether a backend is completely unreachable from a host.
-    func isCut(_ host: Int, _ place: BackendID) -> Bool {
-        faults.contains { $0.isForRequests && $0.share >= 1 && $0.affects(host, place) }
+    func isCut(_ host: Int, _ backendID: BackendID) -> Bool {
+        faults.contains { $0.isForRequests && $0.share >= 1 && $0.affects(host, backendID) }
     }
 
     /// Whether a backend is unreachable from every host.
-    func isDead(_ place: BackendID) -> Bool {
-        faults.contains { $0.hosts == nil && $0.isForRequests && $0.share >= 1 && $0.places?.contains(place) ?? true }
+    func isDead(_ backendID: BackendID) -> Bool {
+        faults.contains {
+            $0.hosts == nil && $0.isForRequests && $0.share >= 1 && $0.backendIDs?.contains(backendID) ?? true
+        }
     }
 
     /// Whether all of a host's checks and requests succeed.
-    func isSteady(_ host: Int, _ place: BackendID) -> Bool {
-        !faults.contains { $0.affects(host, place) }
+    func isSteady(_ host: Int, _ backendID: BackendID) -> Bool {
+        !faults.contains { $0.affects(host, backendID) }
     }
 }
 

@@ -4,7 +4,7 @@ import Health
 
 /// A backend as a simulated node sees it.
 final class CheckedBackend {
-    let place: BackendGroundTruth.BackendID
+    let backendID: BackendGroundTruth.BackendID
     let key: BackendKey
     var verdict: any SimulatedHealthState
     /// When the health state next needs a timer tick, if ever.
@@ -12,30 +12,30 @@ final class CheckedBackend {
     /// The node's local checks, while they are running.
     var checks: SimulatedChecks?
     /// The state of the local checks when they last stopped.
-    var lastFound: CheckHistory.State?
+    var lastFound: HealthCheckHistory.State?
     /// When the verdict changed last.
     var changedAt = Duration.zero
-    let streak = FailureStreak()
+    let streak = ConsecutiveFailureCounter()
     /// The checks that a standalone node on the same host would run, as a baseline.
     var alone: SimulatedChecks
 
-    init(_ place: BackendGroundTruth.BackendID, verdict: any SimulatedHealthState, alone: SimulatedChecks) {
-        self.place = place
+    init(_ backendID: BackendGroundTruth.BackendID, verdict: any SimulatedHealthState, alone: SimulatedChecks) {
+        self.backendID = backendID
         nextEvent = verdict.nextEvaluationAt
-        key = BackendKey(rawValue: UInt64(place.pool * 100 + place.backend + 1_000))
+        key = BackendKey(rawValue: UInt64(backendID.pool * 100 + backendID.backend + 1_000))
         self.verdict = verdict
         self.alone = alone
     }
 
     /// Reports any successful requests since the last call.
     func noteServed(_ now: Duration) {
-        if streak.takeSuccess() { verdict.recordRequestSuccess(now: now) }
+        if streak.takeSucceededSinceLastCall() { verdict.recordRequestSuccess(now: now) }
     }
 }
 
 /// The state of a backend at a node, and the state that it would have without a cluster.
 struct HealthOutcome: Equatable {
-    var state: CheckHistory.State
+    var state: HealthCheckHistory.State
     /// When the state last changed.
     var since: Duration
     var isChecking: Bool
@@ -44,7 +44,7 @@ struct HealthOutcome: Equatable {
     /// Whether the current or most recent local checks mark the backend down.
     var isOwnDown: Bool
     /// The state that a standalone node on the same host has, and since when.
-    var alone: CheckHistory.State
+    var alone: HealthCheckHistory.State
     var aloneSince: Duration
 }
 

@@ -17,7 +17,7 @@ extension ClusterSimulation {
             now: .microseconds(now),
             using: &random
         )
-        queue.add(.backends(process), at: now + Int64(random.below(Int(Self.backendStep))))
+        queue.add(.backends(process), at: now + Int64(random.nextIntBelow(Int(Self.backendStep))))
     }
 
     /// Runs a process's due checks and requests and verifies the invariants.
@@ -33,9 +33,9 @@ extension ClusterSimulation {
     /// Traces the backends whose state changed since the last step.
     private func logChanges(of health: SimulatedHealth, _ identity: MemberIdentity) {
         let outcomes = health.outcomes
-        for (index, place) in (backends?.world.places ?? []).enumerated() {
+        for (index, backendID) in (backends?.world.backendIDs ?? []).enumerated() {
             let (outcome, before) = (outcomes[index], health.traced.isEmpty ? nil : health.traced[index])
-            if outcome != before { log { "\(identity) has \(place) \(outcome)" } }
+            if outcome != before { log { "\(identity) has \(backendID) \(outcome)" } }
         }
         health.traced = outcomes
     }
@@ -43,8 +43,8 @@ extension ClusterSimulation {
     /// Whether every backend is up on all nodes and has at most three checkers per cluster.
     var isStable: Bool {
         let processes = hosts.compactMap(\.running)
-        guard let places = backends?.world.places else { return true }
-        return places.indices.allSatisfy { index in
+        guard let backendIDs = backends?.world.backendIDs else { return true }
+        return backendIDs.indices.allSatisfy { index in
             let isUp = processes.allSatisfy { $0.health?.outcomes[index].state == .up }
             // A node that lost its name is not a member, so it gets no reports and checks on its own.
             let checking = processes.filter { $0.isMember && $0.health?.outcomes[index].isChecking ?? false }
@@ -53,9 +53,9 @@ extension ClusterSimulation {
                 let known = Set((process.view?.liveMembers ?? []).map(\.identity))
                 return checking.count { known.contains($0.identity) }
             }.max()
-            let isStable = isUp && most ?? 0 <= CheckerAssignment.checkerCount
+            let isStable = isUp && most ?? 0 <= HealthCheckerAssignment.checkersPerBackend
             if !isStable {
-                log { "\(places[index]) is checked by \(checking.map(\.identity)), up everywhere: \(isUp)" }
+                log { "\(backendIDs[index]) is checked by \(checking.map(\.identity)), up everywhere: \(isUp)" }
             }
             return isStable
         }

@@ -4,7 +4,7 @@ import Base
 
 /// Generates random scenarios with backend, network and health check faults.
 struct HealthScenarioGenerator {
-    private var random: SeededGenerator
+    private var random: SeededRandomGenerator
     private var scenario: ClusterScenario
     private var health = HealthSettings()
     private var up: Set<Int> = []
@@ -20,7 +20,7 @@ struct HealthScenarioGenerator {
     }
 
     private init(seed: UInt64) {
-        random = SeededGenerator(seed: seed &* 0x9E37_79B9 &+ 41)
+        random = SeededRandomGenerator(seed: seed &* 0x9E37_79B9 &+ 41)
         scenario = ClusterScenario(name: "health", seed: seed, hostCount: 3)
     }
 
@@ -36,15 +36,15 @@ struct HealthScenarioGenerator {
         health.timeout = pick([(.milliseconds(200), 50), (.milliseconds(500), 50)])
         health.unhealthyThreshold = pick([(1, 15), (2, 40), (3, 45)])
         health.healthyThreshold = pick([(1, 75), (2, 25)])
-        if random.below(4) == 0 { health.formerHosts = Set(0..<random.below(scenario.hostCount)) }
+        if random.nextIntBelow(4) == 0 { health.formerHosts = Set(0..<random.nextIntBelow(scenario.hostCount)) }
         // A machine is cloned with its name.
-        if new > 0, random.below(6) == 0 { scenario.duplicateNames = [old: random.below(old)] }
+        if new > 0, random.nextIntBelow(6) == 0 { scenario.duplicateNames = [old: random.nextIntBelow(old)] }
         scenario.health = health
-        for host in 0..<old { add(.startLate(host, .milliseconds(random.below(400)))) }
+        for host in 0..<old { add(.startLate(host, .milliseconds(random.nextIntBelow(400)))) }
         up = Set(0..<old)
         fresh = Array(old..<scenario.hostCount)
         pass(3...6)
-        for _ in 0..<(2 + random.below(5)) { disturb() }
+        for _ in 0..<(2 + random.nextIntBelow(5)) { disturb() }
         add(.backends(.endAll), .heal)
         pass(15...16)
         add(.check("all is calm") { $0.isStable })
@@ -62,22 +62,25 @@ struct HealthScenarioGenerator {
         ])
         switch kind {
         case .brokenCheck: breakCheck()
-        case .firewall: begin(.init(hosts: some(of: up.sorted()), places: somePlaces, response: badResponse), "a wall")
-        case .death: begin(.init(places: somePlaces, response: badResponse), "dead")
+        case .firewall:
+            begin(.init(hosts: some(of: up.sorted()), backendIDs: someBackendIDs, response: badResponse), "a wall")
+        case .death: begin(.init(backendIDs: someBackendIDs, response: badResponse), "dead")
         case .outage: begin(.init(response: badResponse), "everything dead")
         case .lostChecks:
             begin(
-                .init(response: badResponse, isForRequests: false, share: 0.02 + 0.2 * random.fraction()),
+                .init(response: badResponse, isForRequests: false, share: 0.02 + 0.2 * random.nextFraction()),
                 "lost checks"
             )
         case .overload:
             let hosts = some(of: up.sorted(), most: 1)
             begin(.init(hosts: hosts, response: .none, isForRequests: false, share: 0.7), "a host without time")
         case .newcomers:
-            if random.below(3) > 0 { begin(.init(hosts: Set(fresh), response: badResponse), "no way for new hosts") }
+            if random.nextIntBelow(3) > 0 {
+                begin(.init(hosts: Set(fresh), response: badResponse), "no way for new hosts")
+            }
             for host in fresh {
                 up.insert(host)
-                add(.startLate(host, .milliseconds(random.below(600))))
+                add(.startLate(host, .milliseconds(random.nextIntBelow(600))))
             }
             fresh = []
         case .restart:
@@ -88,11 +91,12 @@ struct HealthScenarioGenerator {
         case .leave:
             guard up.count > 1, let host = some(of: up.sorted(), most: 1).first else { return }
             up.remove(host)
-            add(random.below(2) == 0 ? .leave(host) : .crash(host))
+            add(random.nextIntBelow(2) == 0 ? .leave(host) : .crash(host))
         case .partition:
             let side = some(of: up.sorted())
             add(.cut(NetworkPartition(from: side, to: Set(0..<scenario.hostCount).subtracting(side))))
-        case .stop: add(.stop(some(of: up.sorted(), most: 1).first ?? 0, .milliseconds(200 + random.below(4_000))))
+        case .stop:
+            add(.stop(some(of: up.sorted(), most: 1).first ?? 0, .milliseconds(200 + random.nextIntBelow(4_000))))
         case .heal: add(.heal)
         }
         pass(0...14)
@@ -100,9 +104,9 @@ struct HealthScenarioGenerator {
 
     /// Breaks health checks on some nodes, as a wrong port, path or host or a DNS outage would.
     private mutating func breakCheck() {
-        let places = random.below(2) == 0 ? nil : somePlaces
+        let backendIDs = random.nextIntBelow(2) == 0 ? nil : someBackendIDs
         let hosts = some(of: up.sorted())
-        begin(.init(hosts: hosts, places: places, response: badResponse, isForRequests: false), "wrong checks")
+        begin(.init(hosts: hosts, backendIDs: backendIDs, response: badResponse, isForRequests: false), "wrong checks")
     }
 
     private mutating func begin(_ fault: BackendGroundTruth.Fault, _ name: String) {
@@ -110,7 +114,7 @@ struct HealthScenarioGenerator {
         var fault = fault
         fault.number = faults
         add(.backends(.begin(fault, name)))
-        guard random.below(2) == 0 else { return }
+        guard random.nextIntBelow(2) == 0 else { return }
         pass(1...14)
         add(.backends(.end(faults)))
     }
@@ -118,29 +122,29 @@ struct HealthScenarioGenerator {
     // MARK: Choices
 
     private var badResponse: BackendGroundTruth.Response {
-        mutating get { random.below(3) == 0 ? .none : .bad }
+        mutating get { random.nextIntBelow(3) == 0 ? .none : .bad }
     }
 
-    private var somePlaces: Set<BackendGroundTruth.BackendID> {
-        mutating get { Set(some(of: Array(BackendGroundTruth(pools: health.pools).places.indices)).map(place)) }
+    private var someBackendIDs: Set<BackendGroundTruth.BackendID> {
+        mutating get { Set(some(of: Array(BackendGroundTruth(pools: health.pools).backendIDs.indices)).map(backendID)) }
     }
 
-    private func place(_ index: Int) -> BackendGroundTruth.BackendID {
-        BackendGroundTruth(pools: health.pools).places[index]
+    private func backendID(_ index: Int) -> BackendGroundTruth.BackendID {
+        BackendGroundTruth(pools: health.pools).backendIDs[index]
     }
 
     private mutating func some(of all: [Int], most: Int = .max) -> Set<Int> {
-        Set(all.shuffled(using: &random).prefix(min(most, 1 + random.below(all.count))))
+        Set(all.shuffled(using: &random).prefix(min(most, 1 + random.nextIntBelow(all.count))))
     }
 
     private mutating func add(_ steps: ScenarioStep...) { scenario.steps += steps }
 
     private mutating func pass(_ seconds: ClosedRange<Int>) {
-        add(.pass(.milliseconds(seconds.lowerBound * 1_000 + random.below((seconds.count - 1) * 1_000 + 1))))
+        add(.pass(.milliseconds(seconds.lowerBound * 1_000 + random.nextIntBelow((seconds.count - 1) * 1_000 + 1))))
     }
 
     private mutating func pick<Choice>(_ choices: [(Choice, Int)]) -> Choice {
-        var draw = random.below(choices.reduce(0) { $0 + $1.1 })
+        var draw = random.nextIntBelow(choices.reduce(0) { $0 + $1.1 })
         for (choice, weight) in choices {
             draw -= weight
             if draw < 0 { return choice }

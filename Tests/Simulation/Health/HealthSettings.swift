@@ -14,14 +14,14 @@ struct HealthSettings: Sendable {
     var formerHosts: Set<Int> = []
 
     /// Creates a check history in the given state.
-    func history(_ state: CheckHistory.State) -> CheckHistory {
-        CheckHistory(state: state, healthyThreshold: healthyThreshold, unhealthyThreshold: unhealthyThreshold)
+    func history(_ state: HealthCheckHistory.State) -> HealthCheckHistory {
+        HealthCheckHistory(state: state, healthyThreshold: healthyThreshold, unhealthyThreshold: unhealthyThreshold)
     }
 
-    var timing: ClusterHealthState.Timing { .init(interval: interval, timeout: timeout) }
+    var timing: BackendHealthConsensus.Timing { .init(interval: interval, timeout: timeout) }
 
     /// The longest time from the end of one check to that of the next.
-    var longestRound: Duration { interval * (1 + CheckSchedule.jitter) + timeout }
+    var longestRound: Duration { interval * (1 + HealthCheckSchedule.jitterFraction) + timeout }
 
     /// The worst-case time for a standalone node to detect a dead backend, when a check has just passed.
     var window: Duration { longestRound * Double(unhealthyThreshold) }

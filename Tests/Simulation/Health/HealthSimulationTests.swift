@@ -49,29 +49,29 @@ struct HealthSimulationTests {
 
     /// All nodes lose many checks, and again and again all backends of a pool but one die for a while.
     private static func lostChecks(seed: UInt64) -> ClusterScenario {
-        var random = SeededGenerator(seed: seed &* 0x9E37_79B9 &+ 43)
-        let hosts = 3 + random.below(5)
+        var random = SeededRandomGenerator(seed: seed &* 0x9E37_79B9 &+ 43)
+        let hosts = 3 + random.nextIntBelow(5)
         var scenario = ClusterScenario(name: "lost checks", seed: seed, hostCount: hosts, interval: 500_000)
         var health = HealthSettings()
-        health.pools = [2 + random.below(2)]
-        health.interval = .milliseconds([500, 1_000, 2_000][random.below(3)])
-        health.unhealthyThreshold = 2 + random.below(2)
+        health.pools = [2 + random.nextIntBelow(2)]
+        health.interval = .milliseconds([500, 1_000, 2_000][random.nextIntBelow(3)])
+        health.unhealthyThreshold = 2 + random.nextIntBelow(2)
         scenario.health = health
         for host in 0..<scenario.hostCount { scenario.steps.append(.start(host)) }
-        let share = 0.1 + 0.3 * random.fraction()
-        let response: BackendGroundTruth.Response = random.below(2) == 0 ? .bad : .none
+        let share = 0.1 + 0.3 * random.nextFraction()
+        let response: BackendGroundTruth.Response = random.nextIntBelow(2) == 0 ? .bad : .none
         let lost = BackendGroundTruth.Fault(number: 1, response: response, isForRequests: false, share: share)
         scenario.steps += [.pass(.seconds(5)), .backends(.begin(lost, "lost checks"))]
         for number in 2..<10 {
-            let rest = random.below(health.pools[0])
-            let places = (0..<health.pools[0]).filter { $0 != rest }.map {
+            let rest = random.nextIntBelow(health.pools[0])
+            let backendIDs = (0..<health.pools[0]).filter { $0 != rest }.map {
                 BackendGroundTruth.BackendID(pool: 0, backend: $0)
             }
-            let dead = BackendGroundTruth.Fault(number: number, places: Set(places))
+            let dead = BackendGroundTruth.Fault(number: number, backendIDs: Set(backendIDs))
             scenario.steps += [
-                .pass(.milliseconds(3_000 + random.below(4_000))),
+                .pass(.milliseconds(3_000 + random.nextIntBelow(4_000))),
                 .backends(.begin(dead, "dead")),
-                .pass(.milliseconds(200 + random.below(3_000))),
+                .pass(.milliseconds(200 + random.nextIntBelow(3_000))),
                 .backends(.end(number)),
             ]
         }
@@ -80,20 +80,25 @@ struct HealthSimulationTests {
 
     /// One of two backends dies, on nodes of this release or of the first one.
     private static func death(seed: UInt64, isFormer: Bool) -> ClusterScenario {
-        var random = SeededGenerator(seed: seed)
-        var scenario = ClusterScenario(name: "a death", seed: seed, hostCount: 2 + random.below(7), interval: 100_000)
+        var random = SeededRandomGenerator(seed: seed)
+        var scenario = ClusterScenario(
+            name: "a death",
+            seed: seed,
+            hostCount: 2 + random.nextIntBelow(7),
+            interval: 100_000
+        )
         var health = HealthSettings()
-        health.unhealthyThreshold = 1 + random.below(3)
-        health.interval = .milliseconds([500, 1_000, 2_000][random.below(3)])
+        health.unhealthyThreshold = 1 + random.nextIntBelow(3)
+        health.interval = .milliseconds([500, 1_000, 2_000][random.nextIntBelow(3)])
         if isFormer { health.formerHosts = Set(0..<scenario.hostCount) }
         scenario.health = health
         for host in 0..<scenario.hostCount { scenario.steps.append(.start(host)) }
         let dead = BackendGroundTruth.Fault(
-            places: [.init(pool: 0, backend: 0)],
-            response: random.below(2) == 0 ? .bad : .none
+            backendIDs: [.init(pool: 0, backend: 0)],
+            response: random.nextIntBelow(2) == 0 ? .bad : .none
         )
         scenario.steps += [
-            .pass(.milliseconds(5_000 + random.below(2_000))),
+            .pass(.milliseconds(5_000 + random.nextIntBelow(2_000))),
             .backends(.begin(dead, "dead")),
             .pass(health.window + .seconds(2)),
         ]

@@ -45,9 +45,10 @@ final class SimulatedBackends {
         window = settings.window
         recovery = settings.longestRound * Double(settings.healthyThreshold) + .milliseconds(300)
         recheckWindow =
-            settings.timing.downRecheckInterval * (1 + CheckSchedule.jitter) + recovery + settings.longestRound
+            settings.timing.downRecheckInterval * (1 + HealthCheckSchedule.jitterFraction) + recovery
+            + settings.longestRound
         world = BackendGroundTruth(pools: settings.pools)
-        let count = world.places.count
+        let count = world.backendIDs.count
         routes = Array(repeating: Array(repeating: Route(), count: count), count: hostCount)
         deadSince = Array(repeating: nil, count: count)
         isOut = Array(repeating: [], count: count)
@@ -55,17 +56,17 @@ final class SimulatedBackends {
 
     func change(_ change: BackendChange, at now: Duration) {
         change.apply(&world)
-        for (index, place) in world.places.enumerated() {
+        for (index, backendID) in world.backendIDs.enumerated() {
             for host in routes.indices {
                 let before = routes[host][index]
                 routes[host][index] = Route(
-                    goodSince: world.isGood(host, place) ? before.goodSince ?? now : nil,
-                    steadySince: world.isSteady(host, place) ? before.steadySince ?? now : nil,
-                    openSince: world.reaches(host, place) ? before.openSince ?? now : nil,
-                    cutSince: world.isCut(host, place) ? before.cutSince ?? now : nil
+                    goodSince: world.isGood(host, backendID) ? before.goodSince ?? now : nil,
+                    steadySince: world.isSteady(host, backendID) ? before.steadySince ?? now : nil,
+                    openSince: world.reaches(host, backendID) ? before.openSince ?? now : nil,
+                    cutSince: world.isCut(host, backendID) ? before.cutSince ?? now : nil
                 )
             }
-            deadSince[index] = world.isDead(place) ? deadSince[index] ?? now : nil
+            deadSince[index] = world.isDead(backendID) ? deadSince[index] ?? now : nil
             if deadSince[index] == nil { isOut[index] = [] }
         }
     }
@@ -88,12 +89,13 @@ final class SimulatedBackends {
         measure(health, outcomes, now: now)
         guard health.isCurrentRelease else { return nil }
         let routes = routes[health.host]
-        for (index, place) in world.places.enumerated() {
+        for (index, backendID) in world.backendIDs.enumerated() {
             let outcome = outcomes[index]
             let violation =
                 unusedViolation(outcome, routes[index], awakeSince: health.awakeSince, now: now) {
-                    world.places.indices.contains {
-                        world.places[$0].pool == place.pool && outcomes[$0].isUsed && routes[$0].openSince != nil
+                    world.backendIDs.indices.contains {
+                        world.backendIDs[$0].pool == backendID.pool && outcomes[$0].isUsed
+                            && routes[$0].openSince != nil
                     }
                 }
                 ?? deadViolation(
@@ -103,7 +105,7 @@ final class SimulatedBackends {
                     awakeSince: health.awakeSince,
                     now: now
                 )
-            if let violation { return "\(place) \(violation) (\(outcome))" }
+            if let violation { return "\(backendID) \(violation) (\(outcome))" }
         }
         return nil
     }

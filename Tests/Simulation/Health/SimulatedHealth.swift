@@ -23,7 +23,7 @@ final class SimulatedHealth {
     /// The last traced outcome of each backend.
     var traced: [HealthOutcome] = []
 
-    init(_ settings: HealthSettings, own: String, host: Int, now: Duration, using random: inout SeededGenerator) {
+    init(_ settings: HealthSettings, own: String, host: Int, now: Duration, using random: inout SeededRandomGenerator) {
         self.settings = settings
         self.own = own
         self.host = host
@@ -34,16 +34,16 @@ final class SimulatedHealth {
         let isCurrentRelease = !settings.formerHosts.contains(host)
         self.isCurrentRelease = isCurrentRelease
         let timing = settings.timing
-        backends = BackendGroundTruth(pools: settings.pools).places.map { place in
+        backends = BackendGroundTruth(pools: settings.pools).backendIDs.map { backendID in
             CheckedBackend(
-                place,
+                backendID,
                 verdict: isCurrentRelease
-                    ? ClusterHealthState(nodeName: own, timing: timing, now: now)
+                    ? BackendHealthConsensus(nodeName: own, timing: timing, now: now)
                     : LegacyHealthState(own: own, timing: timing, now: now),
                 alone: SimulatedChecks(settings, state: .unchecked, now: now, using: &random)
             )
         }
-        pools = settings.pools.indices.map { [backends] pool in backends.filter { $0.place.pool == pool } }
+        pools = settings.pools.indices.map { [backends] pool in backends.filter { $0.backendID.pool == pool } }
         assign(now: now, using: &random)
     }
 
@@ -60,7 +60,7 @@ final class SimulatedHealth {
                         state: verdict.state,
                         since: backend.changedAt,
                         isChecking: verdict.isCheckingLocally,
-                        isUsed: isPoolDown ? verdict.isDownOnlyByPeers : verdict.state == .up,
+                        isUsed: isPoolDown ? verdict.isDownOnlyByPeerReports : verdict.state == .up,
                         isOwnDown: (backend.checks?.history.state ?? backend.lastFound) == .down,
                         alone: backend.alone.history.state,
                         aloneSince: backend.alone.changedAt
@@ -74,30 +74,39 @@ final class SimulatedHealth {
     // MARK: Gossip
 
     /// Reassigns checkers among the live, non-draining members.
-    func apply(_ view: ClusterView, now: Duration, using random: inout SeededGenerator) {
+    func apply(_ view: ClusterView, now: Duration, using random: inout SeededRandomGenerator) {
         let able = view.liveMembers.filter { !$0.metadata.isDraining }.map(\.identity.name)
         guard able != members else { return }
         members = able.isEmpty ? [own] : able
         assign(now: now, using: &random)
     }
 
-    private func assign(now: Duration, using random: inout SeededGenerator) {
-        let assignment = CheckerAssignment(members: members)
+    private func assign(now: Duration, using random: inout SeededRandomGenerator) {
+        let assignment = HealthCheckerAssignment(members: members)
         for backend in backends {
             let count = type(of: backend.verdict).candidateCount
-            let candidates = assignment.checkers(of: backend.key.rawValue, count: count)
+            let candidates = assignment.checkerNames(forBackend: backend.key.rawValue, count: count)
             backend.noteServed(now)
-            handle(backend.verdict.setCandidates(to: candidates, without: faulty, now: now), backend, now, &random)
+            handle(
+                backend.verdict.setCheckerCandidates(to: candidates, excludingFaulty: faulty, now: now),
+                backend,
+                now,
+                &random
+            )
         }
     }
 
-    func hear(_ healthReports: [HealthReport], from member: String, now: Duration, using random: inout SeededGenerator)
-    {
+    func hear(
+        _ healthReports: [HealthReport],
+        from member: String,
+        now: Duration,
+        using random: inout SeededRandomGenerator
+    ) {
         for healthReport in healthReports {
             guard let backend = backends.first(where: { $0.key == healthReport.key }) else { continue }
-            let observation = ClusterHealthState.Observation(
+            let observation = BackendHealthConsensus.Observation(
                 isUp: healthReport.isUp,
-                streak: Int(healthReport.streak),
+                consecutiveResults: Int(healthReport.consecutiveResults),
                 age: .milliseconds(Int64(healthReport.ageMilliseconds)),
                 upFor: healthReport.upForMilliseconds.map { .milliseconds(Int64($0)) }
             )
@@ -106,7 +115,7 @@ final class SimulatedHealth {
         }
     }
 
-    func forget(_ member: String, now: Duration, using random: inout SeededGenerator) {
+    func forget(_ member: String, now: Duration, using random: inout SeededRandomGenerator) {
         for backend in backends {
             backend.noteServed(now)
             handle(backend.verdict.removeMember(member, now: now), backend, now, &random)
@@ -120,7 +129,7 @@ final class SimulatedHealth {
                 HealthReport(
                     key: backend.key,
                     isUp: $0.isUp,
-                    streak: UInt16(clamping: $0.streak),
+                    consecutiveResults: UInt16(clamping: $0.consecutiveResults),
                     ageMilliseconds: UInt32(clamping: $0.age.wholeMilliseconds),
                     upForMilliseconds: $0.upFor.map { UInt32(clamping: $0.wholeMilliseconds) }
                 )
@@ -131,31 +140,31 @@ final class SimulatedHealth {
     // MARK: Time
 
     /// Runs the checks, requests and timers that are due.
-    func pass(_ now: Duration, _ world: BackendGroundTruth, using random: inout SeededGenerator) {
+    func pass(_ now: Duration, _ world: BackendGroundTruth, using random: inout SeededRandomGenerator) {
         if now - passedAt > .milliseconds(500) { awakeSince = now }
         passedAt = now
         for backend in backends {
-            let ask = { [host] (random: inout SeededGenerator) in
-                world.response(backend.place, to: host, isCheck: true, using: &random)
+            let probe = { [host] (random: inout SeededRandomGenerator) in
+                world.response(backend.backendID, to: host, isCheck: true, using: &random)
             }
-            _ = backend.alone.pass(now, using: &random, ask: ask)
-            if backend.checks?.pass(now, using: &random, ask: ask) == true { checked(backend, now, &random) }
+            _ = backend.alone.pass(now, using: &random, probe: probe)
+            if backend.checks?.pass(now, using: &random, probe: probe) == true { checked(backend, now, &random) }
             if let event = backend.nextEvent, event <= now {
                 backend.noteServed(now)
-                handle(backend.verdict.tick(now: now), backend, now, &random)
+                handle(backend.verdict.expireReportsAndReevaluate(now: now), backend, now, &random)
             }
         }
         for pool in pools.indices { request(pool, now, world, &random) }
         if now >= reviewAt { review(now, &random) }
     }
 
-    private func checked(_ backend: CheckedBackend, _ now: Duration, _ random: inout SeededGenerator) {
+    private func checked(_ backend: CheckedBackend, _ now: Duration, _ random: inout SeededRandomGenerator) {
         guard let history = backend.checks?.history else { return }
         backend.noteServed(now)
         handle(backend.verdict.recordCheck(history, now: now), backend, now, &random)
     }
 
-    private func review(_ now: Duration, _ random: inout SeededGenerator) {
+    private func review(_ now: Duration, _ random: inout SeededRandomGenerator) {
         reviewAt = now + .milliseconds(250)
         var members = FaultyMemberDetector()
         for backend in backends { backend.verdict.report(&members) }
@@ -165,17 +174,22 @@ final class SimulatedHealth {
     }
 
     /// Sends a request to the pool's next up backend or, if there is none, to one that only peers marked down.
-    private func request(_ pool: Int, _ now: Duration, _ world: BackendGroundTruth, _ random: inout SeededGenerator) {
+    private func request(
+        _ pool: Int,
+        _ now: Duration,
+        _ world: BackendGroundTruth,
+        _ random: inout SeededRandomGenerator
+    ) {
         let backends = pools[pool]
         let isPoolDown = isPoolDown(backends)
         for _ in backends {
             turns[pool] = (turns[pool] + 1) % backends.count
             let backend = backends[turns[pool]]
-            guard isPoolDown ? backend.verdict.isDownOnlyByPeers : backend.verdict.state == .up else { continue }
-            if world.response(backend.place, to: host, isCheck: false, using: &random) == .good {
+            guard isPoolDown ? backend.verdict.isDownOnlyByPeerReports : backend.verdict.state == .up else { continue }
+            if world.response(backend.backendID, to: host, isCheck: false, using: &random) == .good {
                 backend.streak.recordSuccess()
-            } else if backend.streak.recordFailure(threshold: settings.maxFailures) {
-                handle(backend.verdict.recordRequestFailures(now: now), backend, now, &random)
+            } else if backend.streak.recordFailureAndCheckThreshold(settings.maxFailures) {
+                handle(backend.verdict.recordFailureThresholdReached(now: now), backend, now, &random)
             }
             return
         }
@@ -184,10 +198,10 @@ final class SimulatedHealth {
     private func isPoolDown(_ pool: [CheckedBackend]) -> Bool { !pool.contains { $0.verdict.state == .up } }
 
     private func handle(
-        _ change: ClusterHealthState.Change,
+        _ change: BackendHealthConsensus.Change,
         _ backend: CheckedBackend,
         _ now: Duration,
-        _ random: inout SeededGenerator
+        _ random: inout SeededRandomGenerator
     ) {
         backend.nextEvent = backend.verdict.nextEvaluationAt
         switch change.checkAction {
@@ -204,7 +218,7 @@ final class SimulatedHealth {
         }
         guard change.transition != .unchanged else { return }
         backend.changedAt = now
-        let pool = pools[backend.place.pool]
+        let pool = pools[backend.backendID.pool]
         let isPoolDown = isPoolDown(pool)
         for other in pool { handle(other.verdict.setPoolDown(isPoolDown, now: now), other, now, &random) }
     }

@@ -29,8 +29,8 @@ struct LimitScenario {
     var faultDuration = 2.0
 
     static func random(seed: UInt64) -> LimitScenario {
-        var random = FastGenerator(seed: seed)
-        func one<Value>(of values: Value...) -> Value { values[random.below(values.count)] }
+        var random = FastRandomGenerator(seed: seed)
+        func one<Value>(of values: Value...) -> Value { values[random.nextIntBelow(values.count)] }
         var scenario = LimitScenario(seed: seed, nodes: one(of: 2, 3, 5, 8), backends: one(of: 1, 2, 6))
         scenario.limit = one(of: 1, 1, 2, 5, 20)
         scenario.requestDuration = max(one(of: 0.02, 0.1, 0.3), Double(scenario.backends * scenario.limit) / 300)

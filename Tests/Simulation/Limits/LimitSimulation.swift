@@ -24,9 +24,9 @@ final class LimitSimulation {
 
     private(set) var nodes: [LimitedNode]
     private(set) var admissions: [Admission] = []
-    private(set) var fallbacks: Set<LimitFallback> = []
+    private(set) var fallbacks: Set<InexactConnectionLimitReason> = []
     private let scenario: LimitScenario
-    private var random: FastGenerator
+    private var random: FastRandomGenerator
     private var events = BalancingEventQueue()
     private var actions: [Int: () -> Void] = [:]
     private var actionCount = 0
@@ -36,11 +36,11 @@ final class LimitSimulation {
 
     /// Runs the scenario until its queues have had time to empty.
     init(_ scenario: LimitScenario, drainTime: Double = 10) {
-        (self.scenario, random) = (scenario, FastGenerator(seed: scenario.seed))
+        (self.scenario, random) = (scenario, FastRandomGenerator(seed: scenario.seed))
         nodes = (0..<scenario.nodes).map { LimitedNode(index: $0, epoch: 1_000 + UInt64($0), scenario: scenario) }
         for node in nodes { start(node) }
         // The arrivals have their own generator, so that they are the same for any number of nodes.
-        var (traffic, time) = (FastGenerator(seed: ~scenario.seed), Self.trafficStart)
+        var (traffic, time) = (FastRandomGenerator(seed: ~scenario.seed), Self.trafficStart)
         while time < scenario.duration {
             let request = LimitedNode.Request(
                 arrival: time,
@@ -95,14 +95,14 @@ final class LimitSimulation {
 
     private func arrive(_ request: LimitedNode.Request) {
         let accepting = nodes.filter { $0.isRunning && $0.isAccepting && now >= $0.pausedUntil }
-        let node = accepting[random.unit() < scenario.skew ? accepting.count - 1 : random.below(accepting.count)]
+        let node = accepting[random.unit() < scenario.skew ? accepting.count - 1 : random.nextIntBelow(accepting.count)]
         node.queue.append(request)
         step(node)
     }
 
     private func step(_ node: LimitedNode) {
-        node.machine.tick(now: node.clock(now))
-        var output: LimitMachine.Output
+        node.machine.sendHeartbeatsIfDue(now: node.clock(now))
+        var output: ConnectionLimitStateMachine.Output
         repeat {
             while let (request, backend) = node.admit(now: now) {
                 let inFlight = nodes.reduce(0) { $0 + ($1.isRunning ? $1.limits[backend].slots.inUse : 0) }
@@ -120,11 +120,11 @@ final class LimitSimulation {
             node.publishDemand()
             output = node.machine.takeOutput(now: node.clock(now))
             for (message, recipient) in output.packets { send(message.payload, from: node, to: recipient) }
-        } while !output.changedKeys.isEmpty
-        if let fallback = node.limits[0].isApproximate ? .slowLink : node.machine.fallback {
+        } while !output.changedLimitKeys.isEmpty
+        if let fallback = node.limits[0].isEnforcedApproximately ? .slowLink : node.machine.approximateLimitReason {
             fallbacks.insert(fallback)
         }
-        let due = now + Double(node.machine.deadline - node.clock(now)) / 1e6 + 2e-6
+        let due = now + Double(node.machine.nextSendDeadline - node.clock(now)) / 1e6 + 2e-6
         guard due < node.timerAt - 1e-5 || node.timerAt <= now + 1e-9 else { return }
         node.timerAt = due
         after(due - now, on: node) {}
@@ -136,7 +136,7 @@ final class LimitSimulation {
         for copy in 0..<2 where (random.unit() < scenario.loss) == (copy == 1) {
             let delay = scenario.roundTrip * (0.25 + random.unit() / 2) + Double(copy) * random.unit() / 5
             after(delay, on: node) { [self] in
-                switch BalancingMessage(payload: payload) {
+                switch DataPlanePeerMessage(payload: payload) {
                 case .claims(let message): node.machine.receive(message, from: sender.identity, now: node.clock(now))
                 case .grants(let message): node.machine.receive(message, from: sender.identity, now: node.clock(now))
                 default: preconditionFailure("the machine sent an unreadable packet")
@@ -155,7 +155,7 @@ final class LimitSimulation {
     private func reportLoad(of node: LimitedNode) {
         guard scenario.nodes <= 8 else { return }
         let counts = node.counts
-        for (backend, count) in counts.enumerated() { node.shares[backend].recordReported(count) }
+        for (backend, count) in counts.enumerated() { node.shares[backend].recordInFlightCountSentToPeers(count) }
         for peer in nodes where peer !== node && !isBlocked(node.index, peer.index) && random.unit() >= scenario.loss {
             peer.reports[node.index] = (now, counts)
         }
@@ -166,7 +166,12 @@ final class LimitSimulation {
         node.members = nodes.filter {
             $0 === node || $0.isRunning && now >= $0.pausedUntil && !isBlocked($0.index, node.index)
         }.map(\.identity)
-        node.machine.setMembers(node.members, local: node.identity, hasOlderRelease: false, now: node.clock(now))
+        node.machine.setMembers(
+            node.members,
+            local: node.identity,
+            hasMemberOnOlderRelease: false,
+            now: node.clock(now)
+        )
     }
 
     /// Tells each node the current members, at a different time.
@@ -206,7 +211,9 @@ final class LimitSimulation {
         after(random.unit() / 3) { [self] in
             replace(index)
             for peer in nodes {
-                peer.limits = peer.limits.map { peer.machine.addLimit($0.limit, key: $0.key, slots: $0.slots) }
+                peer.limits = peer.limits.map {
+                    peer.machine.setLimit(maxConnections: $0.maxConnections, key: $0.limitKey, slots: $0.slots)
+                }
             }
             after(0.3) { self.restartGracefully((index + 1) % self.nodes.count) }
         }
@@ -214,7 +221,7 @@ final class LimitSimulation {
 
     private func replace(_ index: Int) {
         // A node whose wall clock is behind looks like the oldest member, and becomes the coordinator.
-        let epoch = random.below(4) == 0 ? UInt64(1_000 - now * 50) : UInt64(now * 1_000)
+        let epoch = random.nextIntBelow(4) == 0 ? UInt64(1_000 - now * 50) : UInt64(now * 1_000)
         nodes[index] = LimitedNode(index: index, epoch: epoch, scenario: scenario)
         start(nodes[index])
         spreadMembership()

@@ -19,7 +19,7 @@ import Testing
             #expect(overLimit == nil, comment)
             let peak = simulation.admissions.map(\.inFlight).max() ?? 0
             #expect(peak <= 2 * (scenario.limit + scenario.nodes - 1), comment)
-            let isSettled = simulation.nodes.allSatisfy { $0.queue.isEmpty && $0.machine.fallback == nil }
+            let isSettled = simulation.nodes.allSatisfy { $0.queue.isEmpty && $0.machine.approximateLimitReason == nil }
             #expect(isSettled, comment)
             if scenario.fault == nil {
                 var (youngest, overtaking) = (0.0, 0.0)
@@ -116,7 +116,8 @@ import Testing
         #expect(packets[0] <= perLink * (nodes - 1) && packets.dropFirst().allSatisfy { $0 <= perLink })
         #expect(
             simulation.fallbacks
-                == (nodes > LimitTiming.maxMembers ? [.tooManyMembers] : nodes >= 20 ? [.slowLink] : [])
+                == (nodes > ConnectionLimitProtocolTiming.maxMembers
+                    ? [.tooManyMembers] : nodes >= 20 ? [.slowLink] : [])
         )
         #expect(simulation.admissions.count > 15_000)
     }

@@ -2,7 +2,7 @@ import Balancing
 import ClusterLimits
 import Gossip
 
-/// A simulated node: the real ``LimitMachine`` and quotas, with a model of the request queue and of load reports.
+/// A simulated node: the real ``ConnectionLimitStateMachine`` and quotas, with a model of the request queue and of load reports.
 final class LimitedNode {
     struct Request {
         let arrival: Double
@@ -12,12 +12,12 @@ final class LimitedNode {
 
     let index: Int
     let identity: MemberIdentity
-    let machine = LimitMachine()
-    var limits: [LocalLimit] = []
+    let machine = ConnectionLimitStateMachine()
+    var limits: [LocalConnectionLimit] = []
     var queue: [Request] = []
     var members: [MemberIdentity] = []
     var reports: [Int: (at: Double, counts: [Int])] = [:]
-    var shares: [ClusterConnectionLimit]
+    var shares: [ClusterConnectionLimitShare]
     var isAccepting = true
     var isRunning = true
     var pausedUntil = 0.0
@@ -26,9 +26,11 @@ final class LimitedNode {
 
     init(index: Int, epoch: UInt64, scenario: LimitScenario) {
         (self.index, identity) = (index, MemberIdentity(name: "\(index)", epoch: epoch))
-        shares = Array(repeating: ClusterConnectionLimit(), count: scenario.backends)
-        limits = (0..<scenario.backends).map { machine.addLimit(scenario.limit, key: UInt64($0), slots: SlotQuota()) }
-        for limit in limits { limit.requestDuration = Int(scenario.requestDuration * 1e6) }
+        shares = Array(repeating: ClusterConnectionLimitShare(), count: scenario.backends)
+        limits = (0..<scenario.backends).map {
+            machine.setLimit(maxConnections: scenario.limit, key: UInt64($0), slots: ConnectionSlotQuota())
+        }
+        for limit in limits { limit.meanRequestDuration = Int(scenario.requestDuration * 1e6) }
     }
 
     var counts: [Int] { limits.map(\.slots.inUse) }
@@ -41,7 +43,7 @@ final class LimitedNode {
         for (position, request) in queue.enumerated() {
             let open = limits.indices.dropFirst(request.isRetry ? 1 : 0).filter { !isFull($0, now: now) }
             if let backend = open.min(by: { limits[$0].slots.inUse < limits[$1].slots.inUse }),
-                limits[backend].slots.acquire(arrival: UInt64(clock(request.arrival)) * 1_000)
+                limits[backend].slots.acquire(requestArrivedAt: UInt64(clock(request.arrival)) * 1_000)
             {
                 return (queue.remove(at: position), backend)
             }
@@ -52,19 +54,19 @@ final class LimitedNode {
 
     private func isFull(_ backend: Int, now: Double) -> Bool {
         let fresh = reports.values.lazy.filter { now - $0.at < 0.8 }
-        let share = shares[backend].limit(
-            max: limits[backend].limit,
-            others: fresh.reduce(0) { $0 + $1.counts[backend] },
-            nodes: members.count,
-            isKnown: !fresh.isEmpty
+        let share = shares[backend].localLimit(
+            clusterLimit: limits[backend].maxConnections,
+            peersInFlight: fresh.reduce(0) { $0 + $1.counts[backend] },
+            nodeCount: members.count,
+            arePeerCountsKnown: !fresh.isEmpty
         )
-        return limits[backend].slots.inUse >= limits[backend].slots.selectionLimit(approximateShare: share)
+        return limits[backend].slots.inUse >= limits[backend].slots.inFlightLimit(approximateShare: share)
     }
 
     func publishDemand() {
         for (backend, limit) in limits.enumerated() {
-            limit.waiters = queue.first { backend > 0 || !$0.isRetry }.map { (queue.count, clock($0.arrival)) }
-            machine.synchronize(limit)
+            limit.queuedRequests = queue.first { backend > 0 || !$0.isRetry }.map { (queue.count, clock($0.arrival)) }
+            machine.reportUsageToCoordinator(of: limit)
         }
     }
 }

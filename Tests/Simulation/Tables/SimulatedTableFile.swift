@@ -3,7 +3,7 @@ import SharedTables
 /// A file in memory whose disk can fill up or lose power.
 ///
 /// The simulation runs in a single task, so its types need no locks.
-final class SimulatedTableFile: TableFile, @unchecked Sendable {
+final class SimulatedTableFile: SharedTableFile, @unchecked Sendable {
     var bytes: [UInt8]?
     var isFull = false
     /// The number of writes until the one that a power failure interrupts, and the percentage of it that is stored.
@@ -12,23 +12,23 @@ final class SimulatedTableFile: TableFile, @unchecked Sendable {
 
     func read() -> [UInt8]? { bytes }
 
-    func replace(with bytes: [UInt8]) throws(TableFileError) {
+    func replace(with bytes: [UInt8]) throws(SharedTableFileError) {
         try write { percent in if percent > 50 { self.bytes = bytes } }
     }
 
-    func append(_ bytes: [UInt8], expectedSize: Int) throws(TableFileError) {
-        guard self.bytes?.count == expectedSize else { throw TableFileError("unexpected size") }
+    func append(_ bytes: [UInt8], expectedSize: Int) throws(SharedTableFileError) {
+        guard self.bytes?.count == expectedSize else { throw SharedTableFileError("unexpected size") }
         try write { percent in self.bytes? += bytes.prefix(bytes.count * percent / 100) }
     }
 
-    func setAside(keepingOriginal: Bool) { if !keepingOriginal { bytes = nil } }
+    func quarantineCorruptFile(keepingOriginal: Bool) { if !keepingOriginal { bytes = nil } }
 
-    private func write(_ store: (_ percent: Int) -> Void) throws(TableFileError) {
-        guard !isFull, !hasLostPower else { throw TableFileError("disk failure") }
+    private func write(_ store: (_ percent: Int) -> Void) throws(SharedTableFileError) {
+        guard !isFull, !hasLostPower else { throw SharedTableFileError("disk failure") }
         powerFailure?.writes -= 1
         guard let failure = powerFailure, failure.writes == 0 else { return store(100) }
         store(failure.percent)
         (powerFailure, hasLostPower) = (nil, true)
-        throw TableFileError("power failure")
+        throw SharedTableFileError("power failure")
     }
 }

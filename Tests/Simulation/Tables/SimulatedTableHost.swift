@@ -14,21 +14,21 @@ final class SimulatedTableHost: @unchecked Sendable {
         var isProvisional = false
     }
 
-    private struct Environment: ReplicaEnvironment {
+    private struct Environment: TableReplicaEnvironment {
         unowned let host: SimulatedTableHost
 
         var localName: String { host.name }
-        var peers: [String] { host.network.peers(of: host).map(\.name) }
+        var peerNames: [String] { host.network.peers(of: host).map(\.name) }
         var now: UInt64 { host.now }
         var uptime: Duration { .milliseconds(host.network.time) }
 
-        func call<Response: Packable & Sendable>(
-            _ topic: TableTopic,
-            _ request: some Packable & Sendable,
-            of members: [String]
+        func sendRequest<Response: BinaryPackable & Sendable>(
+            _ kind: ReplicationRequestKind,
+            _ request: some BinaryPackable & Sendable,
+            to members: [String]
         ) async -> [String: Response] {
-            host.network.send(topic, Packer.bytes(request), from: host, to: members)
-                .compactMapValues { Packer.value(Response.self, in: $0) }
+            host.network.send(kind, BinaryPacker.encode(request), from: host, to: members)
+                .compactMapValues { BinaryPacker.decode(Response.self, in: $0) }
         }
 
         func requestSave() { host.process?.isSaveRequested = true }
@@ -55,41 +55,41 @@ final class SimulatedTableHost: @unchecked Sendable {
     /// Starts a new process from the file.
     func start() {
         file.hasLostPower = false
-        let bans = BanTable(node: name, seed: .random(in: 1 ... .max, using: &network.random))
-        let store = TableStore(bans.clientBans, file: file)
+        let bans = BanTable(nodeName: name, seed: .random(in: 1 ... .max, using: &network.random))
+        let store = SharedTablePersister(bans.clientBans, file: file)
         process = Process(bans: bans, replica: TableReplica(store, environment: Environment(host: self)))
         if store.restore(now: now) != nil { save() }
     }
 
     func save(compacting: Bool = false) {
         process?.isSaveRequested = false
-        _ = process?.replica.store.save(compacting: compacting)
+        _ = process?.replica.persister.save(compacting: compacting)
         if file.hasLostPower { process = nil }
     }
 
-    func respond(to topic: TableTopic, _ request: [UInt8]) -> [UInt8]? {
+    func respond(to topic: ReplicationRequestKind, _ request: [UInt8]) -> [UInt8]? {
         guard let process else { return nil }
-        func handle<Request: Packable>(_ handler: (Request) -> some Packable) -> [UInt8]? {
-            Packer.value(Request.self, in: request).map { Packer.bytes(handler($0)) }
+        func handle<Request: BinaryPackable>(_ handler: (Request) -> some BinaryPackable) -> [UInt8]? {
+            BinaryPacker.decode(Request.self, in: request).map { BinaryPacker.encode(handler($0)) }
         }
         switch topic {
         case .push: return handle(process.replica.handlePush)
         case .pull: return handle(process.replica.handlePull)
-        case .lookup: return handle(process.bans.handleLookup)
+        case .lookup: return handle(process.bans.respondToPeerLookup)
         }
     }
 }
 
 /// Connects simulated hosts, and loses, delays and duplicates their messages.
 final class SimulatedTableNetwork {
-    var random: FastGenerator
+    var random: FastRandomGenerator
     var hosts: [SimulatedTableHost] = []
     /// The true time in milliseconds.
     var time: UInt64 = 1_800_000_000_000
     var isLossy = false
     private var delayedPushes: [(target: SimulatedTableHost, request: [UInt8])] = []
 
-    init(seed: UInt64) { random = FastGenerator(seed: seed) }
+    init(seed: UInt64) { random = FastRandomGenerator(seed: seed) }
 
     func number(below limit: Int) -> Int { .random(in: 0..<limit, using: &random) }
 
@@ -99,7 +99,8 @@ final class SimulatedTableNetwork {
         hosts.filter { $0 !== host && $0.process != nil && $0.side == host.side }
     }
 
-    func send(_ topic: TableTopic, _ request: [UInt8], from sender: SimulatedTableHost, to names: [String]) -> [String:
+    func send(_ topic: ReplicationRequestKind, _ request: [UInt8], from sender: SimulatedTableHost, to names: [String])
+        -> [String:
         [UInt8]]
     {
         var responses: [String: [UInt8]] = [:]

@@ -49,8 +49,8 @@ final class TableSimulation {
         case 0...3: try await runBanCommand(at: host, process)
         case 4...6: offend(at: host, process)
         case 7: await changeSession(at: host, process)
-        case 8, 9: await process.replica.push()
-        case 10, 11: await process.replica.pull()
+        case 8, 9: await process.replica.pushLocalChanges()
+        case 10, 11: await process.replica.pullChangesFromNextPeer()
         case 12: network.deliverDelayedPush()
         case 13: host.save(compacting: process.replica.removeExpired())
         case 14: advanceRollout(at: host, process)
@@ -91,7 +91,7 @@ final class TableSimulation {
         discarded += uncommitted.removeValue(forKey: host.name) ?? []
         host.start()
         try check(host, holds: acknowledged[host.name] ?? [])
-        guard await host.process?.replica.synchronize() == true else { return }
+        guard await host.process?.replica.tryInitialSync() == true else { return }
         let known = network.peers(of: host).map { acknowledged[$0.name] ?? [] }
         let knownToAll = (known.first ?? []).filter { record in known.allSatisfy { $0.contains(record) } }
         try check(host, holds: knownToAll, "a ready node lacks the cluster's entry")
@@ -103,11 +103,11 @@ final class TableSimulation {
         let subject = BanSubject(client: network.pick(Self.addresses))
         let duration: UInt64 = network.pick([0, 0, 60_000, 7_200_000, 86_400_000])
         let limit = duration > 0 ? network.pick([0, 0, 60]) : 0
-        let remote = await process.replica.lookUp(subject.key)
+        let remote = await process.replica.fetchEntriesFromPeers(for: subject.key)
         let record = process.bans.setBan(
             subject,
             until: host.now + duration,
-            limit: limit,
+            rateLimit: limit,
             reason: "",
             superseding: remote,
             now: host.now
@@ -115,8 +115,8 @@ final class TableSimulation {
         await commit(record, at: host, process, waitsForAll: true)
         for member in network.peers(of: host) + [host] where !network.isLossy {
             guard let bans = member.process?.bans else { continue }
-            let expectedEnd = duration > 0 && record.entry.end > member.now ? record.entry.end : nil
-            guard bans.entry(of: subject, now: member.now)?.end != expectedEnd else { continue }
+            let expectedEnd = duration > 0 && record.entry.validUntil > member.now ? record.entry.validUntil : nil
+            guard bans.activeBanOrRateLimit(of: subject, now: member.now)?.validUntil != expectedEnd else { continue }
             throw Violation(message: "a command has no effect on a member that it reached: \(member.name)")
         }
     }
@@ -125,9 +125,13 @@ final class TableSimulation {
     private func changeSession(at host: SimulatedTableHost, _ process: SimulatedTableHost.Process) async {
         let (isLogout, revision) = (network.number(below: 4) == 0, UInt32(1 + network.number(below: 6)))
         let key = network.pick(Self.sessions)
-        var entry = SharedTableEntry(time: isLogout ? 1 << 62 : UInt64(revision), end: sessionEnd, expiry: sessionEnd)
+        var entry = SharedTableEntry(
+            writtenAt: isLogout ? 1 << 62 : UInt64(revision),
+            validUntil: sessionEnd,
+            retainedUntil: sessionEnd
+        )
         (entry.inlineValue, entry.isManual) = (isLogout ? .max : revision, isLogout)
-        for record in process.bans.clientBans.writeRevision(entry, at: key) {
+        for record in process.bans.clientBans.writeUnlessRevisionIsOlder(entry, at: key) {
             await commit(record, at: host, process, waitsForAll: false)
         }
     }
@@ -138,18 +142,22 @@ final class TableSimulation {
         _ process: SimulatedTableHost.Process,
         waitsForAll: Bool
     ) async {
-        var (local, receipts) = await process.replica.commit([record], waitsForAll: waitsForAll)
+        var (local, receipts) = await process.replica.replicateAndSave([record], waitsForAllMembers: waitsForAll)
         receipts[host.name] = local
-        let names = receipts.filter { $0.value.problem == nil }.keys.sorted()
+        let names = receipts.filter { $0.value.unsavedReason == nil }.keys.sorted()
         for name in names { acknowledged[name, default: []].append(record) }
-        trace.append("  \(record.key.low): time \(record.entry.time), end \(record.entry.end), saved by \(names)")
+        trace.append(
+            "  \(record.key.low): time \(record.entry.writtenAt), end \(record.entry.validUntil), saved by \(names)"
+        )
     }
 
     private func offend(at host: SimulatedTableHost, _ process: SimulatedTableHost.Process) {
         var rule = BanRule()
-        (rule.offenses, rule.count, rule.duration) = ([.requests], 1, .seconds(network.pick([15, 3_600])))
+        (rule.offenses, rule.offenseThreshold, rule.initialBanDuration) = (
+            [.requests], 1, .seconds(network.pick([15, 3_600]))
+        )
         CompiledBanRule(rule, owner: "web 0", exemptAddresses: AddressSet([IPNetwork]()), banTable: process.bans)
-            .banCandidate(at: network.pick(Self.addresses))?
+            .makeOffenseTracker(for: network.pick(Self.addresses))?
             .record(.init(status: 200, isLocalResponse: false), now: host.now)
         let created = process.bans.takeNewBans()
         if process.isProvisional { uncommitted[host.name, default: []] += created }
@@ -176,13 +184,17 @@ final class TableSimulation {
         _ message: String = "an acknowledged change is lost or weakened"
     ) throws(Violation) {
         guard let bans = host.process?.bans else { return }
-        for record in records where record.entry.expiry > latestClock {
+        for record in records where record.entry.retainedUntil > latestClock {
             guard !isEnforced(record, by: bans, now: host.now) else { continue }
             throw Violation(message: "\(message): \(host.name), \(record)")
         }
         for record in discarded + uncommitted.values.joined() {
             let entries = bans.clientBans.value(for: record.key)?.entries ?? []
-            guard entries.contains(where: { $0.end == record.entry.end && $0.content == record.entry.content }) else {
+            guard
+                entries.contains(where: {
+                    $0.validUntil == record.entry.validUntil && $0.content == record.entry.content
+                })
+            else {
                 continue
             }
             throw Violation(message: "a ban of an uncommitted revision is shared: \(host.name), \(record)")
@@ -193,13 +205,21 @@ final class TableSimulation {
         guard let value = bans.clientBans.value(for: record.key) else { return false }
         let entry = record.entry
         if Self.sessions.contains(record.key) { return value.latest.inlineValue >= entry.inlineValue }
-        guard let manual = value.entries.first(where: \.isManual), manual.time >= entry.time else { return false }
-        guard (manual.time, manual.end, manual.inlineValue) == (entry.time, entry.end, entry.inlineValue) else {
+        guard let manual = value.entries.first(where: \.isManual), manual.writtenAt >= entry.writtenAt else {
+            return false
+        }
+        guard
+            (manual.writtenAt, manual.validUntil, manual.inlineValue) == (
+                entry.writtenAt, entry.validUntil, entry.inlineValue
+            )
+        else {
             return true
         }
-        guard let active = bans.entry(of: BanSubject(record.key), now: now) else { return entry.end <= now }
-        if entry.end <= now { return active.time > entry.time }
-        return entry.inlineValue > 0 || active.inlineValue == 0 && active.end >= entry.end
+        guard let active = bans.activeBanOrRateLimit(of: BanSubject(record.key), now: now) else {
+            return entry.validUntil <= now
+        }
+        if entry.validUntil <= now { return active.writtenAt > entry.writtenAt }
+        return entry.inlineValue > 0 || active.inlineValue == 0 && active.validUntil >= entry.validUntil
     }
 
     private func healAndCheckConvergence() async throws(Violation) {
@@ -209,7 +229,7 @@ final class TableSimulation {
         for _ in 0..<2 * network.hosts.count {
             for host in network.hosts {
                 _ = host.process?.replica.removeExpired()
-                await host.process?.replica.pull()
+                await host.process?.replica.pullChangesFromNextPeer()
             }
         }
         let tables = network.hosts.map { host in Self.keys.map { host.process?.bans.clientBans.value(for: $0) } }

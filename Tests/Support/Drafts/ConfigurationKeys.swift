@@ -87,7 +87,7 @@ package enum ConfigurationKeys {
     /// The known keys of the mapping at a location; empty if no such mapping is allowed.
     private static func keys(at location: ProbeLocation) -> [String] {
         location.errors(with: "{\(self.unknown): 1}").lazy.compactMap { error in
-            guard error.path == YAMLDraft.path(location.path, self.unknown),
+            guard error.keyPath == YAMLDraft.path(location.path, self.unknown),
                 case .keys(let keys, isUnknown: true) = RepairHint(error.message), !keys.isEmpty
             else { return nil }
             return keys
@@ -96,7 +96,7 @@ package enum ConfigurationKeys {
 
     /// The expected value type; nil if it is unknown or a mapping with known keys.
     private static func value(at location: ProbeLocation, depth: Int = 0) -> Value? {
-        guard depth < 4, let error = location.errors(with: "~").first(where: { $0.path == location.path }) else {
+        guard depth < 4, let error = location.errors(with: "~").first(where: { $0.keyPath == location.path }) else {
             return nil
         }
         switch RepairHint(error.message) {

@@ -57,8 +57,10 @@ package struct FuzzEnvironment: Sendable {
     /// Validates a referenced file.
     ///
     /// The error names the right file if there is one.
-    func problems(of file: ConfiguredFile) -> [FileProblem] {
-        if case .passwordHash(let hash) = file { return hash == "{PLAIN}p" ? [] : [FileProblem("must be {PLAIN}p")] }
+    func problems(of file: ReferencedFile) -> [ReferencedFileDiagnostic] {
+        if case .passwordHash(let hash) = file {
+            return hash == "{PLAIN}p" ? [] : [ReferencedFileDiagnostic("must be {PLAIN}p")]
+        }
         let (path, wanted): (String, String?) =
             switch file {
             case .users(let path): (path, "users")
@@ -68,8 +70,9 @@ package struct FuzzEnvironment: Sendable {
                 (path, ["html", "json", "txt"].first(where: path.hasSuffix).map { "page.\($0)" })
             default: ("", nil)
             }
-        guard let wanted else { return [FileProblem("there is no such file here")] }
-        return path == "\(self.directory)/\(wanted)" ? [] : [FileProblem("must be \(self.directory)/\(wanted)")]
+        guard let wanted else { return [ReferencedFileDiagnostic("there is no such file here")] }
+        return path == "\(self.directory)/\(wanted)"
+            ? [] : [ReferencedFileDiagnostic("must be \(self.directory)/\(wanted)")]
     }
 }
 

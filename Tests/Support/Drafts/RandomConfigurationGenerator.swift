@@ -159,8 +159,8 @@ package struct RandomConfigurationGenerator {
             } catch {
                 var seen: Set<String> = []
                 // Go backwards, because removing an element changes the paths of later ones.
-                for error in error.errors.reversed() where seen.insert(error.path).inserted {
-                    self.correct(error.path, RepairHint(error.message), &generator)
+                for error in error.errors.reversed() where seen.insert(error.keyPath).inserted {
+                    self.correct(error.keyPath, RepairHint(error.message), &generator)
                 }
             }
         }

@@ -26,7 +26,7 @@ package struct RandomRequest: Sendable {
         if let route = listener.routes.isEmpty ? nil : generator.element(listener.routes) {
             self.satisfy(route, &generator)
             if generator.chance(85) { self.addCredentials(route, &generator) }
-            self.requestUpgrade(route.upgrades ?? listener.upgrades, &generator)
+            self.requestUpgrade(route.allowedUpgradeProtocols ?? listener.allowedUpgradeProtocols, &generator)
         }
         self.addOthers(&generator)
         if !self.query.isEmpty { self.target += "?\(self.query.joined(separator: "&"))" }
@@ -106,10 +106,12 @@ package struct RandomRequest: Sendable {
     /// Adds Basic credentials, which are usually correct.
     private mutating func addCredentials(_ route: Route, _ generator: inout FuzzInputGenerator) {
         guard case .basicAuth(let passwords)? = route.authentication else { return }
-        let known = passwords.file == nil ? passwords.users.mapValues { _ in "p" } : FuzzEnvironment.passwords
+        let known =
+            passwords.usersFile == nil
+            ? passwords.passwordHashesByUser.mapValues { _ in "p" } : FuzzEnvironment.passwords
         guard let user = known.keys.sorted().first, let password = known[user] else { return }
         let credentials = "\(user):\(generator.chance(90) ? password : "x")"
-        let code = Base64.text(of: Array(credentials.utf8))
+        let code = Base64.encodedString(of: Array(credentials.utf8))
         self.headers.append(("authorization", "Basic \(code)"))
     }
 

@@ -28,13 +28,13 @@ enum RepairHint: Equatable {
             self = .keys([], isUnknown: true)
         } else if let match = message.firstMatch(of: #/^never matches, because (\S+) matches/#) {
             self = .condition(String(match.1))
-        } else if let match = message.firstMatch(
-            of: #/^(?:must have exactly one of|has)? ?(\w+(?:(?:, | and )\w+)+)(?: exclude|;|$)/#
+        } else if let match = message.replacing("'", with: "").firstMatch(
+            of: #/^(?:must have exactly one of|has)? ?(\w+(?:(?:, | and )\w+)+)(?: are mutually|;|$)/#
         ) {
             self = .one(of: Self.names(String(match.1).replacing(" and ", with: ", ")))
         } else if let rest = Self.rest(of: message, after: "must be ") {
             self = Self.expected(rest.firstRange(of: ", got ").map { String(rest[..<$0.lowerBound]) } ?? rest)
-        } else if ["remove it", "twice", "has no effect", "no such file", "add it to maps"].contains(
+        } else if ["remove it", "twice", "has no effect", "no such file", "in the 'maps' section"].contains(
             where: message.contains
         ) {
             self = .none

@@ -39,7 +39,8 @@ package func checkProperty(
     var seed = UInt64.random(in: 1 << 32...1 << 62)
     var (tried, slowest, slowestSeed) = (0, Duration.zero, seed)
     var (before, lastYield) = (start, start)
-    while before - start < time {
+    // Tests that assert on their coverage need at least as many inputs as in a normal run.
+    while before - start < time || tried < count {
         try await attempt(seed)
         let now = clock.now
         if now - before > slowest { (slowest, slowestSeed) = (now - before, seed) }

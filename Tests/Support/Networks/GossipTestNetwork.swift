@@ -19,7 +19,7 @@ package struct GossipTestNetwork {
 
     /// One state machine and its recorded output.
     package struct Node {
-        package var machine: GossipMachine
+        package var machine: GossipStateMachine
         package var identity: MemberIdentity
         /// The node's source address.
         package var address: PeerAddress
@@ -74,12 +74,12 @@ package struct GossipTestNetwork {
     private var queue: [ScheduledAction] = []
     private var nodesByAddress: [PeerAddress: [Int]] = [:]
     private var order = 0
-    private var random: SeededGenerator
+    private var random: SeededRandomGenerator
     private let wallStart: UInt64 = 1_700_000_000_000
 
     /// Creates an empty network whose delays and losses are determined by `seed`.
     package init(seed: UInt64) {
-        random = SeededGenerator(seed: seed)
+        random = SeededRandomGenerator(seed: seed)
     }
 
     /// The default address of the node at `index`.
@@ -93,14 +93,14 @@ package struct GossipTestNetwork {
         _ name: String,
         seeds: [Int],
         epoch: UInt64? = nil,
-        at place: Int? = nil,
+        at addressIndex: Int? = nil,
         settings: GossipSettings = GossipSettings(),
         restored: [BackendOverride] = []
     ) -> Int {
         let index = nodes.count
         let identity = MemberIdentity(name: name, epoch: epoch ?? wall)
-        let address = Self.address(place ?? index)
-        let machine = GossipMachine(
+        let address = Self.address(addressIndex ?? index)
+        let machine = GossipStateMachine(
             localIdentity: identity,
             address: address,
             metadata: MemberMetadata(host: name),
@@ -111,7 +111,7 @@ package struct GossipTestNetwork {
         nodesByAddress[address, default: []].append(index)
         if !restored.isEmpty { deliver(.restoreOverrides(restored), to: index) }
         deliver(.start(seeds: seeds.map(Self.address)), to: index)
-        if let loadInterval { push(at: now + loadInterval * random.fraction(), index, .load) }
+        if let loadInterval { push(at: now + loadInterval * random.nextFraction(), index, .load) }
         return index
     }
 
@@ -181,7 +181,7 @@ package struct GossipTestNetwork {
                 packets += 1
                 bytes += payload.count
                 sentBy[index, default: 0] += 1
-                guard let target = node(at: address), !isUDPBlocked(index, target), random.fraction() >= loss,
+                guard let target = node(at: address), !isUDPBlocked(index, target), random.nextFraction() >= loss,
                     payload.count <= maxPayload(index, target)
                 else { continue }
                 let event = GossipEvent.packet(
@@ -202,7 +202,7 @@ package struct GossipTestNetwork {
                 push(at: max(at, now), index, .wake(nodes[index].wake))
             case .publish(let view): nodes[index].view = view
             case .load(let from, let report):
-                for count in report.counts { nodes[index].loads[from, default: [:]][count.key] = count.inFlight }
+                for count in report.backendCounts { nodes[index].loads[from, default: [:]][count.key] = count.inFlight }
             case .healthReports(let from, let healthReports):
                 for healthReport in healthReports {
                     nodes[index].healthReports[from, default: [:]][healthReport.key] = healthReport
@@ -227,7 +227,7 @@ package struct GossipTestNetwork {
     ///
     /// The first becomes its source address.
     package mutating func move(_ index: Int, to addresses: [PeerAddress]) {
-        for place in nodesByAddress.keys { nodesByAddress[place]?.removeAll { $0 == index } }
+        for knownAddress in nodesByAddress.keys { nodesByAddress[knownAddress]?.removeAll { $0 == index } }
         for address in addresses { nodesByAddress[address, default: []].append(index) }
         if let first = addresses.first { nodes[index].address = first }
     }
@@ -236,7 +236,7 @@ package struct GossipTestNetwork {
         nodesByAddress[address]?.last { nodes[$0].isUp }
     }
 
-    private mutating func delay() -> Duration { .microseconds(200 + random.below(4_800)) }
+    private mutating func delay() -> Duration { .microseconds(200 + random.nextIntBelow(4_800)) }
 
     private mutating func push(at: Duration, _ node: Int, _ action: Action) {
         order += 1

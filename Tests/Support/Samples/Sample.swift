@@ -29,12 +29,14 @@ package enum Sample {
     }
 }
 
-extension FastGenerator {
+extension FastRandomGenerator {
     /// A random element.
-    package mutating func element<Element>(_ elements: [Element]) -> Element { elements[self.below(elements.count)] }
+    package mutating func element<Element>(_ elements: [Element]) -> Element {
+        elements[self.nextIntBelow(elements.count)]
+    }
 
     /// Returns true with a probability of `percent` percent.
-    package mutating func chance(_ percent: Int) -> Bool { self.below(100) < percent }
+    package mutating func chance(_ percent: Int) -> Bool { self.nextIntBelow(100) < percent }
 }
 
 /// Calls a closure with a string's UTF-8 bytes.

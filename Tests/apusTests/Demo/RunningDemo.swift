@@ -15,6 +15,13 @@ final class RunningDemo {
     /// The output so far.
     private(set) var lines: [String] = []
 
+    var transcript: String { lines.joined(separator: "\n") }
+
+    /// The value in the summary's row of failures.
+    var clientFailures: String? {
+        lines.compactMap { $0.wholeMatch(of: /failures seen by clients +(.*)/) }.first.map { String($0.1) }
+    }
+
     init(_ options: [String]) throws {
         var template = Array("/tmp/apus-test-XXXXXX".utf8CString)
         try #require(mkdtemp(&template) != nil)
@@ -31,7 +38,7 @@ final class RunningDemo {
         for process in processes { kill(process, SIGKILL) }
         close(output)
         if let entries = try? Self.entries(of: directory) {
-            for entry in entries { _ = PrivateDirectory.remove("\(directory)/\(entry)") }
+            for entry in entries { _ = PrivateTemporaryDirectory.remove("\(directory)/\(entry)") }
         }
         rmdir(directory)
     }
@@ -59,8 +66,8 @@ final class RunningDemo {
         let deadline = ContinuousClock.now + limit
         while !lines.contains(where: { $0.contains(text) }) {
             let isInTime = !reader.isAtEnd && ContinuousClock.now < deadline
-            try #require(isInTime, "no '\(text)' in:\n\(lines.joined(separator: "\n"))")
-            lines += reader.readLines(timeout: 50)
+            try #require(isInTime, "no '\(text)' in:\n\(transcript)")
+            lines += reader.readLines(timeoutMilliseconds: 50)
         }
     }
 
@@ -68,7 +75,7 @@ final class RunningDemo {
     func awaitEnd(within limit: Duration) -> ChildProcess.Termination? {
         let deadline = ContinuousClock.now + limit
         while ContinuousClock.now < deadline {
-            lines += reader.readLines(timeout: 50)
+            lines += reader.readLines(timeoutMilliseconds: 50)
             var status: Int32 = 0
             guard reader.isAtEnd, waitpid(pid, &status, WNOHANG) == pid else { continue }
             self.status = status
@@ -79,15 +86,21 @@ final class RunningDemo {
 
     /// The demo's running processes, including the parent.
     var processes: [pid_t] {
-        let mark = Array("TMPDIR=\(directory)".utf8)
-        return ((try? Self.entries(of: "/proc")) ?? []).compactMap { pid_t($0) }.filter { process in
-            let descriptor = open("/proc/\(process)/environ", O_RDONLY | O_CLOEXEC)
-            guard descriptor >= 0 else { return false }
-            defer { close(descriptor) }
-            var bytes = [UInt8](repeating: 0, count: 65_536)
-            let count = read(descriptor, &bytes, bytes.count)
-            return count > 0 && bytes[..<count].split(separator: 0).contains { $0.elementsEqual(mark) }
-        }
+        ((try? Self.entries(of: "/proc")) ?? []).compactMap { pid_t($0) }
+            .filter { Self.nulSeparatedStrings(in: "/proc/\($0)/environ").contains("TMPDIR=\(directory)") }
+    }
+
+    func processes(running subcommand: String) -> [pid_t] {
+        processes.filter { Self.nulSeparatedStrings(in: "/proc/\($0)/cmdline").contains(subcommand) }
+    }
+
+    private static func nulSeparatedStrings(in path: String) -> [String] {
+        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { return [] }
+        defer { close(descriptor) }
+        var bytes = [UInt8](repeating: 0, count: 65_536)
+        let count = read(descriptor, &bytes, bytes.count)
+        return bytes[..<max(0, count)].split(separator: 0).map { String(decoding: $0, as: UTF8.self) }
     }
 
     /// The files left in the temporary directory.

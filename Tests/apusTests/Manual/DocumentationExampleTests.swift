@@ -1,12 +1,13 @@
 import ApusConfiguration
 import ArgumentParser
 import FoundationEssentials
+import TestTraits
 import Testing
 
 @testable import apus
 
 /// The examples of README and of the pages under `docs`.
-@Suite("Examples in the manual's pages")
+@Suite("Examples in the manual's pages", DedicatedThreadsTrait.cpuBound)
 struct DocumentationExampleTests {
     /// A fenced code block or an inline command.
     struct Example: CustomTestStringConvertible, Sendable {
@@ -60,13 +61,13 @@ struct DocumentationExampleTests {
 
     /// An environment in which every secret file of the examples exists.
     private struct SecretFiles: ConfigurationEnvironment {
-        func bytes(of path: String) throws(UnreadableFile) -> [UInt8] {
-            path.hasSuffix(".secret") ? Array("secret".utf8) : try EmptyConfigurationEnvironment().bytes(of: path)
+        func readFile(at path: String) throws(ConfigurationFileReadError) -> [UInt8] {
+            path.hasSuffix(".secret") ? Array("secret".utf8) : try EmptyConfigurationEnvironment().readFile(at: path)
         }
 
         func paths(matching pattern: String) -> [String] { [] }
-        func identity(of path: String) -> String { path }
-        func variable(_ name: String) -> String? { nil }
+        func canonicalPath(of path: String) -> String { path }
+        func environmentVariable(_ name: String) -> String? { nil }
     }
 
     /// The index of the `apus` executable in a command line, where a container may have the same name.
@@ -83,7 +84,7 @@ struct DocumentationExampleTests {
     func command(_ example: Example) throws {
         let words = Self.words(example.text)
         let program = try #require(Self.program(in: words))
-        let arguments = CheckCommand.translateCompatibilityArguments(from: Array(words[(program + 1)...]))
+        let arguments = CheckCommand.translateNginxAndHAProxyFlags(in: Array(words[(program + 1)...]))
         #expect(throws: Never.self) { try Apus.parseAsRoot(arguments) }
     }
 

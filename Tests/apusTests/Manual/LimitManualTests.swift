@@ -1,8 +1,9 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 /// Checks that the limits in apus.yaml(5) match those enforced.
-@Suite("The limits in the manual page of the configuration") struct LimitManualTests {
+@Suite("The limits in the manual page of the configuration", DedicatedThreadsTrait.cpuBound) struct LimitManualTests {
     /// A documented limit, and a generator for a configuration with a given count.
     struct Limit: CustomTestStringConvertible, Sendable {
         var testDescription: String

@@ -1,10 +1,11 @@
 import FoundationEssentials
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
 
-@Suite("Configurations of releases")
+@Suite("Configurations of releases", DedicatedThreadsTrait.cpuBound)
 struct ReleasedConfigurationTests {
     /// The names of a release's configuration files, without their extension.
     private static func names(of release: Release) throws -> [String] {
@@ -31,14 +32,16 @@ struct ReleasedConfigurationTests {
         let file = "configurations/keys.txt"
         let paths = ConfigurationKeys.paths
         let aliases = ((try? release.lines(of: file)) ?? []).filter { path in
-            paths.contains(path.split(separator: ".").map { LegacyNames.resolve("\($0)") }.joined(separator: "."))
+            paths.contains(
+                path.split(separator: ".").map { LegacyConfigurationNames.resolve("\($0)") }.joined(separator: ".")
+            )
         }
         #expect(try release.missing(in: file, from: paths.union(aliases).sorted()) == [])
         let known = Set(try release.lines(of: file))
         var used: Set<String> = []
         for name in try Self.names(of: release) {
             let yaml = try release.text(of: "configurations/\(name).yaml")
-            let tree = try #require(YAMLReader.tree(of: yaml, report: ValidationReport(file: name)))
+            let tree = try #require(YAMLReader.makeTree(of: yaml, report: ValidationReport(file: name)))
             Self.collect(tree, below: "", known: known, &used)
         }
         #expect(known.subtracting(used).sorted() == [])

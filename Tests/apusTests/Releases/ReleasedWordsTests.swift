@@ -2,6 +2,7 @@ import Base
 import FoundationEssentials
 import Glibc
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import apus
@@ -9,18 +10,18 @@ import Testing
 /// Records the current build's public interface and compares it with each release's.
 ///
 /// See `Integration/record-release.sh`.
-@Suite("Backward compatibility of the API, CLI, metrics and access log")
+@Suite("Backward compatibility of the API, CLI, metrics and access log", DedicatedThreadsTrait.blocking)
 struct ReleasedWordsTests {
     /// Lines such as `GET /livez: 200, live true or false`, as a map from the subject to its items.
     private typealias Words = [String: Set<String>]
 
     @Test("every released interface still exists, and apus(1) lists every metric")
     func words() throws {
-        guard let directory = PrivateDirectory() else {
+        guard let directory = PrivateTemporaryDirectory() else {
             Issue.record("cannot create a temporary directory")
             return
         }
-        defer { _ = PrivateDirectory.remove("\(directory.path)/kept") }
+        defer { _ = PrivateTemporaryDirectory.remove("\(directory.path)/kept") }
         let recorder = Manual.root.appending(path: "Integration/support/recorder/record.py").path
         try #require(try run("python3", recorder, RunningDemo.program(), directory.path) == 0)
         for file in ["access-log.txt", "answers.txt", "commands.txt", "metrics.txt"] {
@@ -58,14 +59,12 @@ struct ReleasedWordsTests {
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
         defer { posix_spawn_file_actions_destroy(&actions) }
-        // Close other tests' descriptors, or those tests would not see EOF.
-        for descriptor in 3..<min(getdtablesize(), 4_096) {
-            posix_spawn_file_actions_addclose(&actions, descriptor)
-        }
         var arguments: [UnsafeMutablePointer<CChar>?] = words.map { strdup($0) } + [nil]
         defer { arguments.forEach { free($0) } }
         var (process, status): (pid_t, Int32) = (0, 0)
-        let code = posix_spawnp(&process, words[0], &actions, nil, &arguments, environ)
+        let code = ProcessSpawner.spawn(&actions, closingFrom: 3) {
+            posix_spawnp(&process, words[0], $0, nil, &arguments, environ)
+        }
         try #require(code == 0, "cannot start \(words[0]): \(String(cString: strerror(code)))")
         while waitpid(process, &status, 0) < 0, errno == EINTR {}
         return status

@@ -1,17 +1,18 @@
 import Base
 import FoundationEssentials
 import Glibc
+import TestTraits
 import Testing
 
 @testable import apus
 
-@Suite("Log level", .timeLimit(.minutes(3)))
+@Suite("Log level", .timeLimit(.minutes(3)), DedicatedThreadsTrait.blocking)
 struct LogLevelTests {
     private struct NoDirectory: Error {}
 
     @Test("a reload changes the log level")
     func reload() throws {
-        guard let directory = PrivateDirectory() else { throw NoDirectory() }
+        guard let directory = PrivateTemporaryDirectory() else { throw NoDirectory() }
         let (file, socket) = ("\(directory.path)/apus.yaml", "unix:\(directory.path)/admin")
         func write(_ level: String) throws {
             let yaml = """

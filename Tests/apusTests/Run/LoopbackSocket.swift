@@ -25,7 +25,7 @@ final class LoopbackSocket {
         return socket
     }
 
-    var address: String { "127.0.0.1:\(SocketAddressBytes(boundTo: self.descriptor)?.ip?.port ?? 0)" }
+    var address: String { "127.0.0.1:\(SocketAddressBytes(boundTo: self.descriptor)?.ipComponents?.port ?? 0)" }
 
     func accept() throws -> LoopbackSocket { try LoopbackSocket(Glibc.accept(self.descriptor, nil, nil)) }
 

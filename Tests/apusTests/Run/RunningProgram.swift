@@ -1,4 +1,5 @@
 import Glibc
+import TestSupport
 import Testing
 
 @testable import Demo
@@ -44,7 +45,9 @@ final class RunningProgram {
         var variables: [UnsafeMutablePointer<CChar>?] = environment.map { strdup($0) } + [nil]
         defer { (argv + variables).forEach { free($0) } }
         var pid: pid_t = 0
-        let code = posix_spawn(&pid, path, &actions, nil, &argv, &variables)
+        let code = ProcessSpawner.spawn(&actions, closingFrom: CInt(3 + sockets.count)) {
+            posix_spawn(&pid, path, $0, nil, &argv, &variables)
+        }
         close(ends[1])
         try #require(code == 0, "cannot start apus: \(String(cString: strerror(code)))")
         return (pid, ends[0])
@@ -68,11 +71,13 @@ final class RunningProgram {
 
     /// Reads until a line contains `text`.
     ///
-    /// Fails if the program exits first.
+    /// Fails if the program exits first, or after three minutes.
     func untilLine(with text: String) throws {
+        let deadline = ContinuousClock.now + .seconds(180)
         while !self.lines.contains(where: { $0.contains(text) }) {
-            try #require(!self.reader.isAtEnd, "no '\(text)' in:\n\(self.lines.joined(separator: "\n"))")
-            self.lines += self.reader.readLines(timeout: 100)
+            let isInTime = !self.reader.isAtEnd && ContinuousClock.now < deadline
+            try #require(isInTime, "no '\(text)' in:\n\(self.lines.joined(separator: "\n"))")
+            self.lines += self.reader.readLines(timeoutMilliseconds: 100)
         }
     }
 
@@ -81,7 +86,7 @@ final class RunningProgram {
         let latest = ContinuousClock.now + .seconds(60)
         while !self.reader.isAtEnd {
             if ContinuousClock.now > latest { self.send(SIGKILL) }
-            self.lines += self.reader.readLines(timeout: 100)
+            self.lines += self.reader.readLines(timeoutMilliseconds: 100)
         }
         var status: Int32 = 0
         waitpid(self.pid, &status, 0)

@@ -1,7 +1,8 @@
 import Glibc
+import TestTraits
 import Testing
 
-@Suite("Instances on systemd's sockets", .serialized, .timeLimit(.minutes(5)), DedicatedThreadsTrait())
+@Suite("Instances on systemd's sockets", .serialized, .timeLimit(.minutes(5)), DedicatedThreadsTrait.blocking)
 struct SharedSocketTests {
     @Test("a stopping instance accepts until its connections end, unless another instance does")
     func stoppingInstance() throws {
@@ -74,7 +75,7 @@ struct SharedSocketTests {
         instances.append(try host.start(1))
         let early = try host.run("node drain --host --wait --timeout 3s")
         #expect(early.status == 1 && early.output.contains("not idle yet"))
-        #expect(early.output.contains("has or expects clients"))
+        #expect(early.output.contains("still has clients or may receive new ones"))
         #expect(try host.run("node drain --host --wait --timeout 1s", on: 2).output.contains("client connections"))
         try host.waitForStatus(503, on: host.health)
         try pending.finish()

@@ -5,7 +5,7 @@ import Testing
 
 /// Holds a host's sockets as systemd does, and runs instances that share them but do not gossip.
 final class SocketActivatedHost {
-    let directory: PrivateDirectory
+    let directory: PrivateTemporaryDirectory
     let web: LoopbackSocket
     let health: LoopbackSocket
     private let backend: LoopbackSocket
@@ -24,7 +24,7 @@ final class SocketActivatedHost {
     private struct NoDirectory: Error {}
 
     init() throws {
-        guard let directory = PrivateDirectory() else { throw NoDirectory() }
+        guard let directory = PrivateTemporaryDirectory() else { throw NoDirectory() }
         (self.web, self.health, self.backend) = try (.listening(), .listening(), .listening())
         self.directory = directory
     }

@@ -1,11 +1,12 @@
 import Base
 import FoundationEssentials
 import Glibc
+import TestTraits
 import Testing
 
 @testable import apus
 
-@Suite("Node startup and shutdown", .timeLimit(.minutes(3)), DedicatedThreadsTrait())
+@Suite("Node startup and shutdown", .timeLimit(.minutes(3)), DedicatedThreadsTrait.blocking)
 struct StartupAndShutdownTests {
     /// A local socket that either listens on an ephemeral port or receives systemd notifications.
     private final class Socket {
@@ -56,8 +57,8 @@ struct StartupAndShutdownTests {
 
     private struct NoDirectory: Error {}
 
-    private static func directory() throws -> PrivateDirectory {
-        guard let directory = PrivateDirectory() else { throw NoDirectory() }
+    private static func directory() throws -> PrivateTemporaryDirectory {
+        guard let directory = PrivateTemporaryDirectory() else { throw NoDirectory() }
         return directory
     }
 
@@ -137,5 +138,23 @@ struct StartupAndShutdownTests {
         program.send(SIGINT)
         #expect(program.untilEnded() == 130)
         #expect(manager.received.contains("READY=1"))
+    }
+
+    @Test("a node starts with a warning if the Docker engine never responds")
+    func hungDockerEngine() throws {
+        let directory = try Self.directory()
+        let engine = try LoopbackSocket.listening()
+        let file = "\(directory.path)/apus.yaml"
+        try """
+        node: {state_directory: \(directory.path)}
+        admin: {address: "unix:\(directory.path)/admin.sock"}
+        listeners: {web: {address: "127.0.0.1:0"}}
+        docker: {listener: web, url: "http://\(engine.address)"}
+        """.write(toFile: file, atomically: false, encoding: .utf8)
+        try withExtendedLifetime(engine) {
+            let program = try RunningProgram(["run", file])
+            try program.untilLine(with: "timed out waiting for the Docker engine")
+            try program.untilLine(with: "started")
+        }
     }
 }

@@ -7,8 +7,8 @@ struct DatagramMetrics: Sendable {
         var datagrams: UInt64 = 0
         var bytes: UInt64 = 0
 
-        mutating func count(_ arrival: ReceivedDatagrams) {
-            self.datagrams &+= UInt64(arrival.count)
+        mutating func record(_ arrival: ReceivedDatagramSizes) {
+            self.datagrams &+= UInt64(arrival.datagramCount)
             self.bytes &+= UInt64(arrival.byteCount)
         }
 
@@ -27,38 +27,60 @@ struct DatagramMetrics: Sendable {
     /// Finished sessions, indexed by ``UDPSessionEndReason``; allocated lazily.
     private var endReasonCounts: [UInt64] = []
 
-    mutating func countDropped(_ count: Int, _ loss: DatagramDropReason) {
-        Self.add(UInt64(count), at: Int(loss.rawValue), to: &self.dropCounts, count: DatagramDropReason.allCases.count)
+    mutating func countDropped(_ count: Int, _ reason: DatagramDropReason) {
+        Self.incrementCounter(
+            by: UInt64(count),
+            at: Int(reason.rawValue),
+            in: &self.dropCounts,
+            counterCount: DatagramDropReason.allCases.count
+        )
     }
 
-    mutating func countSessionEnd(_ end: UDPSessionEndReason) {
-        Self.add(1, at: Int(end.rawValue), to: &self.endReasonCounts, count: UDPSessionEndReason.allCases.count)
+    mutating func countSessionEnd(_ reason: UDPSessionEndReason) {
+        Self.incrementCounter(
+            by: 1,
+            at: Int(reason.rawValue),
+            in: &self.endReasonCounts,
+            counterCount: UDPSessionEndReason.allCases.count
+        )
     }
 
     mutating func merge(_ other: DatagramMetrics) {
         self.requests.merge(other.requests)
         self.responses.merge(other.responses)
         for (index, count) in other.dropCounts.enumerated() {
-            Self.add(count, at: index, to: &self.dropCounts, count: other.dropCounts.count)
+            Self.incrementCounter(by: count, at: index, in: &self.dropCounts, counterCount: other.dropCounts.count)
         }
         for (index, count) in other.endReasonCounts.enumerated() {
-            Self.add(count, at: index, to: &self.endReasonCounts, count: other.endReasonCounts.count)
+            Self.incrementCounter(
+                by: count,
+                at: index,
+                in: &self.endReasonCounts,
+                counterCount: other.endReasonCounts.count
+            )
         }
     }
 
-    var report: ListenerReport.Datagrams {
-        var report = ListenerReport.Datagrams()
+    var report: ListenerReport.UDPStats {
+        var report = ListenerReport.UDPStats()
         report.forwardedByDirection = [
             "in": Int(clamping: self.requests.datagrams), "out": Int(clamping: self.responses.datagrams),
         ]
-        report.bytes = ["in": Int(clamping: self.requests.bytes), "out": Int(clamping: self.responses.bytes)]
+        report.bytesByDirection = [
+            "in": Int(clamping: self.requests.bytes), "out": Int(clamping: self.responses.bytes),
+        ]
         report.dropsByReason = self.dropCounts.keyedByName(DatagramDropReason.allCases.map(\.name))
         report.endedSessionsByReason = self.endReasonCounts.keyedByName(UDPSessionEndReason.allCases.map(\.name))
         return report
     }
 
-    private static func add(_ value: UInt64, at index: Int, to counts: inout [UInt64], count: Int) {
-        if counts.isEmpty { counts = Array(repeating: 0, count: count) }
-        counts[index] &+= value
+    private static func incrementCounter(
+        by amount: UInt64,
+        at index: Int,
+        in counters: inout [UInt64],
+        counterCount: Int
+    ) {
+        if counters.isEmpty { counters = Array(repeating: 0, count: counterCount) }
+        counters[index] &+= amount
     }
 }

@@ -6,7 +6,8 @@ enum UDPSessionEndReason: UInt8, CaseIterable, Sendable {
     case idle
     /// The idle timeout expired with responses outstanding.
     case unanswered
-    /// The session was evicted at the session limit, as the oldest with an unverified address.
+    /// The listener reached its session limit and evicted this session, the oldest whose source address might be
+    /// spoofed.
     case evicted
     /// No backend of the pool is usable, or all refused.
     case noBackend

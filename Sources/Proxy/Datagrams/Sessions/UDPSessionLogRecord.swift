@@ -3,11 +3,12 @@ import NIOCore
 
 /// The data of a UDP session for the access log.
 struct UDPSessionLogRecord {
-    var client: String
-    var listener: String
-    var pool: LoopPool
-    /// The last backend; nil when there was none.
-    var backend: SharedBackend?
+    var clientAddress: String
+    var listenerName: String
+    var routeNumber: Int
+    var pool: PerLoopPoolState
+    /// The backend that the UDP session used last, or nil if none was selected.
+    var backend: SharedBackendState?
     var endReason: UDPSessionEndReason
     /// The number of backend failures.
     var retries: Int
@@ -18,34 +19,39 @@ struct UDPSessionLogRecord {
     var durationNanoseconds: UInt64
 }
 
-extension LoopAccessLog {
-    /// Logs a finished UDP session, using the empty buffer `line`.
-    func write(_ record: UDPSessionLogRecord, _ line: inout ByteBuffer) {
-        self.beginLine(&line, client: record.client, listener: record.listener)
-        let isWritten = self.write(
-            &line,
-            version: "udp",
-            outcome: AccessLogOutcome(
+extension PerLoopAccessLogBuffer {
+    /// Writes the access log line of a finished UDP session.
+    ///
+    /// `lineBuffer` is a scratch buffer, which must be empty.
+    func write(_ record: UDPSessionLogRecord, using lineBuffer: inout ByteBuffer) {
+        self.beginLine(&lineBuffer, client: record.clientAddress, listener: record.listenerName)
+        let isWritten = self.finishL4TemplateLine(
+            &lineBuffer,
+            protocolName: "udp",
+            outcome: AccessLogResultFields(
+                routeNumber: record.routeNumber,
                 pool: record.pool,
                 backend: record.backend,
                 udpEndReason: record.endReason,
                 retries: record.retries,
-                bytes: (record.requests.bytes, record.responses.bytes),
-                datagrams: (record.requests.datagrams, record.responses.datagrams),
+                byteCounts: (record.requests.bytes, record.responses.bytes),
+                datagramCounts: (record.requests.datagrams, record.responses.datagrams),
                 totalDuration: record.durationNanoseconds
             )
         )
         guard !isWritten else { return }
-        line.writeStaticString(",\"protocol\":\"udp\",\"pool\":\"")
-        line.writeEscaped(record.pool.settings.name)
+        lineBuffer.writeStaticString(",\"protocol\":\"udp\",\"pool\":\"")
+        lineBuffer.writeJSONEscaped(record.pool.settings.name)
         if let backend = record.backend {
-            line.writeStaticString("\",\"backend\":\"")
-            line.writeEscaped(backend.name)
+            lineBuffer.writeStaticString("\",\"backend\":\"")
+            lineBuffer.writeJSONEscaped(backend.name)
         }
-        line.writeStaticString("\",\"reason\":\"")
-        line.writeStaticString(record.endReason.name)
-        line.write(maxLength: 256) { writer in
-            writer.write("\",\"retries\":")
+        lineBuffer.writeStaticString("\",\"reason\":\"")
+        lineBuffer.writeStaticString(record.endReason.name)
+        lineBuffer.write(maxLength: 288) { writer in
+            writer.write("\",\"route\":")
+            writer.write(UInt64(record.routeNumber))
+            writer.write(",\"retries\":")
             writer.write(UInt64(record.retries))
             writer.write(",\"datagrams_in\":")
             writer.write(UInt64(record.requests.datagrams))
@@ -56,9 +62,9 @@ extension LoopAccessLog {
             writer.write(",\"bytes_out\":")
             writer.write(record.responses.bytes)
             writer.write(",\"total_ms\":")
-            writer.write(milliseconds: record.durationNanoseconds)
+            writer.writeAsMilliseconds(nanoseconds: record.durationNanoseconds)
             writer.write("}\n")
         }
-        self.append(line)
+        self.append(lineBuffer)
     }
 }

@@ -1,11 +1,12 @@
 import ApusConfiguration
+import Base
 import EventLoops
 import Routing
 
 /// The compiled session settings of a UDP listener.
 struct UDPSessionSettings: Sendable {
-    /// The routes, each with its pool or its weighted split.
-    private let routes: [(client: ClientCondition?, pool: Int?, split: WeightedSplit?)]
+    /// The UDP routes, each with a client condition and either a pool index or a weighted traffic split.
+    private let routes: [(client: ClientAddressCondition?, pool: Int?, split: WeightedSplit?)]
     /// The session idle timeout in nanoseconds.
     let idleTimeout: UInt64
     /// The maximum number of concurrent sessions, split equally between event loops.
@@ -17,21 +18,28 @@ struct UDPSessionSettings: Sendable {
 
     /// Compiles the listener's session settings, or returns nil if it is not a UDP listener.
     init?(_ listener: Listener) {
-        guard let sessions = listener.sessions else { return nil }
+        guard let sessions = listener.udpSessionLimits else { return nil }
         self.routes = listener.routes.map { route in
             let split: WeightedSplit? =
                 if case .split(let shares, _) = route.target { WeightedSplit(shares) } else { nil }
-            return (route.match.client.map { ClientCondition($0) }, route.forwardOnlyPoolIndex, split)
+            return (
+                route.match.clientAddress.map { ClientAddressCondition($0) }, route.poolIndexIfOnlyForwarding, split
+            )
         }
         self.idleTimeout = listener.timeouts.idle.nanoseconds
-        self.maxSessions = sessions.limit
-        self.responsesPerRequest = sessions.responses
+        self.maxSessions = sessions.maxConcurrentSessions
+        self.responsesPerRequest = sessions.expectedResponsesPerDatagram
     }
 
-    /// The index of a client's pool; nil when no route matches.
-    func poolIndex(for client: RawSocketAddress) -> Int? {
-        let route = self.routes.first { $0.client?.matches(client.address) != false }
-        // Hash the address and port, so that all datagrams of a client get the same share.
-        return route?.pool ?? route?.split?.target(for: UInt64(truncatingIfNeeded: client.hashValue))?.pool
+    /// Returns the index of the first route that matches a client, if any.
+    func routeIndex(for client: @autoclosure () -> IPAddress?) -> Int? {
+        self.routes.firstIndex { $0.client?.matches(client()) != false }
+    }
+
+    /// Returns the index of a route's pool.
+    ///
+    /// If the route splits traffic between pools, `hash` selects one.
+    func poolIndex(ofRoute index: Int, hash: @autoclosure () -> Int) -> Int? {
+        self.routes[index].pool ?? self.routes[index].split?.target(for: UInt64(truncatingIfNeeded: hash()))?.poolIndex
     }
 }

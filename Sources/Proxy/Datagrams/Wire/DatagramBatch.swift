@@ -5,21 +5,21 @@ import Glibc
 
 /// The socket on which an event loop sends datagrams to a listener's clients.
 struct DatagramReplySocket {
-    /// The listener's socket on this loop.
+    /// The file descriptor of the listener's UDP socket on this event loop.
     let socket: CInt
     let isIPv6: Bool
     /// Called with the number of datagrams that could not be sent.
     let onDropped: (_ count: Int) -> Void
 }
 
-/// The contents of one slot: a datagram, or several coalesced by UDP GRO.
-struct ReceivedDatagrams {
+/// The sizes of the data in one receive buffer: a single datagram, or several coalesced by UDP GRO.
+struct ReceivedDatagramSizes {
     /// The total payload size of the datagrams in bytes.
     let byteCount: Int
-    /// The size of every datagram but the last, or 0 for a single datagram.
+    /// The size in bytes of each datagram coalesced by UDP GRO, except possibly the last, or 0 for a single datagram.
     let segmentSize: Int
 
-    var count: Int { self.segmentSize == 0 ? 1 : (self.byteCount + self.segmentSize - 1) / self.segmentSize }
+    var datagramCount: Int { self.segmentSize == 0 ? 1 : (self.byteCount + self.segmentSize - 1) / self.segmentSize }
 }
 
 /// The buffers (slots) that one event loop uses for `recvmmsg` and `sendmmsg`.
@@ -31,8 +31,8 @@ struct ReceivedDatagrams {
 final class DatagramBatch {
     /// The maximum number of messages per system call.
     static let slotCount = 32
-    /// Large enough for any datagram (65,507 bytes) or coalesced group.
-    private static let slotSize = 65_536
+    /// The size of each buffer in bytes, which fits any datagram (65,507 bytes) or group coalesced by UDP GRO.
+    private static let bytesPerSlot = 65_536
     private static let sendFlags = CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL)
 
     enum ReceiveResult {
@@ -48,19 +48,19 @@ final class DatagramBatch {
         alignment: 32
     )
     private let controlBuffer = UnsafeMutableRawPointer.allocate(
-        byteCount: DatagramBatch.slotCount * ControlMessages.bufferSize,
+        byteCount: DatagramBatch.slotCount * SocketControlMessages.bufferSize,
         alignment: 16
     )
     private let payloadBuffer = UnsafeMutableRawPointer.allocate(
-        byteCount: DatagramBatch.slotCount * DatagramBatch.slotSize,
+        byteCount: DatagramBatch.slotCount * DatagramBatch.bytesPerSlot,
         alignment: 4_096
     )
-    /// The data to send from each slot.
-    private var outgoingDatagrams = [ReceivedDatagrams](
-        repeating: ReceivedDatagrams(byteCount: 0, segmentSize: 0),
+    /// The payload and segment sizes of the datagrams that wait to be sent, indexed by buffer slot.
+    private var outgoingDatagrams = [ReceivedDatagramSizes](
+        repeating: ReceivedDatagramSizes(byteCount: 0, segmentSize: 0),
         count: DatagramBatch.slotCount
     )
-    /// The number of leading slots that hold unsent responses.
+    /// The number of buffers at the start of the batch that hold unsent responses.
     ///
     /// The rest are free for receiving.
     private var unsentSlotCount = 0
@@ -69,7 +69,7 @@ final class DatagramBatch {
     init() {
         self.messageHeaders.initialize(repeating: clinux_datagram(), count: Self.slotCount)
         self.iovecs.initialize(repeating: clinux_bytes(), count: Self.slotCount)
-        self.reset(0..<Self.slotCount)
+        self.releaseSlots(0..<Self.slotCount)
     }
 
     deinit {
@@ -84,7 +84,7 @@ final class DatagramBatch {
 
     /// Receives client datagrams.
     ///
-    /// The caller must release the slots with ``reset(_:)``.
+    /// The caller must release the slots with ``releaseSlots(_:)``.
     func receiveRequests(from socket: CInt) -> ReceiveResult {
         self.flush()
         return self.receive(from: socket, atMost: Self.slotCount)
@@ -98,12 +98,12 @@ final class DatagramBatch {
         return self.receive(from: socket, atMost: limit)
     }
 
-    /// Returns a slot for a locally generated datagram.
+    /// Returns a free buffer and its index for a locally generated datagram.
     ///
-    /// The caller must pass it to `enqueueResponse`.
+    /// The caller must pass the index to `enqueueResponse`.
     func nextFreeSlot(for replySocket: DatagramReplySocket) -> (slot: Int, memory: UnsafeMutableRawPointer) {
         self.flushIfNeeded(for: replySocket)
-        return (self.unsentSlotCount, self.payloadBuffer + self.unsentSlotCount * Self.slotSize)
+        return (self.unsentSlotCount, self.payloadBuffer + self.unsentSlotCount * Self.bytesPerSlot)
     }
 
     private func flushIfNeeded(for replySocket: DatagramReplySocket) {
@@ -113,8 +113,8 @@ final class DatagramBatch {
 
     private func receive(from socket: CInt, atMost limit: Int) -> ReceiveResult {
         let first = self.unsentSlotCount
-        let room = UInt32(min(limit, Self.slotCount - first))
-        let count = clinux_receive(socket, self.messageHeaders + first, room, CInt(MSG_DONTWAIT), nil)
+        let freeSlots = UInt32(min(limit, Self.slotCount - first))
+        let count = clinux_receive(socket, self.messageHeaders + first, freeSlots, CInt(MSG_DONTWAIT), nil)
         return count < 0 ? .failure(errno) : .datagrams(first..<first + Int(count))
     }
 
@@ -125,39 +125,39 @@ final class DatagramBatch {
         )
     }
 
-    func controlMessages(_ slot: Int) -> ControlMessages {
-        ControlMessages(
-            self.controlBuffer + slot * ControlMessages.bufferSize,
+    func controlMessages(_ slot: Int) -> SocketControlMessages {
+        SocketControlMessages(
+            self.controlBuffer + slot * SocketControlMessages.bufferSize,
             count: Int(self.messageHeaders[slot].message.control_length)
         )
     }
 
-    func receivedDatagrams(_ slot: Int, _ controlMessages: ControlMessages) -> ReceivedDatagrams {
+    func datagramSizes(inSlot slot: Int, _ controlMessages: SocketControlMessages) -> ReceivedDatagramSizes {
         let bytes = Int(self.messageHeaders[slot].length)
-        return ReceivedDatagrams(
+        return ReceivedDatagramSizes(
             byteCount: bytes,
             segmentSize: controlMessages.segmentSize < bytes ? controlMessages.segmentSize : 0
         )
     }
 
     /// Returns the datagram payload stored in a buffer slot.
-    func payload(_ slot: Int, _ arrival: ReceivedDatagrams) -> UnsafeRawBufferPointer {
-        UnsafeRawBufferPointer(start: self.payloadBuffer + slot * Self.slotSize, count: arrival.byteCount)
+    func payload(_ slot: Int, _ sizes: ReceivedDatagramSizes) -> UnsafeRawBufferPointer {
+        UnsafeRawBufferPointer(start: self.payloadBuffer + slot * Self.bytesPerSlot, count: sizes.byteCount)
     }
 
-    func reset(_ slots: Range<Int>) {
+    func releaseSlots(_ slots: Range<Int>) {
         for slot in slots {
             self.iovecs[slot] = clinux_bytes(
-                start: self.payloadBuffer + slot * Self.slotSize,
-                count: UInt(Self.slotSize)
+                start: self.payloadBuffer + slot * Self.bytesPerSlot,
+                count: UInt(Self.bytesPerSlot)
             )
             self.messageHeaders[slot].message = clinux_message(
                 name: self.addressBuffer + slot * RawSocketAddress.size,
                 name_length: UInt32(RawSocketAddress.size),
                 pieces: self.iovecs + slot,
                 piece_count: 1,
-                control: self.controlBuffer + slot * ControlMessages.bufferSize,
-                control_length: UInt(ControlMessages.bufferSize),
+                control: self.controlBuffer + slot * SocketControlMessages.bufferSize,
+                control_length: UInt(SocketControlMessages.bufferSize),
                 flags: 0
             )
         }
@@ -165,40 +165,45 @@ final class DatagramBatch {
 
     // MARK: Sending
 
-    /// Sends a slot on a connected socket, and returns the errno or 0.
-    func forward(_ slot: Int, _ arrival: ReceivedDatagrams, to socket: CInt) -> CInt {
-        guard arrival.segmentSize > 0 else {
-            let content = self.payload(slot, arrival)
+    /// Sends the datagrams in a buffer slot on a connected socket, and returns the errno, or 0 on success.
+    func forwardReturningErrno(slot: Int, _ sizes: ReceivedDatagramSizes, to socket: CInt) -> CInt {
+        guard sizes.segmentSize > 0 else {
+            let content = self.payload(slot, sizes)
             return Glibc.send(socket, content.baseAddress, content.count, Self.sendFlags) < 0 ? errno : 0
         }
         self.messageHeaders[slot].message.name = nil
         self.messageHeaders[slot].message.name_length = 0
-        self.prepare(slot, arrival, control: 0)
-        return self.sendSlot(slot, by: socket)
+        self.prepareForSending(slot, sizes, controlMessageBytes: 0)
+        return self.sendDatagramsInSlot(slot, on: socket)
     }
 
-    /// Queues a slot to be sent to a client with the rest of this event loop iteration's datagrams.
-    func enqueueResponse(_ slot: Int, _ arrival: ReceivedDatagrams, to path: DatagramPath, ecn: UInt8 = 0) {
+    /// Queues the datagrams in a buffer slot, to be sent to a client with the others of this event loop iteration.
+    func enqueueResponse(
+        _ slot: Int,
+        _ sizes: ReceivedDatagramSizes,
+        to addressPair: DatagramAddressPair,
+        ecn: UInt8 = 0
+    ) {
         var control = 0
-        if path.local != LocalAddress() {
-            control = ControlMessages.write(
-                localAddress: path.local,
+        if addressPair.local != DatagramLocalAddress() {
+            control = SocketControlMessages.write(
+                localAddress: addressPair.local,
                 isIPv6: self.replySocket?.isIPv6 ?? false,
-                to: self.controlBuffer + slot * ControlMessages.bufferSize
+                to: self.controlBuffer + slot * SocketControlMessages.bufferSize
             )
         }
         if ecn != 0 {
-            let pointer = self.controlBuffer + slot * ControlMessages.bufferSize + control
-            control += ControlMessages.write(
+            let pointer = self.controlBuffer + slot * SocketControlMessages.bufferSize + control
+            control += SocketControlMessages.write(
                 ecn: ecn,
-                toIPv4: path.client.address?.isIPv4 == true,
+                toIPv4: addressPair.client.address?.isIPv4 == true,
                 to: pointer
             )
         }
-        self.messageHeaders[slot].message.name_length = path.client.write(
+        self.messageHeaders[slot].message.name_length = addressPair.client.writeSockaddr(
             to: self.addressBuffer + slot * RawSocketAddress.size
         )
-        self.prepare(slot, arrival, control: control)
+        self.prepareForSending(slot, sizes, controlMessageBytes: control)
         self.unsentSlotCount = slot + 1
     }
 
@@ -213,50 +218,50 @@ final class DatagramBatch {
                 next += Int(sent)
                 continue
             }
-            // The error belongs to the first unsent datagram.
-            if self.sendSlot(next, by: replySocket.socket) != 0 {
-                replySocket.onDropped(self.outgoingDatagrams[next].count)
+            // `sendmmsg` failed at the first unsent message, so retry that one on its own.
+            if self.sendDatagramsInSlot(next, on: replySocket.socket) != 0 {
+                replySocket.onDropped(self.outgoingDatagrams[next].datagramCount)
             }
             next += 1
         }
-        self.reset(0..<self.unsentSlotCount)
+        self.releaseSlots(0..<self.unsentSlotCount)
         self.unsentSlotCount = 0
     }
 
-    /// Sets a slot's length and segment size.
+    /// Sets the length and GSO segment size of one outgoing message.
     ///
-    /// `control` is the size of the control messages already written.
-    private func prepare(_ slot: Int, _ arrival: ReceivedDatagrams, control: Int) {
+    /// `control` is the size in bytes of the control messages already written.
+    private func prepareForSending(_ slot: Int, _ sizes: ReceivedDatagramSizes, controlMessageBytes control: Int) {
         var control = control
-        if arrival.segmentSize > 0 {
-            let pointer = self.controlBuffer + slot * ControlMessages.bufferSize + control
-            control += ControlMessages.write(segmentSize: arrival.segmentSize, to: pointer)
+        if sizes.segmentSize > 0 {
+            let pointer = self.controlBuffer + slot * SocketControlMessages.bufferSize + control
+            control += SocketControlMessages.write(segmentSize: sizes.segmentSize, to: pointer)
         }
         self.messageHeaders[slot].message.control_length = UInt(control)
-        // Restore the full range, since an earlier attempt may have sent it segment by segment.
+        // Reset the iovec to the whole payload, since an earlier attempt may have sent it segment by segment.
         self.iovecs[slot] = clinux_bytes(
-            start: self.payloadBuffer + slot * Self.slotSize,
-            count: UInt(arrival.byteCount)
+            start: self.payloadBuffer + slot * Self.bytesPerSlot,
+            count: UInt(sizes.byteCount)
         )
-        self.outgoingDatagrams[slot] = arrival
+        self.outgoingDatagrams[slot] = sizes
     }
 
-    /// Sends one slot, falling back to one call per datagram if GSO fails.
+    /// Sends the datagrams in one buffer of the batch, with one system call per datagram if UDP GSO fails.
     ///
     /// GSO fails if the device does not support it or the segments exceed the path MTU.
     ///
-    /// Returns ECONNREFUSED only if nothing was sent, so the caller can resend the whole slot to another backend.
-    private func sendSlot(_ slot: Int, by socket: CInt) -> CInt {
+    /// Returns ECONNREFUSED only if nothing was sent, so the caller can resend them all to another backend.
+    private func sendDatagramsInSlot(_ slot: Int, on socket: CInt) -> CInt {
         guard clinux_send(socket, self.messageHeaders + slot, 1, Self.sendFlags) < 1 else { return 0 }
         let (code, arrival) = (errno, self.outgoingDatagrams[slot])
         guard arrival.segmentSize > 0, [EIO, EINVAL, EMSGSIZE].contains(code) else { return code }
-        // The segment size is the last of the control messages.
-        self.messageHeaders[slot].message.control_length -= UInt(ControlMessages.segmentMessageSize)
+        // Disable GSO by dropping the last control message, which holds the segment size.
+        self.messageHeaders[slot].message.control_length -= UInt(SocketControlMessages.gsoMessageSize)
         var failure: CInt = 0
         for offset in stride(from: 0, to: arrival.byteCount, by: arrival.segmentSize) {
             let count = min(arrival.segmentSize, arrival.byteCount - offset)
             self.iovecs[slot] = clinux_bytes(
-                start: self.payloadBuffer + slot * Self.slotSize + offset,
+                start: self.payloadBuffer + slot * Self.bytesPerSlot + offset,
                 count: UInt(count)
             )
             if clinux_send(socket, self.messageHeaders + slot, 1, Self.sendFlags) == 1 { continue }
@@ -265,7 +270,7 @@ final class DatagramBatch {
                 continue
             }
             if offset == 0 { return ECONNREFUSED }
-            // The error refers to an earlier segment and is reported once. This segment has not been sent.
+            // The kernel reported an error from an earlier segment instead of sending this one, so send it again.
             if clinux_send(socket, self.messageHeaders + slot, 1, Self.sendFlags) < 1 { failure = EIO }
         }
         return failure

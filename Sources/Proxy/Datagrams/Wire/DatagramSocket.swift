@@ -15,7 +15,7 @@ enum DatagramSocket {
         let errno: CInt
     }
 
-    /// The requested socket buffer size, which the kernel caps at net.core.rmem_max.
+    /// The requested socket buffer size in bytes, which the kernel caps at net.core.rmem_max.
     private static let socketBufferSize: CInt = 4 << 20
 
     // MARK: Client side
@@ -25,46 +25,55 @@ enum DatagramSocket {
     /// The receiving sockets are opened when the node starts serving; until then, other instances keep all clients.
     ///
     /// Throws ``ListeningSocket/Failure``.
-    static func reserve(_ endpoint: Endpoint) throws -> ListeningSocket {
+    static func reservePort(_ endpoint: Endpoint) throws -> ListeningSocket {
         guard case .ip(let host, let port) = endpoint else {
-            throw ListeningSocket.Failure(address: endpoint.text, systemCall: "UDP needs an IP address", errno: EINVAL)
+            throw ListeningSocket.Failure(
+                address: endpoint.text,
+                systemCall: "a UDP listener needs an IP address",
+                errno: EINVAL
+            )
         }
         let wanted = try SocketAddress(ipAddress: host, port: port)
         // Bind without `SO_REUSEPORT` first, or the kernel might assign a port that other sockets already share.
         let (socket, isFreeBound): (CInt, Bool)
         do {
-            (socket, isFreeBound) = try self.bind(wanted, isShared: false)
+            (socket, isFreeBound) = try self.bind(wanted, reusePort: false)
         } catch let failure as ListeningSocket.Failure where failure.errno == EADDRINUSE && port != 0 {
-            (socket, isFreeBound) = try self.bind(wanted, isShared: true)
+            (socket, isFreeBound) = try self.bind(wanted, reusePort: true)
         }
         if isFreeBound {
-            // The socket cannot connect to itself until the host has the address, so use an unbound placeholder.
+            // The IP address is not assigned to this host yet, so the socket cannot be connected to itself to keep
+            // datagrams out. Return an unbound placeholder socket instead.
             close(socket)
-            var free = ListeningSocket(descriptor: self.makeSocket(wanted), localAddress: wanted, unlinkPath: nil)
-            free.isFreeBound = true
+            var free = ListeningSocket(
+                descriptor: self.makeSocket(wanted),
+                localAddress: wanted,
+                unixSocketPathToUnlink: nil
+            )
+            free.usesIPFreeBind = true
             return free
         }
         self.setOption(SO_REUSEPORT, to: 1, on: socket)
-        guard let address = ListeningSocket.boundAddress(of: socket), self.stopReceiving(socket) else {
+        guard let address = ListeningSocket.boundAddress(of: socket), self.tryStopReceiving(socket) else {
             let failure = ListeningSocket.Failure(address: endpoint.text, systemCall: "connect", errno: errno)
             close(socket)
             throw failure
         }
-        return ListeningSocket(descriptor: socket, localAddress: address, unlinkPath: nil)
+        return ListeningSocket(descriptor: socket, localAddress: address, unixSocketPathToUnlink: nil)
     }
 
     /// Opens a `SO_REUSEPORT` socket, which immediately starts receiving datagrams for the address.
     ///
     /// Throws ``ListeningSocket/Failure``.
     static func open(_ address: SocketAddress) throws -> CInt {
-        let (socket, _) = try self.bind(address, isShared: true)
+        let (socket, _) = try self.bind(address, reusePort: true)
         self.setOption(SO_RCVBUF, to: self.socketBufferSize, on: socket)
         return socket
     }
 
     /// Throws ``ListeningSocket/Failure`` if any socket is bound to the address, even with `SO_REUSEPORT`.
     static func checkAddressUnused(_ address: SocketAddress) throws {
-        close(try self.bind(address, isShared: false).socket)
+        close(try self.bind(address, reusePort: false).socket)
     }
 
     /// Configures a socket for QUIC: large buffers, ECN, and path MTU probing by the application.
@@ -73,7 +82,7 @@ enum DatagramSocket {
         if address.isUnspecified { self.enablePacketInfo(socket, isIPv6: isIPv6) }
         self.enableGRO(socket)
         for option in [SO_RCVBUF, SO_SNDBUF] { self.setOption(option, to: self.socketBufferSize, on: socket) }
-        // An IPv6 socket also serves IPv4 clients.
+        // Set the IPv4 option in any case, since an IPv6 socket also serves IPv4 clients.
         self.setOption(IP_RECVTOS, to: 1, level: version4, on: socket)
         self.setOption(IP_MTU_DISCOVER, to: IP_PMTUDISC_PROBE, level: version4, on: socket)
         guard isIPv6 else { return }
@@ -93,11 +102,11 @@ enum DatagramSocket {
         return socket
     }
 
-    private static func bind(_ address: SocketAddress, isShared: Bool) throws -> (socket: CInt, isAhead: Bool) {
+    private static func bind(_ address: SocketAddress, reusePort: Bool) throws -> (socket: CInt, isFreeBound: Bool) {
         let text = Endpoint(address).text
         let socket = self.makeSocket(address)
         guard socket >= 0 else { throw ListeningSocket.Failure(address: text, systemCall: "socket", errno: errno) }
-        if isShared { self.setOption(SO_REUSEPORT, to: 1, on: socket) }
+        if reusePort { self.setOption(SO_REUSEPORT, to: 1, on: socket) }
         // Make `[::]` dual-stack regardless of the net.ipv6.bindv6only sysctl.
         if case .v6 = address { self.setOption(IPV6_V6ONLY, to: 0, level: CInt(IPPROTO_IPV6), on: socket) }
         var isFreeBound = false
@@ -129,7 +138,7 @@ enum DatagramSocket {
     /// other instances. Clients of those sockets stay in place until this one is closed (Linux 5.3).
     ///
     /// Returns false on failure.
-    static func stopReceiving(_ socket: CInt) -> Bool {
+    static func tryStopReceiving(_ socket: CInt) -> Bool {
         guard let address = ListeningSocket.boundAddress(of: socket), let port = address.port else { return false }
         var own = address
         if address.isUnspecified {
@@ -158,9 +167,9 @@ enum DatagramSocket {
     /// Makes a connected socket report all ICMP errors.
     ///
     /// By default the kernel reports only a few, and none for a powered-off host on the local network.
-    /// ``dropError(of:)`` drains the error queue.
+    /// ``discardQueuedError(of:)`` drains the error queue.
     private static func enableErrorQueue(_ socket: CInt, isIPv6: Bool) {
-        // An IPv6 socket may be connected to an IPv4 address.
+        // Always set the IPv4 option, since an IPv6 socket may be connected to an IPv4 address.
         self.setOption(IP_RECVERR, to: 1, level: CInt(IPPROTO_IP), on: socket)
         if isIPv6 { self.setOption(IPV6_RECVERR, to: 1, level: CInt(IPPROTO_IPV6), on: socket) }
     }
@@ -168,15 +177,17 @@ enum DatagramSocket {
     /// Whether an errno means that the socket's peer is unreachable.
     ///
     /// This covers all ICMP-derived errors except EMSGSIZE, which concerns a single datagram.
-    static func isUnreachable(_ code: CInt) -> Bool {
+    static func isUnreachableErrno(_ code: CInt) -> Bool {
         switch code {
         case ECONNREFUSED, EHOSTUNREACH, ENETUNREACH, EHOSTDOWN, ENONET, ENOPROTOOPT, EOPNOTSUPP, EPROTO, EACCES: true
         default: false
         }
     }
 
-    /// Discards the oldest entry in the error queue, which wakes the event loop until it is empty.
-    static func dropError(of socket: CInt) {
+    /// Discards the oldest entry in the socket's error queue.
+    ///
+    /// A non-empty error queue keeps waking the event loop.
+    static func discardQueuedError(of socket: CInt) {
         var byte: UInt8 = 0
         _ = recv(socket, &byte, 1, CInt(MSG_ERRQUEUE) | CInt(MSG_DONTWAIT))
     }

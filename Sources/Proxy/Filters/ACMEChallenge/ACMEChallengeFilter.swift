@@ -7,11 +7,12 @@ import Routing
 ///
 /// Any node can respond, since the response depends only on the token and the shared ACME account.
 final class ACMEChallengeFilter: HTTPFilter {
-    private static let path = Array("/.well-known/acme-challenge/".utf8)
+    private static let challengePathPrefix = Array("/.well-known/acme-challenge/".utf8)
     private static let tokenLengthRange = 16...256
 
     private let issuedCertificates: IssuedCertificates
-    /// Whether a route names the challenge path, and so receives the challenges that are not for Apus's orders.
+    /// Whether a route matches the ACME challenge path, and so receives the challenges for orders that Apus did not
+    /// place.
     private let hasChallengeRoute: Bool
 
     /// Returns nil for a listener that does not receive ACME challenges.
@@ -20,7 +21,7 @@ final class ACMEChallengeFilter: HTTPFilter {
         (self.issuedCertificates, self.hasChallengeRoute) = (issuedCertificates, hasChallengeRoute)
     }
 
-    /// Whether a route names the challenge path.
+    /// Whether a route explicitly matches the ACME HTTP-01 challenge path.
     static func isChallengePathMatched(by route: Route) -> Bool {
         switch route.match.path {
         case .exact(let path), .prefix(let path): path.hasPrefix("/.well-known/acme-challenge")
@@ -34,20 +35,24 @@ final class ACMEChallengeFilter: HTTPFilter {
     }
 
     /// Returns the challenge response for a path, or nil if the request is routed normally.
-    func response(to path: UnsafeRawBufferPointer) -> RouteResponse? {
-        guard Self.tokenLengthRange.contains(path.count - Self.path.count), path.starts(with: Self.path) else {
+    func response(to path: UnsafeRawBufferPointer) -> RouteGeneratedResponse? {
+        guard Self.tokenLengthRange.contains(path.count - Self.challengePathPrefix.count),
+            path.starts(with: Self.challengePathPrefix)
+        else {
             return nil
         }
-        let token = UnsafeRawBufferPointer(rebasing: path.dropFirst(Self.path.count))
+        let token = UnsafeRawBufferPointer(rebasing: path.dropFirst(Self.challengePathPrefix.count))
         guard HeaderSyntax.isToken(token) else { return nil }
         let text = String(decoding: token, as: UTF8.self)
-        return self.issuedCertificates.keyAuthorization(to: text, isExpected: self.hasChallengeRoute).map { response in
-            let headers = "Content-Type: text/plain\r\nContent-Length: \(response.utf8.count)\r\n"
-            return RouteResponse(
-                status: 200,
-                head: Array("HTTP/1.1 200 OK\r\n\(headers)".utf8),
-                body: Array(response.utf8)
-            )
-        }
+        return self.issuedCertificates.keyAuthorization(forToken: text, requiresPendingOrder: self.hasChallengeRoute)
+            .map {
+                response in
+                let headers = "Content-Type: text/plain\r\nContent-Length: \(response.utf8.count)\r\n"
+                return RouteGeneratedResponse(
+                    status: 200,
+                    head: Array("HTTP/1.1 200 OK\r\n\(headers)".utf8),
+                    body: Array(response.utf8)
+                )
+            }
     }
 }

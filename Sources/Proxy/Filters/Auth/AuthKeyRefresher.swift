@@ -21,18 +21,18 @@ package struct AuthKeyRefresher: Sendable {
     }
 
     /// Fetches the JWKS URLs that are due for a refresh.
-    package func fetchKeys() async {
+    package func refreshRemoteJWKS() async {
         let keys = self.authCache.remoteKeySets
         guard !keys.isEmpty else { return }
         let (authCache, controlLoop, logger) = (self.authCache, self.controlLoop, self.logger)
         let client = try? await NIOThreadPool.singleton.runIfActive { try authCache.httpClient(on: controlLoop) }
         guard let client else { return }
         await withTaskGroup(of: Void.self) { group in
-            for keys in keys { group.addTask { Self.logChange(await keys.refresh(by: client), logger) } }
+            for keys in keys { group.addTask { Self.logChange(await keys.refresh(using: client), logger) } }
         }
     }
 
-    private static func logChange(_ change: FileChange, _ logger: Logger) {
+    private static func logChange(_ change: FileReloadResult, _ logger: Logger) {
         switch change {
         case .none: break
         case .reloaded: logger.notice("reloaded password file or JWT signing keys")

@@ -25,11 +25,13 @@ final class AuthResultCache: Sendable {
         var entries: [[UInt8]: Entry] = [:]
         var pendingCount = 0
         /// Credentials awaiting verification, queued by client address.
-        var queue = FairQueue<IPAddress?, PresentedCredential>(limit: AuthResultCache.maxPendingPerClient)
+        var verificationQueue = FairQueue<IPAddress?, PresentedCredential>(
+            maxEntriesPerClient: AuthResultCache.maxPendingPerClient
+        )
         var files: [WeakAuthFile] = []
         var remoteKeyReferences: [WeakRemoteJWKS] = []
         /// The HTTP client that fetches JWT signing keys from JWKS URLs, or nil until it is first needed.
-        var client: HTTPClient?
+        var jwksHTTPClient: HTTPClient?
     }
 
     private struct WeakRemoteJWKS {
@@ -37,12 +39,12 @@ final class AuthResultCache: Sendable {
     }
 
     private struct WeakAuthFile {
-        weak var file: (any WatchedFiles & AnyObject)?
+        weak var file: (any ReloadableFromFiles & AnyObject)?
     }
 
-    /// The maximum number of queued verifications.
+    /// The maximum number of credentials waiting for verification.
     ///
-    /// A longer queue would outlast any client's timeout.
+    /// With more, clients would time out before their turn.
     private static let maxPendingVerifications = 4_096
     private static let maxPendingPerClient = 32
     private static let maxEntries = 65_536
@@ -50,7 +52,7 @@ final class AuthResultCache: Sendable {
     ///
     /// They are never stopped, so every request gets its result until the process exits.
     private static let threadPool: NIOThreadPool = {
-        let threadPool = NIOThreadPool(numberOfThreads: max(1, ProcessLimits.coreCount / 2))
+        let threadPool = NIOThreadPool(numberOfThreads: max(1, ProcessLimits.usableCoreCount / 2))
         threadPool.start()
         return threadPool
     }()
@@ -60,11 +62,12 @@ final class AuthResultCache: Sendable {
     )
     private let state = NIOLockedValueBox(State())
 
-    /// Returns an HMAC of the byte strings under a random per-process key.
-    func cacheKey(_ kind: String, _ texts: [[UInt8]]) -> [UInt8] {
-        // Length prefixes keep different lists from producing the same input.
+    /// Returns the key under which a credential is cached: an HMAC of the byte strings with a random per-process
+    /// secret.
+    func cacheKey(credentialKind: String, components: [[UInt8]]) -> [UInt8] {
+        // Prefix each part with its length, so that different lists cannot produce the same HMAC input.
         self.hmac.authenticationCode(
-            of: texts.reduce(into: Array(kind.utf8)) { $0 += Array(" \($1.count) ".utf8) + $1 }
+            of: components.reduce(into: Array(credentialKind.utf8)) { $0 += Array(" \($1.count) ".utf8) + $1 }
         )
     }
 
@@ -73,7 +76,11 @@ final class AuthResultCache: Sendable {
     /// `now` is monotonic time in nanoseconds.
     func cachedResult(of credential: PresentedCredential, now: UInt64) -> PresentedCredential.VerificationResult? {
         self.state.withLockedValue { state in
-            if case .cached(let result, let until)? = state.entries[credential.key], now < until { result } else { nil }
+            if case .cached(let result, let until)? = state.entries[credential.cacheKey], now < until {
+                result
+            } else {
+                nil
+            }
         }
     }
 
@@ -88,18 +95,20 @@ final class AuthResultCache: Sendable {
     ) {
         enum Step { case complete(PresentedCredential.VerificationResult?), wait, verify }
         let step = self.state.withLockedValue { state -> Step in
-            switch state.entries[credential.key] {
+            switch state.entries[credential.cacheKey] {
             case .cached(let result, let until)? where now < until: return .complete(result)
             case .pending(let others)?:
-                state.entries[credential.key] = .pending(others + [completion])
+                state.entries[credential.cacheKey] = .pending(others + [completion])
                 return .wait
             case .cached?, nil:
-                guard state.pendingCount < Self.maxPendingVerifications, state.queue.add(credential, of: client) else {
+                guard state.pendingCount < Self.maxPendingVerifications,
+                    state.verificationQueue.tryEnqueue(credential, for: client)
+                else {
                     return .complete(nil)
                 }
                 if state.entries.count >= Self.maxEntries { Self.evictResults(in: &state, now: now) }
                 state.pendingCount += 1
-                state.entries[credential.key] = .pending([completion])
+                state.entries[credential.cacheKey] = .pending([completion])
                 return .verify
             }
         }
@@ -113,25 +122,27 @@ final class AuthResultCache: Sendable {
     }
 
     private func verifyNext(now: UInt64) {
-        guard let credential = self.state.withLockedValue({ $0.queue.next() }) else { return }
+        guard let credential = self.state.withLockedValue({ $0.verificationQueue.dequeue() }) else { return }
         // Lower this thread's priority so that password hashing does not delay the event loops. On Linux the priority
         // is per thread.
         setpriority(CInt(PRIO_PROCESS.rawValue), 0, 10)
         let (result, lifetime) = credential.verify()
-        for completion in self.store(result, of: credential, until: now &+ lifetime) { completion(result) }
+        for completion in self.storeAndTakeWaiters(result, of: credential, expiresAt: now &+ lifetime) {
+            completion(result)
+        }
         self.state.withLockedValue { $0.pendingCount -= 1 }
     }
 
     var hasPendingVerifications: Bool { self.state.withLockedValue { $0.pendingCount > 0 } }
 
-    /// Stores a result, and returns the callbacks that wait for it.
-    private func store(
+    /// Caches a credential's verification result, and returns the completion handlers that are waiting for it.
+    private func storeAndTakeWaiters(
         _ result: PresentedCredential.VerificationResult,
         of credential: PresentedCredential,
-        until: UInt64
+        expiresAt: UInt64
     ) -> [@Sendable (PresentedCredential.VerificationResult?) -> Void] {
         self.state.withLockedValue { state in
-            let previous = state.entries.updateValue(.cached(result, until: until), forKey: credential.key)
+            let previous = state.entries.updateValue(.cached(result, until: expiresAt), forKey: credential.cacheKey)
             if case .pending(let waiting)? = previous { return waiting }
             return []
         }
@@ -139,9 +150,9 @@ final class AuthResultCache: Sendable {
 
     /// Evicts expired results, or all results if the cache is still full.
     private static func evictResults(in state: inout State, now: UInt64) {
-        func retainEntries(_ isKept: (UInt64) -> Bool) {
+        func retainEntries(_ shouldKeep: (UInt64) -> Bool) {
             state.entries = state.entries.filter {
-                if case .cached(_, let until) = $0.value { isKept(until) } else { true }
+                if case .cached(_, let until) = $0.value { shouldKeep(until) } else { true }
             }
         }
         retainEntries { now < $0 }
@@ -151,11 +162,11 @@ final class AuthResultCache: Sendable {
     // MARK: Files
 
     /// Loads a password or key file, blocking the thread, and watches it for changes while it is in use.
-    func loadFile<Content>(
+    func loadAuthFile<Content>(
         _ path: String,
-        read: @escaping @Sendable ([UInt8]) throws -> Content
-    ) throws -> AuthFile<Content> {
-        let file = try AuthFile(path, parse: read)
+        parse: @escaping @Sendable ([UInt8]) throws -> Content
+    ) throws -> WatchedCredentialFile<Content> {
+        let file = try WatchedCredentialFile(path, parse: parse)
         self.state.withLockedValue { $0.files.append(WeakAuthFile(file: file)) }
         return file
     }
@@ -183,13 +194,13 @@ final class AuthResultCache: Sendable {
     ///
     /// The first call creates the client and blocks the thread.
     func httpClient(on eventLoop: any EventLoop) throws -> HTTPClient {
-        if let client = self.state.withLockedValue({ $0.client }) { return client }
+        if let client = self.state.withLockedValue({ $0.jwksHTTPClient }) { return client }
         let client = try HTTPClient(eventLoop: eventLoop)
-        self.state.withLockedValue { $0.client = client }
+        self.state.withLockedValue { $0.jwksHTTPClient = client }
         return client
     }
 
-    var watchedAuthFiles: [any WatchedFiles] {
+    var watchedAuthFiles: [any ReloadableFromFiles] {
         self.state.withLockedValue { state in
             state.files.removeAll { $0.file == nil }
             return state.files.compactMap(\.file)

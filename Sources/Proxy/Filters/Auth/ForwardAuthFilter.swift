@@ -1,29 +1,36 @@
+import HTTPWire
 import NIOCore
 import Routing
 
 /// Suspends each request until the `forward_auth` service has responded to a subrequest about it.
 final class ForwardAuthFilter: HTTPFilter {
     private let service: ForwardAuthService
-    private let verdicts: AuthVerdictHandler
+    private let authVerdictConverter: AuthToFilterResultConverter
 
-    init(_ service: ForwardAuthService, verdicts: AuthVerdictHandler) {
+    init(_ service: ForwardAuthService, verdictHandler: AuthToFilterResultConverter) {
         self.service = service
-        self.verdicts = verdicts
+        self.authVerdictConverter = verdictHandler
     }
 
     func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult {
-        let (subrequest, parser) = (self.service.subrequest(about: request), request.parser)
-        return .suspend { suspended in
-            suspended.context?.sendSubrequest(subrequest, through: self.service.router) { bytes in
-                let response = bytes.flatMap { ForwardAuthResponse($0, parser: parser) }
-                suspended.resume { request, context in
-                    let verdict = response.map { self.service.verdict($0, about: request) }
-                    return self.verdicts.result(
-                        of: verdict ?? .unavailable("no response from auth service"),
-                        request,
-                        context
-                    )
-                }
+        let (subrequests, parser) = (self.service.subrequests(for: request), request.parser)
+        return .suspend { self.send(subrequests[...], for: $0, parser: parser) }
+    }
+
+    /// Sends the subrequests in turn, and resumes the request with the first denial or the last response.
+    private func send(_ subrequests: ArraySlice<ByteBuffer>, for suspended: SuspendedRequest, parser: HeadParser) {
+        suspended.context?.sendSubrequest(subrequests[subrequests.startIndex], through: self.service.router) { bytes in
+            let response = bytes.flatMap { ForwardAuthResponse($0, parser: parser) }
+            if subrequests.count > 1, let response, (200..<300).contains(response.status) {
+                return self.send(subrequests.dropFirst(), for: suspended, parser: parser)
+            }
+            suspended.resume { request, context in
+                let verdict = response.map { self.service.verdict(from: $0, for: request) }
+                return self.authVerdictConverter.filterResult(
+                    of: verdict ?? .unavailable("no response from auth service"),
+                    request,
+                    context
+                )
             }
         }
     }

@@ -5,9 +5,9 @@ import Routing
 
 /// The response to a `forward_auth` subrequest.
 struct ForwardAuthResponse {
-    private static let limits = HeadLimits(headerSize: 65_536, headerCount: 200)
+    private static let headLimits = HeadLimits(headerSize: 65_536, headerCount: 200)
     /// Hop-by-hop and framing headers, which are not copied to the client.
-    private static let regeneratedHeaders: Set<String> = [
+    private static let headersNotForwarded: Set<String> = [
         "connection", "keep-alive", "transfer-encoding", "content-length", "date", "trailer", "proxy-status",
     ]
 
@@ -20,7 +20,7 @@ struct ForwardAuthResponse {
         var rest = bytes
         var headers: [RawHeader] = []
         let head = rest.readWithUnsafeReadableBytes { raw -> (Int, ResponseHead?) in
-            guard case .complete(let length) = parser.parseResponse(raw, limits: Self.limits, requestMethod: .get)
+            guard case .complete(let length) = parser.parseResponse(raw, limits: Self.headLimits, requestMethod: .get)
             else {
                 return (0, nil)
             }
@@ -40,24 +40,24 @@ struct ForwardAuthResponse {
         self.body = body
     }
 
-    /// The rejection reason for the log.
+    /// The log text that explains why the auth service rejected the request.
     var rejectionReason: String { "auth service returned \(self.status)" }
 
     /// The response as relayed to the client.
-    var routeResponse: RouteResponse {
-        var head = ByteBuffer(string: "HTTP/1.1 \(self.status) \(ReasonPhrase.of(self.status))\r\n")
-        for field in self.headers where !Self.regeneratedHeaders.contains(field.name.lowercased()) {
+    var responseForClient: RouteGeneratedResponse {
+        var head = ByteBuffer(string: "HTTP/1.1 \(self.status) \(ReasonPhrase.forStatus(self.status))\r\n")
+        for field in self.headers where !Self.headersNotForwarded.contains(field.name.lowercased()) {
             head.write(field)
         }
         if self.status != 304 { head.writeString("Content-Length: \(self.body.readableBytes)\r\n") }
-        return RouteResponse(status: self.status, head: head, body: self.body)
+        return RouteGeneratedResponse(status: self.status, head: head, body: self.body)
     }
 }
 
 extension ByteBuffer {
-    mutating func write(_ field: RawHeader) {
-        self.writeString("\(field.name): ")
-        self.writeBytes(field.value)
+    mutating func write(_ header: RawHeader) {
+        self.writeString("\(header.name): ")
+        self.writeBytes(header.value)
         self.writeString("\r\n")
     }
 }

@@ -7,54 +7,82 @@ import Routing
 /// Implements `forward_auth`: an external service authorizes each request based on its headers.
 struct ForwardAuthService: Sendable {
     /// The auth response headers that are copied to the backend request.
-    private let copiedHeaderNames: [String]
-    private let path: String
+    private let authHeaderNamesCopiedToBackend: [String]
+    private let subrequestPath: String
     /// The `Host` of the subrequest.
     ///
     /// Nil uses the client's.
-    private let host: String?
+    private let subrequestHost: String?
     private let loginRedirect: LoginRedirect?
     private let loginRedirectPolicy: LoginRedirectPolicy
     /// Lowercase names of the request headers to send to the service, or nil for all.
-    private let sentHeaderNames: Set<String>?
+    private let headerNamesSentToAuthService: Set<String>?
+    /// The alternative spellings of header names that the route's `remove_variants` also strips from auth subrequests.
+    private let headerNameVariantsToStrip: HeaderNameSpellingMatcher?
     /// The headers that carry the original method and URL.
-    private let originalRequestHeaders: [OriginalRequestHeader]
+    private let originalMethodAndURLHeaders: [OriginalRequestHeader]
+    private let preAuthRequestChanges: RequestChangesBeforeForwardAuth?
     /// Routes every subrequest to the service's pool.
     let router: Router
 
-    init(_ service: Route.ForwardAuth) throws {
-        self.copiedHeaderNames = service.copiedHeaders
-        self.path = service.path
-        self.host = service.host
-        self.loginRedirectPolicy = LoginRedirectPolicy(service.loginFor)
+    init(_ service: Route.ForwardAuth, withholding variants: HeaderNameSpellingMatcher?) throws {
+        self.headerNameVariantsToStrip = variants
+        self.authHeaderNamesCopiedToBackend = service.copiedResponseHeaders
+        self.subrequestPath = service.path
+        self.preAuthRequestChanges = service.precedingChanges
+        self.subrequestHost = service.host
+        self.loginRedirectPolicy = LoginRedirectPolicy(service.loginRedirectAudience)
         self.loginRedirect = service.loginURL.map {
-            LoginRedirect($0, service, for: LoginRedirectPolicy(service.loginFor))
+            LoginRedirect($0, service, for: LoginRedirectPolicy(service.loginRedirectAudience))
         }
-        self.sentHeaderNames = service.sentHeaders.map { Set($0.map { $0.lowercased() }) }
-        self.originalRequestHeaders = OriginalRequestHeader.all(for: service)
-        self.router = try Router([Route(catchAllTo: service.pool)])
+        self.headerNamesSentToAuthService = service.sentRequestHeaders.map { Set($0.map { $0.lowercased() }) }
+        self.originalMethodAndURLHeaders = OriginalRequestHeader.all(for: service)
+        // Attach the header changes to the auth subrequest's internal route, so that they also override the forwarding
+        // headers that Apus generates.
+        var route = Route(catchAllTo: service.poolIndex)
+        if let changes = service.precedingChanges {
+            route.requestHeaders = changes.headerChanges { name in
+                Self.isHostFramingOrHopByHop(Array(name.utf8).withUnsafeBytes { KnownHeader($0) })
+            }
+        }
+        self.router = try Router([route])
     }
 
     // MARK: The request to the service
+
+    /// Builds the auth subrequests, all of which the service must accept.
+    ///
+    /// A route configured by Traefik labels needs two if Traefik and Apus would rewrite the path differently, so that
+    /// both paths are authorized.
+    func subrequests(for request: RequestView) -> [ByteBuffer] {
+        ForwardAuthRequestPath.pathsToAuthorize(for: request.path, after: self.preAuthRequestChanges).map {
+            self.makeSubrequest(for: request, path: $0)
+        }
+    }
 
     /// Builds the auth subrequest: a GET with the client's headers, except body and hop-by-hop headers.
     ///
     /// The original method, URI and URL are added in the headers that Traefik, Caddy and the documented nginx setups
     /// use. A known service gets only the ones it reads, because a long URL could overflow its header buffer.
-    func subrequest(about request: RequestView) -> ByteBuffer {
-        let (parser, bytes) = (request.parser, request.bytes)
-        var head = ByteBuffer(string: "GET \(self.path) HTTP/1.1\r\nHost: ")
-        head.writeString(self.host ?? Self.host(of: request))
+    private func makeSubrequest(for request: RequestView, path: ForwardAuthRequestPath) -> ByteBuffer {
+        let (parser, bytes) = (request.parser, request.headBytes)
+        var head = ByteBuffer(string: "GET \(self.subrequestPath) HTTP/1.1\r\nHost: ")
+        head.writeString(self.subrequestHost ?? Self.originalHost(of: request))
         head.writeString("\r\nConnection: close\r\n")
         for index in 0..<parser.headerCount {
             let field = parser.header(index)
             // Drop client-supplied identity headers, which the service might trust.
-            if request.identityHeaders?.names.contains(field.name.slice(of: bytes)) == true { continue }
-            if self.shouldForward(field, bytes) { head.writeBytes(field.line.slice(of: bytes)) }
+            if request.identityHeaders?.ignoredClientHeaderNames.contains(field.name.slice(of: bytes)) == true {
+                continue
+            }
+            if self.headerNameVariantsToStrip?.contains(field.name.slice(of: bytes)) == true { continue }
+            let name = String(decoding: field.name.slice(of: bytes), as: UTF8.self).lowercased()
+            if self.shouldForwardHeader(named: name, field.knownHeader) { head.writeBytes(field.line.slice(of: bytes)) }
         }
+        if !path.strippedPrefix.isEmpty { head.writeString("X-Forwarded-Prefix: \(path.strippedPrefix)\r\n") }
         let method = Array(parser.request.methodName.slice(of: bytes))
-        let (uri, url) = Self.originalTarget(of: request)
-        for header in self.originalRequestHeaders {
+        let (uri, url) = Self.originalTarget(of: request, subrequestPath: path.bytes)
+        for header in self.originalMethodAndURLHeaders {
             let value =
                 switch header {
                 case .forwardedMethod, .originalMethod: method
@@ -76,12 +104,12 @@ struct ForwardAuthService: Sendable {
         case originalURI = "X-Original-URI"
 
         static func all(for service: Route.ForwardAuth) -> [Self] {
-            if let names = service.sentHeaders?.map({ $0.lowercased() }) {
+            if let names = service.sentRequestHeaders?.map({ $0.lowercased() }) {
                 return self.allCases.filter { header in
                     [.forwardedMethod, .forwardedURI].contains(header) || names.contains(header.rawValue.lowercased())
                 }
             }
-            return switch KnownAuthService(service) {
+            return switch ForwardAuthServiceStyle(service) {
             case .nginxStyle: [.originalMethod, .originalURL]
             case .traefikStyle: [.forwardedMethod, .forwardedURI]
             case nil: self.allCases
@@ -89,66 +117,77 @@ struct ForwardAuthService: Sendable {
         }
     }
 
-    /// Returns the path and query as sent to the backend, and the absolute URL.
-    private static func originalTarget(of request: RequestView) -> (uri: [UInt8], url: [UInt8]) {
+    /// Returns the path with the request's query, and the absolute URL.
+    private static func originalTarget(of request: RequestView, subrequestPath: [UInt8]) -> (uri: [UInt8], url: [UInt8])
+    {
         let head = request.parser.request
-        let origin = Array("\(request.client.scheme)://\(Self.host(of: request))".utf8)
+        let origin = Array("\(request.client.scheme)://\(Self.originalHost(of: request))".utf8)
         // `OPTIONS *` targets the whole server, so its URL has no path (RFC 9110 section 7.1).
         let hasPath = head.targetForm != .asterisk && !head.path.isEmpty
         if head.method == .options, !hasPath, !head.hasQuery { return (Array("*".utf8), origin) }
-        var uri = Array(request.path)
-        if head.hasQuery { uri += [UInt8(ascii: "?")] + head.query.slice(of: request.bytes) }
+        var uri = subrequestPath
+        if head.hasQuery { uri += [UInt8(ascii: "?")] + head.query.slice(of: request.headBytes) }
         return (uri, origin + uri)
     }
 
-    private static let forwardedHost = RequestHeaderLookup("x-forwarded-host")
+    private static let forwardedHostHeader = RequestHeaderLookup("x-forwarded-host")
 
     /// Returns the original host: the first `X-Forwarded-Host` from a trusted proxy, or else the request's host.
-    private static func host(of request: RequestView) -> String {
-        self.forwardedHost.withFirstValue(in: request) { value in
+    private static func originalHost(of request: RequestView) -> String {
+        self.forwardedHostHeader.withFirstValue(in: request) { value in
             String(decoding: (value ?? request.requestedHost).prefix { $0 != UInt8(ascii: ",") }, as: UTF8.self)
         }
     }
 
     /// Headers not sent to the service: body headers, conditional headers and those that Apus sets itself.
-    private static let excludedHeaders: Set<String> = [
+    private static let excludedHeaders = HeaderNameSet([
         "if-match", "if-none-match", "if-modified-since", "if-unmodified-since", "if-range", "range", "content-type",
         "content-encoding", "x-original-method", "x-original-url", "x-original-uri", "accept-encoding",
-    ]
+    ])
 
-    private func shouldForward(_ field: HeaderField, _ bytes: UnsafeRawBufferPointer) -> Bool {
-        switch field.knownHeader {
+    /// Whether a header controls routing, framing or the connection, and so never passes to a subrequest.
+    private static func isHostFramingOrHopByHop(_ header: KnownHeader) -> Bool {
+        switch header {
         case .host, .contentLength, .transferEncoding, .connection, .keepAlive, .proxyConnection, .te, .upgrade,
-            .expect,
-            .trailer, .maxForwards:
-            return false
-        default:
-            guard RequestClient().trusts(field.knownHeader) else { return false }
-            let name = String(decoding: field.name.slice(of: bytes), as: UTF8.self).lowercased()
-            return self.sentHeaderNames?.contains(name) != false
-                && !Self.excludedHeaders.contains(name.replacing("_", with: "-"))
+            .expect, .trailer, .maxForwards:
+            true
+        default: false
         }
+    }
+
+    private func shouldForwardHeader(named name: String, _ knownHeader: KnownHeader) -> Bool {
+        guard !Self.isHostFramingOrHopByHop(knownHeader), EffectiveClientInfo().trusts(knownHeader) else {
+            return false
+        }
+        return self.headerNamesSentToAuthService?.contains(name) != false
+            && !Array(name.utf8).withUnsafeBytes { Self.excludedHeaders.contains($0) }
     }
 
     // MARK: The service's response
 
     /// Maps the service's response to a verdict on the request.
-    func verdict(_ response: ForwardAuthResponse, about request: RequestView) -> Authentication.Verdict {
+    func verdict(from response: ForwardAuthResponse, for request: RequestView) -> Authentication.Verdict {
         let cookies = response.headers.filter { $0.name.lowercased() == "set-cookie" }
         switch response.status {
         case 200..<300:
-            let lines = self.copiedHeaderNames.flatMap { name in
+            let lines = self.authHeaderNamesCopiedToBackend.flatMap { name in
                 response.headers.filter { $0.name.lowercased() == name.lowercased() }.map {
                     (name: name, value: $0.value)
                 }
             }
             return .admitted(AuthenticatedClient(lines), cookies: cookies)
         case 401:
-            guard let loginRedirect = self.loginRedirect, loginRedirect.isRequired(by: request) else { break }
-            let (uri, url) = Self.originalTarget(of: request)
-            let host = Self.host(of: request)
+            guard let loginRedirect = self.loginRedirect, loginRedirect.shouldRedirect(request) else { break }
+            let (uri, url) = Self.originalTarget(of: request, subrequestPath: Array(request.path))
+            let host = Self.originalHost(of: request)
             return .customResponse(
-                loginRedirect.redirect(request, from: host, uri: uri, url: url, cookies),
+                loginRedirect.redirectResponse(
+                    for: request,
+                    host: host,
+                    pathAndQuery: uri,
+                    absoluteURL: url,
+                    cookies: cookies
+                ),
                 cause: response.rejectionReason
             )
         case 301, 302, 303, 307, 308:
@@ -159,6 +198,6 @@ struct ForwardAuthService: Sendable {
         case 300..<500: break
         default: return .unavailable(response.rejectionReason)
         }
-        return .customResponse(response.routeResponse, cause: response.rejectionReason)
+        return .customResponse(response.responseForClient, cause: response.rejectionReason)
     }
 }

@@ -5,7 +5,7 @@ import NIOCore
 import Routing
 
 /// Auth services that are recognized by their endpoint path.
-enum KnownAuthService {
+enum ForwardAuthServiceStyle {
     /// A service that reads the original request from `X-Original-URL`, the nginx convention.
     case nginxStyle
     /// A service that reads the original request from `X-Forwarded-Uri`, the Traefik and Caddy convention.
@@ -14,7 +14,7 @@ enum KnownAuthService {
     /// Recognizes an auth service by its endpoint path, or returns nil if the path is unknown.
     init?(_ service: Route.ForwardAuth) {
         let path = service.path.prefix { $0 != "?" }
-        func pathHasSuffix(_ endings: String...) -> Bool { endings.contains { path.hasSuffix($0) } }
+        func pathHasSuffix(_ suffixes: String...) -> Bool { suffixes.contains { path.hasSuffix($0) } }
         if pathHasSuffix("/api/authz/auth-request", "/outpost.goauthentik.io/auth/nginx") {
             self = .nginxStyle
         } else if pathHasSuffix(
@@ -36,54 +36,58 @@ struct LoginRedirectPolicy: Sendable {
     private static let fetchModeHeader = RequestHeaderLookup("sec-fetch-mode")
     private static let requestedWithHeader = RequestHeaderLookup("x-requested-with")
 
-    private let policy: Route.ForwardAuth.LoginAudience
+    private let clientsToRedirect: Route.ForwardAuth.LoginAudience
 
-    init(_ policy: Route.ForwardAuth.LoginAudience) { self.policy = policy }
+    init(_ policy: Route.ForwardAuth.LoginAudience) { self.clientsToRedirect = policy }
 
     func shouldRedirect(_ request: RequestView) -> Bool {
-        switch self.policy {
+        switch self.clientsToRedirect {
         case .all: true
         case .none: false
-        case .browsers: Self.isNavigation(by: request)
+        case .browsers: Self.isBrowserNavigation(request)
         }
     }
 
     /// Whether the request is a browser navigation rather than a script or API call.
-    private static func isNavigation(by request: RequestView) -> Bool {
+    private static func isBrowserNavigation(_ request: RequestView) -> Bool {
         func value(_ field: RequestHeaderLookup) -> String? {
             field.withFirstValue(in: request) { $0.map { String(decoding: $0, as: UTF8.self).lowercased() } }
         }
-        // Android WebViews put their app's name in this header, so its presence is not enough.
+        // Check the value of `X-Requested-With`, not just its presence, since Android WebViews set it to their app's
+        // name.
         if value(self.requestedWithHeader) == "xmlhttprequest" { return false }
         if let mode = value(self.fetchModeHeader) { return mode == "navigate" }
-        return request.parser.joinedValues(of: "accept", in: request.bytes).withUnsafeBytes(ResponseFormat.prefersHTML)
+        return request.parser.joinedValues(of: "accept", in: request.headBytes).withUnsafeBytes(
+            LocalResponseFormat.prefersHTML
+        )
     }
 }
 
 /// Redirects clients that the auth service rejects with 401 to `login_url`.
 struct LoginRedirect: Sendable {
     private let loginURL: String
-    private let policy: LoginRedirectPolicy
+    private let redirectPolicy: LoginRedirectPolicy
     /// Endpoint path fragments of the services that require an absolute return URL: Authelia and authentik.
-    private static let absoluteReturnURLEndpoints = ["/api/authz/", "/api/verify", "goauthentik.io/"]
-    /// Whether the return URL is only a path.
+    private static let pathsNeedingAbsoluteReturnURL = ["/api/authz/", "/api/verify", "goauthentik.io/"]
+    /// Whether the URL to return to after login is sent as a path instead of an absolute URL.
     ///
-    /// If nil, it is a path when the login page has the same origin.
+    /// If nil, a path is sent when the login page has the same origin as the request.
     private let usesRelativeReturnURL: Bool?
 
     init(_ loginURL: String, _ service: Route.ForwardAuth, for policy: LoginRedirectPolicy) {
         self.loginURL = loginURL
-        self.policy = policy
+        self.redirectPolicy = policy
         self.usesRelativeReturnURL =
             switch service.returnTarget {
             case .path: true
             case .url: false
-            // oauth2-proxy accepts absolute URLs only for hosts on its allowlist.
-            case nil: Self.absoluteReturnURLEndpoints.contains { service.path.contains($0) } ? false : nil
+            // Force an absolute return URL only for services that require one, since oauth2-proxy accepts it only for
+            // allowlisted hosts.
+            case nil: Self.pathsNeedingAbsoluteReturnURL.contains { service.path.contains($0) } ? false : nil
             }
     }
 
-    func isRequired(by request: RequestView) -> Bool { self.policy.shouldRedirect(request) }
+    func shouldRedirect(_ request: RequestView) -> Bool { self.redirectPolicy.shouldRedirect(request) }
 
     /// Builds the redirect to the login page.
     ///
@@ -92,37 +96,37 @@ struct LoginRedirect: Sendable {
     /// - Parameters:
     ///   - request: The client's request.
     ///   - host: The requested host, with its port if given.
-    ///   - uri: The requested path and query.
-    ///   - url: The absolute request URL.
+    ///   - pathAndQuery: The requested path and query.
+    ///   - absoluteURL: The absolute request URL.
     ///   - cookies: The cookies set by the auth service.
     /// - Returns: The redirect response.
-    func redirect(
-        _ request: RequestView,
-        from host: String,
-        uri: [UInt8],
-        url: [UInt8],
-        _ cookies: [RawHeader]
-    ) -> RouteResponse {
+    func redirectResponse(
+        for request: RequestView,
+        host: String,
+        pathAndQuery: [UInt8],
+        absoluteURL: [UInt8],
+        cookies: [RawHeader]
+    ) -> RouteGeneratedResponse {
         // After a 302, the client could repeat a method other than GET at the login page.
         let status = [.get, .head].contains(request.parser.request.method) ? 302 : 303
-        var head = ByteBuffer(string: "HTTP/1.1 \(status) \(ReasonPhrase.of(status))\r\nLocation: ")
-        head.writeString(self.expandedLoginURL(for: request, host: host, uri: uri))
+        var head = ByteBuffer(string: "HTTP/1.1 \(status) \(ReasonPhrase.forStatus(status))\r\nLocation: ")
+        head.writeString(self.expandedLoginURL(for: request, host: host, uri: pathAndQuery))
         head.writeString(self.loginURL.contains("?") ? "&rd=" : "?rd=")
         let usesRelativeReturnURL =
             self.usesRelativeReturnURL ?? self.isSameOrigin("\(request.client.scheme)://\(host)")
-        head.writeString(PercentEncoding.encodeURLComponent(usesRelativeReturnURL ? uri : url))
+        head.writeString(PercentEncoding.encodeURLComponent(usesRelativeReturnURL ? pathAndQuery : absoluteURL))
         head.writeString("\r\nCache-Control: no-store\r\nContent-Length: 0\r\n")
         for cookie in cookies { head.write(("Set-Cookie", cookie.value)) }
-        return RouteResponse(status: status, head: head, body: ByteBuffer())
+        return RouteGeneratedResponse(status: status, head: head, body: ByteBuffer())
     }
 
     /// The login URL, with percent-encoded values for the variables in its query.
     private func expandedLoginURL(for request: RequestView, host: String, uri: [UInt8]) -> String {
         guard self.loginURL.contains("$"), let start = self.loginURL.firstIndex(of: "?") else { return self.loginURL }
         let values = [
-            "${method}": Array(request.parser.request.methodName.slice(of: request.bytes)),
+            "${method}": Array(request.parser.request.methodName.slice(of: request.headBytes)),
             "${scheme}": Array("\(request.client.scheme)".utf8),
-            "${host}": Array(request.parser.request.host.slice(of: request.bytes)),
+            "${host}": Array(request.parser.request.host.slice(of: request.headBytes)),
             "${authority}": Array(host.utf8),
             "${uri}": uri,
         ]

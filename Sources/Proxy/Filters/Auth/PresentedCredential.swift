@@ -20,7 +20,7 @@ struct PresentedCredential: Sendable {
     }
 
     /// The cache key: an HMAC of the credential and the data it is verified against, which reveals neither.
-    let key: [UInt8]
+    let cacheKey: [UInt8]
     /// The client's identity if the credential is valid.
     let client: AuthenticatedClient
     /// Verifies the credential, which may be slow, and returns the result with its cache lifetime in nanoseconds.
@@ -34,132 +34,137 @@ protocol Authenticator: Sendable {
     /// Returns the request's credential, if any.
     ///
     /// `token` is the value of the token query parameter, if any.
-    func credential(in request: RequestView, token: [UInt8]?) -> PresentedCredential?
+    func credential(in request: RequestView, queryToken token: [UInt8]?) -> PresentedCredential?
 
     /// Returns the `WWW-Authenticate` value for a rejected request.
-    func challenge(hadCredential: Bool) -> String
+    func wwwAuthenticateValue(hadCredential: Bool) -> String
 }
 
 /// Implements `basic_auth`: HTTP Basic authentication.
 struct BasicAuthenticator: Authenticator {
     /// Cache lifetimes in nanoseconds for a correct and an incorrect password.
-    private static let cacheLifetimes: (right: UInt64, wrong: UInt64) = (300_000_000_000, 10_000_000_000)
+    private static let cacheLifetimes: (validPassword: UInt64, invalidPassword: UInt64) = (
+        300_000_000_000, 10_000_000_000
+    )
 
     let authCache: AuthResultCache
-    private let userHeader: String?
-    private let users: @Sendable () -> PasswordTable
+    private let userHeaderName: String?
+    private let currentPasswordTable: @Sendable () -> PasswordTable
     private let realm: String
     private let authorizationHeader = RequestHeaderLookup("authorization")
 
-    /// Loads the users through the cache, and throws if the password file is invalid.
-    init(_ passwords: Route.BasicAuth, authCache: AuthResultCache) throws {
+    /// Loads the password table through `authCache`, and throws if the password file is invalid.
+    init(_ settings: Route.BasicAuth, authCache: AuthResultCache) throws {
         var own = PasswordTable()
-        for (name, text) in passwords.users {
+        for (name, text) in settings.passwordHashesByUser {
             guard let hash = PasswordHash(text) else {
                 throw TLSFileError("basic_auth.users.\(name)", "is not a valid password hash")
             }
-            own.add(name, hash)
+            own.add(user: name, hash: hash)
         }
-        if let path = passwords.file {
+        if let path = settings.usersFile {
             let written = own
-            let file = try authCache.loadFile(path) { bytes in
-                try AuthFileValidator.parseUsers(bytes, path).joined(with: written)
+            let file = try authCache.loadAuthFile(path) { bytes in
+                try CredentialFileValidator.parsePasswordFile(bytes, path).merged(with: written)
             }
-            self.users = { file.currentSnapshot.content }
+            self.currentPasswordTable = { file.currentSnapshot.content }
         } else {
             let written = own
-            self.users = { written }
+            self.currentPasswordTable = { written }
         }
         self.authCache = authCache
-        self.userHeader = passwords.userHeader
-        self.realm = passwords.realm.replacing("\\", with: "\\\\").replacing("\"", with: "\\\"")
+        self.userHeaderName = settings.userHeader
+        self.realm = settings.realm.replacing("\\", with: "\\\\").replacing("\"", with: "\\\"")
     }
 
-    func credential(in request: RequestView, token: [UInt8]?) -> PresentedCredential? {
+    func credential(in request: RequestView, queryToken token: [UInt8]?) -> PresentedCredential? {
         let credentials = self.authorizationHeader.withFirstValue(in: request) {
             $0.flatMap { BasicCredentials(authorization: $0) }
         }
         guard let credentials else { return nil }
-        let users = self.users()
-        let hash = users.hash(of: credentials.user)?.text ?? ""
+        let users = self.currentPasswordTable()
+        let hash = users.hash(ofUser: credentials.user)?.encodedHash ?? ""
         return PresentedCredential(
-            key: self.authCache.cacheKey(
-                "password",
-                [credentials.user.utf8, hash.utf8].map { Array($0) } + [credentials.password]
+            cacheKey: self.authCache.cacheKey(
+                credentialKind: "password",
+                components: [credentials.user.utf8, hash.utf8].map { Array($0) } + [credentials.password]
             ),
             client: AuthenticatedClient(
-                user: credentials.user,
-                identityHeaders: self.userHeader.map {
+                userName: credentials.user,
+                identityHeaders: self.userHeaderName.map {
                     [($0, Array((JSONValue.string(credentials.user).headerValue ?? "").utf8))]
                 }
                     ?? []
             )
         ) {
             switch users.check(credentials) {
-            case .valid: (.valid(nil), Self.cacheLifetimes.right)
-            case .wrongPassword: (.invalid("wrong password"), Self.cacheLifetimes.wrong)
-            case .unknownUser: (.invalid("unknown user"), Self.cacheLifetimes.wrong)
+            case .valid: (.valid(nil), Self.cacheLifetimes.validPassword)
+            case .wrongPassword: (.invalid("wrong password"), Self.cacheLifetimes.invalidPassword)
+            case .unknownUser: (.invalid("unknown user"), Self.cacheLifetimes.invalidPassword)
             }
         }
     }
 
-    func challenge(hadCredential: Bool) -> String { "Basic realm=\"\(self.realm)\", charset=\"UTF-8\"" }
+    func wwwAuthenticateValue(hadCredential: Bool) -> String { "Basic realm=\"\(self.realm)\", charset=\"UTF-8\"" }
 }
 
 /// Implements `jwt`: authentication with JSON Web Tokens.
 struct JWTAuthenticator: Authenticator {
     /// Cache lifetimes: seconds for a valid token, nanoseconds for an invalid one, which may become valid soon.
-    private static let cacheLifetimes: (good: Double, bad: UInt64) = (300, 1_000_000_000)
+    private static let cacheLifetimes: (validSeconds: Double, invalidNanoseconds: UInt64) = (300, 1_000_000_000)
 
     let authCache: AuthResultCache
-    private let keys: @Sendable () -> AuthFile<JWKSet>.Snapshot?
+    private let signingKeys: @Sendable () -> WatchedCredentialFile<JWKSet>.Snapshot?
     private let onUnknownSigningKey: @Sendable () -> Void
-    private let rules: JWTValidationRules
-    private let cookie: [UInt8]?
-    private let claims: [Route.HeaderLine]
-    /// The route's `openid` settings, whose `allow` also applies to bearer tokens.
+    private let validationRules: JWTValidationRules
+    private let cookieName: [UInt8]?
+    private let claimHeaders: [Route.HeaderLine]
+    /// The route's `openid` settings, if any.
+    ///
+    /// Their `allow` rules also apply to bearer tokens.
     private let oidc: Route.OIDC?
     /// A digest of the validation rules and claim headers.
     ///
-    /// It is part of the cache key because routes may share keys.
-    private let rulesDigest: [UInt8]
+    /// It is part of each token's auth cache key, because routes with different rules may share JWT signing keys.
+    private let validationRulesDigest: [UInt8]
     private let authorizationHeader = RequestHeaderLookup("authorization")
 
     /// Loads the JWT signing keys through `authCache`, and throws if the key file is invalid.
-    init(_ tokens: Route.JWTAuth, authCache: AuthResultCache, beside oidc: Route.OIDC? = nil) throws {
+    init(_ settings: Route.JWTAuth, authCache: AuthResultCache, beside oidc: Route.OIDC? = nil) throws {
         (self.authCache, self.oidc) = (authCache, oidc)
-        switch tokens.keys {
+        switch settings.jwksLocation {
         case .file(let path):
-            let file = try authCache.loadFile(path) { try AuthFileValidator.parseKeys($0, path) }
-            self.keys = { file.currentSnapshot }
+            let file = try authCache.loadAuthFile(path) { try CredentialFileValidator.parseJWKSFile($0, path) }
+            self.signingKeys = { file.currentSnapshot }
             self.onUnknownSigningKey = {}
         case .url(let url):
             let fetched = try authCache.remoteKeySet(at: url)
-            self.keys = { fetched.current }
+            self.signingKeys = { fetched.currentKeySet }
             self.onUnknownSigningKey = { fetched.scheduleEarlyRefresh() }
         }
-        self.rules = JWTValidationRules(
-            issuers: tokens.issuers,
-            audiences: tokens.audiences,
-            leeway: Int(tokens.leeway.components.seconds)
+        self.validationRules = JWTValidationRules(
+            issuers: settings.issuers,
+            audiences: settings.audiences,
+            leewaySeconds: Int(settings.leeway.components.seconds)
         )
-        self.cookie = tokens.cookie.map { Array($0.utf8) }
-        self.claims = tokens.claimHeaders
-        // Results that depend on `openid` rules must not be shared with other authenticators.
+        self.cookieName = settings.tokenCookie.map { Array($0.utf8) }
+        self.claimHeaders = settings.claimHeaders
+        // Add a random value to the cache key, so that results that depend on `openid` rules are not shared with other
+        // authenticators.
         let own = oidc == nil ? [] : ["\(UInt64.random(in: .min ... .max))"]
-        let lists = [tokens.issuers, tokens.audiences, self.claims.flatMap { [$0.name, $0.value] }, own]
-        self.rulesDigest = authCache.cacheKey(
-            "rules",
-            ["\(self.rules.leeway)"].map { Array($0.utf8) }
+        let lists = [settings.issuers, settings.audiences, self.claimHeaders.flatMap { [$0.name, $0.value] }, own]
+        self.validationRulesDigest = authCache.cacheKey(
+            credentialKind: "rules",
+            components: ["\(self.validationRules.leewaySeconds)"].map { Array($0.utf8) }
                 + lists.flatMap { list in [Array("\(list.count)".utf8)] + list.map { Array($0.utf8) } }
         )
     }
 
-    func credential(in request: RequestView, token: [UInt8]?) -> PresentedCredential? {
+    func credential(in request: RequestView, queryToken token: [UInt8]?) -> PresentedCredential? {
         let sent: [UInt8]? =
-            if let cookie = self.cookie {
+            if let cookie = self.cookieName {
                 cookie.withUnsafeBytes {
-                    RequestValues.cookie($0, parser: request.parser, bytes: request.bytes).map { Array($0) }
+                    RequestValueLookup.cookie($0, parser: request.parser, bytes: request.headBytes).map { Array($0) }
                 }
             } else {
                 self.authorizationHeader.withFirstValue(in: request) {
@@ -167,41 +172,51 @@ struct JWTAuthenticator: Authenticator {
                 }
             }
         guard let text = sent ?? token else { return nil }
-        guard let keys = self.keys() else {
-            return PresentedCredential(key: [], client: AuthenticatedClient()) {
-                (.unavailable("JWKS not fetched yet"), 0)
+        guard let keys = self.signingKeys() else {
+            return PresentedCredential(cacheKey: [], client: AuthenticatedClient()) {
+                (.unavailable("JWT signing keys (JWKS) not fetched yet"), 0)
             }
         }
-        let (rules, claims, onUnknownSigningKey, oidc) = (self.rules, self.claims, self.onUnknownSigningKey, self.oidc)
-        // The generation differs per file and reload, so a cached result never applies to other keys.
-        let key = self.authCache.cacheKey("token", [Array("\(keys.generation)".utf8), self.rulesDigest, text])
-        return PresentedCredential(key: key, client: AuthenticatedClient()) {
-            let now = Int(WallClock.seconds)
+        let (rules, claims, onUnknownSigningKey, oidc) = (
+            self.validationRules, self.claimHeaders, self.onUnknownSigningKey, self.oidc
+        )
+        // The cache key includes the key set's generation, so a cached result never applies to other JWT signing keys.
+        let key = self.authCache.cacheKey(
+            credentialKind: "token",
+            components: [Array("\(keys.generation)".utf8), self.validationRulesDigest, text]
+        )
+        return PresentedCredential(cacheKey: key, client: AuthenticatedClient()) {
+            let now = Int(WallClock.unixSeconds)
             do throws(JWTError) {
                 let token = try VerifiedJWT(text, keys: keys.content, rules: rules, now: now)
-                let left = token.expiry.map { $0 + Double(rules.leeway) - Double(now) } ?? Self.cacheLifetimes.good
-                if let oidc, let denial = AllowRuleEvaluator(token.claims, settings: oidc).denial {
-                    return (.invalid(denial), Self.cacheLifetimes.bad)
+                let left =
+                    token.expiresAtUnixSeconds.map { $0 + Double(rules.leewaySeconds) - Double(now) }
+                    ?? Self.cacheLifetimes.validSeconds
+                if let oidc, let denial = OIDCAllowRuleEvaluator(token.claims, settings: oidc).denialMessage {
+                    return (.invalid(denial), Self.cacheLifetimes.invalidNanoseconds)
                 }
                 var lines: [RawHeader] = claims.compactMap { claim in
-                    token.claim(claim.value)?.headerValue.map { (claim.name, Array($0.utf8)) }
+                    token.claim(atPath: claim.value)?.headerValue.map { (claim.name, Array($0.utf8)) }
                 }
-                if let oidc, claims.isEmpty { lines = token.claims.headers(for: oidc) }
+                if let oidc, claims.isEmpty { lines = token.claims.backendHeaders(for: oidc) }
                 if let oidc, token.claims.isEmailMarkedUnverified {
-                    // A backend cannot tell whether a shared header came from a session or from a bearer token.
+                    // The token marks its email as unverified, so omit it from the headers that OIDC logins also fill
+                    // with the email. A backend could otherwise mistake it for a logged-in user's address.
                     let emailHeaders = [claims, oidc.claimHeaders].map { headers in
                         headers.filter { $0.value == "email" }.map { $0.name.lowercased() }
                     }
                     lines.removeAll { line in emailHeaders.allSatisfy { $0.contains(line.name.lowercased()) } }
                 }
-                let client = AuthenticatedClient(lines, fallback: token.claim("sub")?.headerValue ?? "")
-                return (.valid(client), UInt64(min(left, Self.cacheLifetimes.good) * 1e9))
+                let client = AuthenticatedClient(lines, fallback: token.claim(atPath: "sub")?.headerValue ?? "")
+                return (.valid(client), UInt64(min(left, Self.cacheLifetimes.validSeconds) * 1e9))
             } catch {
                 if error == .unknownKey { onUnknownSigningKey() }
-                return (.invalid(error.message), Self.cacheLifetimes.bad)
+                return (.invalid(error.message), Self.cacheLifetimes.invalidNanoseconds)
             }
         }
     }
 
-    func challenge(hadCredential: Bool) -> String { hadCredential ? "Bearer error=\"invalid_token\"" : "Bearer" }
+    func wwwAuthenticateValue(hadCredential: Bool) -> String {
+        hadCredential ? "Bearer error=\"invalid_token\"" : "Bearer"
+    }
 }

@@ -11,16 +11,16 @@ import TLS
 /// The keys are refreshed periodically, and sooner when a token names an unknown key.
 final class RemoteJWKS: Sendable {
     private struct State {
-        var current: AuthFile<JWKSet>.Snapshot?
+        var keySet: WatchedCredentialFile<JWKSet>.Snapshot?
         /// The `ETag` of the most recently fetched JWKS.
         var etag: String?
         var lastFetch: ContinuousClock.Instant?
-        /// Whether the last fetch failed or a token named an unknown key.
+        /// Whether the last JWKS fetch failed or a JWT named an unknown signing key.
         var needsEarlyRefresh = true
         var hasFailed = false
     }
 
-    /// The refresh interval: `long` normally, `short` while keys are missing.
+    /// The JWKS refresh interval: `long` normally, `short` while signing keys are missing.
     private static let refreshIntervals = (long: Duration.seconds(300), short: Duration.seconds(10))
 
     let url: String
@@ -35,13 +35,13 @@ final class RemoteJWKS: Sendable {
     }
 
     /// The current JWT signing keys, or nil until the first successful fetch.
-    var current: AuthFile<JWKSet>.Snapshot? { self.state.withLockedValue { $0.current } }
+    var currentKeySet: WatchedCredentialFile<JWKSet>.Snapshot? { self.state.withLockedValue { $0.keySet } }
 
-    /// Schedules an early refresh because a token named an unknown key.
+    /// Schedules an early JWKS refresh because a JWT named an unknown signing key.
     func scheduleEarlyRefresh() { self.state.withLockedValue { $0.needsEarlyRefresh = true } }
 
     /// Fetches the JWKS if a refresh is due.
-    func refresh(by client: HTTPClient) async -> FileChange {
+    func refresh(using client: HTTPClient) async -> FileReloadResult {
         let (isDue, etag) = self.state.withLockedValue { state -> (Bool, String?) in
             let now = ContinuousClock.now
             let interval = state.needsEarlyRefresh ? Self.refreshIntervals.short : Self.refreshIntervals.long
@@ -55,7 +55,7 @@ final class RemoteJWKS: Sendable {
             let response = try await client.send(
                 HTTPClient.Request(self.parsedURL, headers: headers, timeout: .seconds(10))
             )
-            return try self.apply(response)
+            return try self.updateKeys(from: response)
         } catch {
             return self.state.withLockedValue { state in
                 let isFirstFailure = !state.hasFailed
@@ -65,7 +65,7 @@ final class RemoteJWKS: Sendable {
         }
     }
 
-    private func apply(_ response: HTTPClient.Response) throws(HTTPClient.Failure) -> FileChange {
+    private func updateKeys(from response: HTTPClient.Response) throws(HTTPClient.Failure) -> FileReloadResult {
         var keys: JWKSet?
         switch response.status {
         case 200:
@@ -75,15 +75,15 @@ final class RemoteJWKS: Sendable {
                 throw HTTPClient.Failure(text: error.message)
             }
         case 304: break
-        default: throw HTTPClient.Failure(text: "returned status \(response.status)")
+        default: throw HTTPClient.Failure(text: "JWKS URL returned status \(response.status)")
         }
         let new = keys
         return self.state.withLockedValue { state in
             (state.hasFailed, state.needsEarlyRefresh) = (false, false)
             guard let new else { return .none }
             state.etag = response["etag"]
-            guard state.current?.content != new else { return .none }
-            state.current = AuthFile.Snapshot(content: new, generation: .random(in: 0 ... .max))
+            guard state.keySet?.content != new else { return .none }
+            state.keySet = WatchedCredentialFile.Snapshot(content: new, generation: .random(in: 0 ... .max))
             return .reloaded
         }
     }

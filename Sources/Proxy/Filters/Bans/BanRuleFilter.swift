@@ -10,35 +10,39 @@ final class BanRuleFilter: HTTPFilter {
     init(_ rule: CompiledBanRule) { self.rule = rule }
 
     func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult {
-        guard !context.isFromLoadBalancer, let candidate = self.rule.banCandidate(in: request) else { return .next }
+        guard !context.hasProxyProtocolLocalCommand, let candidate = self.rule.makeOffenseTracker(for: request) else {
+            return .next
+        }
         if candidate.isBanned { return .reject(RequestRejection(.banned, usesRouteSettings: true)) }
-        context.state(BanState.self).candidates.append(candidate)
+        context.state(BanRuleOutcomeReporter.self).offenseTrackers.append(candidate)
         return .next
     }
 }
 
 /// Reports a request's outcome to the `ban` rules that may count it as an offense.
-final class BanState: FilterState {
-    var candidates: [BanCandidate] = []
-    fileprivate var cause: RejectionCause?
+final class BanRuleOutcomeReporter: FilterState {
+    var offenseTrackers: [BanRuleOffenseTracker] = []
+    fileprivate var rejectionCause: FilterRejectionCause?
 
     override func onComplete(_ completed: CompletedRequest, _ context: FilterContext) {
         defer {
-            self.candidates.removeAll(keepingCapacity: true)
-            self.cause = nil
+            self.offenseTrackers.removeAll(keepingCapacity: true)
+            self.rejectionCause = nil
         }
         guard completed.error != .banned else { return }
-        let outcome = BanCandidate.Outcome(
+        let outcome = BanRuleOffenseTracker.Outcome(
             status: completed.status,
-            isLocalResponse: !completed.hasBackend,
+            isLocalResponse: !completed.wasBackendPicked,
             error: completed.error,
-            cause: self.cause
+            cause: self.rejectionCause
         )
-        for candidate in self.candidates { candidate.record(outcome, now: WallClock.milliseconds) }
+        for candidate in self.offenseTrackers { candidate.record(outcome, now: WallClock.unixMilliseconds) }
     }
 }
 
 extension FilterContext {
     /// Reports to the `ban` rules why a filter rejects the request.
-    func setRejectionCause(_ cause: RejectionCause) { self.state(BanState.self).cause = cause }
+    func setRejectionCause(_ cause: FilterRejectionCause) {
+        self.state(BanRuleOutcomeReporter.self).rejectionCause = cause
+    }
 }

@@ -18,21 +18,26 @@ final class CORSFilter: HTTPFilter {
     func responseHeaders(for request: RequestView) -> ResponseHeaderChanges? {
         let origin = Self.value(of: Self.originHeader, in: request)
         guard let origin, let method = Self.requestedMethod(of: request) else {
-            return Self.changes(self.rules.responseHeaders(to: origin))
+            return Self.headerChanges(self.rules.responseHeaders(forOrigin: origin))
         }
         let headers = Self.value(of: Self.requestHeadersHeader, in: request)
-        return Self.changes(self.rules.preflightHeaders(from: origin, for: method, with: headers))
+        return Self.headerChanges(
+            self.rules.preflightHeaders(forOrigin: origin, requestedMethod: method, requestedHeaders: headers)
+        )
     }
 
     func onInvalidRequest(_ head: ByteBuffer, _ context: FilterContext) {
         guard let origin = head.withUnsafeReadableBytes({ HeaderLines.joinedValues(of: "origin", in: $0) }) else {
             return
         }
-        context.changeResponseHeaders(Self.changes(self.rules.responseHeaders(to: origin)))
+        context.changeResponseHeaders(Self.headerChanges(self.rules.responseHeaders(forOrigin: origin)))
     }
 
-    private static func changes(_ lines: [CORSRules.Line]) -> ResponseHeaderChanges {
-        ResponseHeaderChanges(removed: CORSRules.headerNames, added: lines.map { ($0.name, Array($0.value.utf8)) })
+    private static func headerChanges(_ lines: [CORSRules.Line]) -> ResponseHeaderChanges {
+        ResponseHeaderChanges(
+            removedNames: CORSRules.responseHeaderNames,
+            addedHeaders: lines.map { ($0.name, Array($0.value.utf8)) }
+        )
     }
 
     /// Whether the request is a CORS preflight.
@@ -44,14 +49,14 @@ final class CORSFilter: HTTPFilter {
         request.parser.request.method == .options ? self.value(of: self.requestMethodHeader, in: request) : nil
     }
 
-    private static func value(of field: RequestHeaderLookup, in request: RequestView) -> [UInt8]? {
-        field.withFirstValue(in: request) { $0.map { Array($0) } }
+    private static func value(of header: RequestHeaderLookup, in request: RequestView) -> [UInt8]? {
+        header.withFirstValue(in: request) { $0.map { Array($0) } }
     }
 }
 
 /// Responds to preflight requests; ``CORSFilter`` adds the headers.
 final class CORSPreflightFilter: HTTPFilter {
-    private static let response = RouteResponse(status: 204, head: Array("HTTP/1.1 204 No Content\r\n".utf8))
+    private static let response = RouteGeneratedResponse(status: 204, head: Array("HTTP/1.1 204 No Content\r\n".utf8))
 
     func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult {
         CORSFilter.isPreflight(request) ? .respond(Self.response) : .next
@@ -61,12 +66,12 @@ final class CORSPreflightFilter: HTTPFilter {
 extension CORSRules {
     init(_ cors: Route.CORS) {
         self.init(
-            allowedOrigins: cors.origins?.map { OriginPattern($0) },
-            allowedMethods: cors.methods,
-            allowedHeaders: cors.headers,
+            allowedOrigins: cors.allowedOrigins?.map { CORSOriginPattern($0) },
+            allowedMethods: cors.allowedMethods,
+            allowedHeaders: cors.allowedHeaders,
             exposedHeaders: cors.exposedHeaders,
             allowsCredentials: cors.allowsCredentials,
-            maxAge: cors.maxAge.map { Int($0.components.seconds) }
+            maxAgeSeconds: cors.maxAge.map { Int($0.components.seconds) }
         )
     }
 }

@@ -7,95 +7,99 @@ import NIOCore
 /// its event loop.
 final class CompressionCache {
     static let maxBodySize = 1 << 20
-    /// The limit on the total size of uncompressed and compressed bodies.
+    /// The maximum total bytes in the compression cache, counting both the uncompressed and the compressed bodies.
     static let maxCachedBytes = 8 << 20
-    /// The limit on cached bodies, and on keys remembered as seen once.
+    /// The maximum number of cached bodies, and separately of cache keys that have been seen only once.
     private static let maxEntryCount = 1_024
-    /// The maximum number of bodies being recorded concurrently.
-    private static let maxConcurrentRecordings = 4
+    /// The maximum number of response bodies that are being copied into the compression cache at once.
+    private static let maxConcurrentCacheFills = 4
 
     final class Body {
         var uncompressed = ByteBuffer()
         /// The compressed body, without chunked framing.
-        var encoded = ByteBuffer()
+        var compressed = ByteBuffer()
         fileprivate var lastAccessOrder = 0
 
-        fileprivate var cachedBytes: Int { self.uncompressed.capacity + self.encoded.capacity }
+        fileprivate var cachedBytes: Int { self.uncompressed.capacity + self.compressed.capacity }
     }
 
-    private var bodies: [Int: Body] = [:]
-    /// Keys seen once.
+    private var bodiesByCacheKey: [Int: Body] = [:]
+    /// The cache keys of responses that have occurred once.
     ///
-    /// Most responses never repeat, so only the second occurrence is recorded.
+    /// Most responses never repeat, so a body is cached only on its second occurrence.
     private var cacheKeysSeenOnce: Set<Int> = []
-    private var cacheKeysBeingRecorded: Set<Int> = []
+    private var cacheKeysBeingFilled: Set<Int> = []
     private var accessCounter = 0
     private(set) var cachedBytes = 0
 
     /// Returns a response's cache key, or nil if it has neither `ETag` nor `Last-Modified`.
     ///
-    /// The key includes the pool name: timing reveals whether a response starts like a cached one, which must not leak
-    /// to other pools.
-    static func key(of head: UnsafeRawBufferPointer, from pool: String?, kind: CompressionScheduler.EncoderKind) -> Int?
-    {
+    /// The key includes the pool name. Otherwise one pool's backend could use response timing to guess the content of
+    /// another pool's cached bodies.
+    static func cacheKey(
+        responseHead: UnsafeRawBufferPointer,
+        poolName: String?,
+        encoderKind: CompressionScheduler.EncoderKind
+    ) -> Int? {
         guard
-            let version = HeaderLines.joinedValues(of: "etag", in: head)
-                ?? HeaderLines.joinedValues(of: "last-modified", in: head)
+            let version = HeaderLines.joinedValues(of: "etag", in: responseHead)
+                ?? HeaderLines.joinedValues(of: "last-modified", in: responseHead)
         else { return nil }
         var hasher = Hasher()
-        hasher.combine(pool)
-        hasher.combine(kind)
+        hasher.combine(poolName)
+        hasher.combine(encoderKind)
         version.withUnsafeBytes { hasher.combine(bytes: $0) }
-        HeaderLines.joinedValues(of: "content-length", in: head)?.withUnsafeBytes { hasher.combine(bytes: $0) }
+        HeaderLines.joinedValues(of: "content-length", in: responseHead)?.withUnsafeBytes { hasher.combine(bytes: $0) }
         return hasher.finalize()
     }
 
     /// Returns the cached body and marks it as recently used.
-    func body(at key: Int) -> Body? {
-        guard let body = self.bodies[key] else { return nil }
+    func cachedBody(forKey key: Int) -> Body? {
+        guard let body = self.bodiesByCacheKey[key] else { return nil }
         self.accessCounter += 1
         body.lastAccessOrder = self.accessCounter
         return body
     }
 
-    func remove(_ key: Int) { self.cachedBytes -= self.bodies.removeValue(forKey: key)?.cachedBytes ?? 0 }
+    func remove(_ key: Int) { self.cachedBytes -= self.bodiesByCacheKey.removeValue(forKey: key)?.cachedBytes ?? 0 }
 
-    /// Returns whether to record a response.
+    /// Returns whether to cache this response's compressed body.
     ///
-    /// If true, the caller must call ``endRecording(of:as:)``.
-    func beginRecording(of key: Int) -> Bool {
+    /// If true, the caller must call ``endCacheFill(forKey:storing:)``.
+    func tryBeginCacheFill(forKey key: Int) -> Bool {
         if self.cacheKeysSeenOnce.count >= Self.maxEntryCount {
             self.cacheKeysSeenOnce.removeAll(keepingCapacity: true)
         }
         guard !self.cacheKeysSeenOnce.insert(key).inserted,
-            self.cacheKeysBeingRecorded.count < Self.maxConcurrentRecordings
+            self.cacheKeysBeingFilled.count < Self.maxConcurrentCacheFills
         else {
             return false
         }
         self.cacheKeysSeenOnce.remove(key)
-        return self.cacheKeysBeingRecorded.insert(key).inserted
+        return self.cacheKeysBeingFilled.insert(key).inserted
     }
 
-    /// Caches a body, evicting the least recently used.
+    /// Caches a compressed body, evicting the least recently used.
     ///
-    /// Pass nil if it was incomplete or too large.
-    func endRecording(of key: Int, as body: Body?) {
-        self.cacheKeysBeingRecorded.remove(key)
+    /// Pass nil if the body was incomplete or too large.
+    func endCacheFill(forKey key: Int, storing body: Body?) {
+        self.cacheKeysBeingFilled.remove(key)
         guard let body else { return }
         self.remove(key)
-        while self.cachedBytes + body.cachedBytes > Self.maxCachedBytes || self.bodies.count >= Self.maxEntryCount,
-            let oldest = self.bodies.min(by: { $0.value.lastAccessOrder < $1.value.lastAccessOrder })
+        while self.cachedBytes + body.cachedBytes > Self.maxCachedBytes
+            || self.bodiesByCacheKey.count >= Self.maxEntryCount,
+            let oldest = self.bodiesByCacheKey.min(by: { $0.value.lastAccessOrder < $1.value.lastAccessOrder })
         {
             self.remove(oldest.key)
         }
-        self.bodies[key] = body
+        self.bodiesByCacheKey[key] = body
         self.cachedBytes += body.cachedBytes
-        _ = self.body(at: key)
+        _ = self.cachedBody(forKey: key)
     }
 }
 
 /// Compares a streaming response with a cached body, or records it for the cache.
-struct CompressionCacheCursor {
+struct CompressionCacheBodyMatcher {
     private enum State {
         /// The first `count` bytes match the cached body.
         case comparing(CompressionCache.Body, count: Int)
@@ -103,74 +107,79 @@ struct CompressionCacheCursor {
         case finished
     }
 
-    private let store: CompressionCache
-    private let key: Int
+    private let cache: CompressionCache
+    private let cacheKey: Int
     private var state: State
 
-    /// Returns nil if no body is cached for the key and this response is not to be recorded.
-    init?(key: Int, in store: CompressionCache) {
-        (self.key, self.store) = (key, store)
-        if let body = store.body(at: key) {
+    /// Starts comparing a response with the body cached for `cacheKey`, or else recording it.
+    ///
+    /// Returns nil if there is no cached body and the response should not be cached.
+    init?(cacheKey: Int, in store: CompressionCache) {
+        (self.cacheKey, self.cache) = (cacheKey, store)
+        if let body = store.cachedBody(forKey: cacheKey) {
             self.state = .comparing(body, count: 0)
         } else {
-            guard store.beginRecording(of: key) else { return nil }
+            guard store.tryBeginCacheFill(forKey: cacheKey) else { return nil }
             self.state = .recording(CompressionCache.Body())
         }
     }
 
-    /// Processes the next chunk, appending any bytes that need compression to `waiting`.
-    mutating func add(_ chunk: ByteBuffer, waiting: inout [ByteBuffer]) {
+    /// Compares or records the next body chunk, appending any bytes that need compression to `pendingInput`.
+    mutating func compareOrCache(_ chunk: ByteBuffer, pendingInput: inout [ByteBuffer]) {
         switch self.state {
         case .comparing(let body, let count):
             guard body.uncompressed.getSlice(at: count, length: chunk.readableBytes) != chunk else {
                 self.state = .comparing(body, count: count + chunk.readableBytes)
                 return
             }
-            self.handleMismatch(waiting: &waiting)
+            self.handleMismatch(pendingInput: &pendingInput)
         case .recording(let body):
             if body.uncompressed.readableBytes + chunk.readableBytes > CompressionCache.maxBodySize {
-                self.end(isComplete: false)
+                self.endCacheFill(isBodyComplete: false)
             } else {
                 body.uncompressed.writeImmutableBuffer(chunk)
             }
         case .finished: break
         }
-        waiting.append(chunk)
+        pendingInput.append(chunk)
     }
 
-    /// Returns the cached output if the complete body matched; otherwise appends the withheld bytes to `waiting`.
-    mutating func cachedOutput(waiting: inout [ByteBuffer]) -> ByteBuffer? {
+    /// Returns the cached output if the complete body matched; otherwise appends the withheld bytes to `pendingInput`.
+    mutating func cachedOutputIfBodyMatches(pendingInput: inout [ByteBuffer]) -> ByteBuffer? {
         if case .comparing(let body, let count) = self.state, count == body.uncompressed.readableBytes {
-            return body.encoded
+            return body.compressed
         }
-        self.handleMismatch(waiting: &waiting)
+        self.handleMismatch(pendingInput: &pendingInput)
         return nil
     }
 
-    /// Whether received bytes are withheld because they match the cached body so far.
-    var isWithholding: Bool { if case .comparing(_, let count) = self.state { count > 0 } else { false } }
+    /// Whether received body bytes are held back from the encoder because they match the cached body so far.
+    var isWithholdingInput: Bool { if case .comparing(_, let count) = self.state { count > 0 } else { false } }
 
-    /// Ends the comparison and appends the withheld bytes to `waiting`; the cached body stays available.
-    mutating func stopComparing(waiting: inout [ByteBuffer]) {
+    /// Stops comparing the response with the cached body, which stays cached, and appends the withheld bytes to
+    /// `pendingInput`.
+    mutating func stopComparing(pendingInput: inout [ByteBuffer]) {
         guard case .comparing(let body, let count) = self.state else { return }
-        if count > 0, let same = body.uncompressed.getSlice(at: 0, length: count) { waiting.append(same) }
+        if count > 0, let same = body.uncompressed.getSlice(at: 0, length: count) { pendingInput.append(same) }
         self.state = .finished
     }
 
-    private mutating func handleMismatch(waiting: inout [ByteBuffer]) {
+    private mutating func handleMismatch(pendingInput: inout [ByteBuffer]) {
         guard case .comparing = self.state else { return }
-        self.store.remove(self.key)
-        self.stopComparing(waiting: &waiting)
+        self.cache.remove(self.cacheKey)
+        self.stopComparing(pendingInput: &pendingInput)
     }
 
-    /// Records encoder output.
-    func record(encoded: ByteBuffer) {
-        if case .recording(let body) = self.state { body.encoded.writeImmutableBuffer(encoded) }
+    /// Appends compressed output to the cache entry that is being recorded, if any.
+    func appendToCacheFill(compressedChunk: ByteBuffer) {
+        if case .recording(let body) = self.state { body.compressed.writeImmutableBuffer(compressedChunk) }
     }
 
     /// Ends the recording, and caches the body if the encoder completed it.
-    mutating func end(isComplete: Bool) {
-        if case .recording(let body) = self.state { self.store.endRecording(of: self.key, as: isComplete ? body : nil) }
+    mutating func endCacheFill(isBodyComplete: Bool) {
+        if case .recording(let body) = self.state {
+            self.cache.endCacheFill(forKey: self.cacheKey, storing: isBodyComplete ? body : nil)
+        }
         self.state = .finished
     }
 }

@@ -5,34 +5,36 @@ import Routing
 /// Compresses backend and file responses for clients that accept it.
 final class CompressionFilter: HTTPFilter {
     fileprivate let rules: CompressionRules
-    fileprivate let level: Int
+    fileprivate let compressionLevel: Int
 
     /// Returns nil if compression is off.
-    init?(_ policy: ResponsePolicy?) {
+    init?(_ policy: CompiledResponseSettings?) {
         guard let policy, let rules = policy.compression else { return nil }
         self.rules = rules
-        self.level = policy.compressionLevel
+        self.compressionLevel = policy.compressionLevel
     }
 
     func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult {
-        let (state, parser) = (context.state(CompressionState.self), request.parser)
+        let (state, parser) = (context.state(ResponseCompressionNegotiator.self), request.parser)
         state.filter = self
-        state.clientETags = parser.joinedValues(of: "if-none-match", in: request.bytes)
+        state.clientETags = parser.joinedValues(of: "if-none-match", in: request.headBytes)
         // HTTP/1.0 has no chunked encoding, so a compressed response would have to be close-delimited.
         if parser.request.minorVersion > 0 {
-            let accepted = parser.joinedValues(of: "accept-encoding", in: request.bytes)
-            state.coding = accepted.withUnsafeBytes { ContentCoding.preferred(by: $0, among: self.rules.codings) }
+            let accepted = parser.joinedValues(of: "accept-encoding", in: request.headBytes)
+            state.preferredCoding = accepted.withUnsafeBytes {
+                ContentCoding.negotiate(acceptEncoding: $0, among: self.rules.codings)
+            }
         }
         return .next
     }
 }
 
 /// Decides whether and how one response is compressed.
-private final class CompressionState: FilterState {
+private final class ResponseCompressionNegotiator: FilterState {
     var filter: CompressionFilter?
     /// The client's preferred content coding, or nil if it accepts none.
-    var coding: ContentCoding?
-    /// The client's `If-None-Match` value; see ``CompressedETag``.
+    var preferredCoding: ContentCoding?
+    /// The client's `If-None-Match` value, kept so that a 304 can carry the ETag of the client's compressed copy.
     var clientETags: [UInt8] = []
 
     /// Maps the ETags of compressed responses in conditional headers back to the backend's original ETags.
@@ -41,8 +43,8 @@ private final class CompressionState: FilterState {
             self.clientETags =
                 head.withUnsafeReadableBytes { HeaderLines.joinedValues(of: "if-none-match", in: $0) } ?? []
         }
-        guard !self.clientETags.isEmpty || request.parser.hasHeader(named: "if-match", in: request.bytes),
-            let restored = head.withUnsafeReadableBytes({ CompressedETag.restoringOriginals($0) })
+        guard !self.clientETags.isEmpty || request.parser.hasHeader(named: "if-match", in: request.headBytes),
+            let restored = head.withUnsafeReadableBytes({ CompressedETag.restoringBackendETags($0) })
         else { return }
         head = ByteBuffer(bytes: restored)
     }
@@ -53,10 +55,11 @@ private final class CompressionState: FilterState {
         guard let body, let filter = self.filter else { return nil }
         let hasBody = !body.isInputComplete
         func action(for coding: ContentCoding?) -> CompressionRules.Action {
-            filter.rules.action(on: head, coding: coding, hasBody: hasBody, cachedETags: self.clientETags)
+            filter.rules.action(forResponseHead: head, coding: coding, hasBody: hasBody, cachedETags: self.clientETags)
         }
-        var chosen = action(for: hasBody || context.method == .head ? self.coding : nil)
-        if case .encode = chosen, hasBody, !self.startEncoder(for: body, head, level: filter.level, context) {
+        var chosen = action(for: hasBody || context.method == .head ? self.preferredCoding : nil)
+        if case .encode = chosen, hasBody, !self.startEncoder(for: body, head, level: filter.compressionLevel, context)
+        {
             chosen = action(for: nil)
         }
         switch chosen {
@@ -72,17 +75,24 @@ private final class CompressionState: FilterState {
         level: Int,
         _ context: FilterContext
     ) -> Bool {
-        guard let coding = self.coding else { return false }
+        guard let coding = self.preferredCoding else { return false }
         // Server-sent event streams are long-lived and may be many, so they use low-memory encoders.
         let type = HeaderLines(head).first { $0.isNamed("content-type") }
         let isEventStream = type?.value.starts(with: "text/event-stream".utf8) == true
         let kind = CompressionScheduler.EncoderKind(coding: coding, level: level, isLowMemory: isEventStream)
-        let key = isEventStream ? nil : CompressionCache.key(of: head, from: context.poolName, kind: kind)
-        body.filter = CompressedBody(of: body, kind, key: key, in: context.worker.filterResources.compressionScheduler)
+        let key =
+            isEventStream
+            ? nil : CompressionCache.cacheKey(responseHead: head, poolName: context.poolName, encoderKind: kind)
+        body.filter = CompressingBodyFilter(
+            of: body,
+            kind,
+            key: key,
+            in: context.worker.filterResources.compressionScheduler
+        )
         return body.filter != nil
     }
 
     override func onComplete(_ completed: CompletedRequest, _ context: FilterContext) {
-        (self.filter, self.coding, self.clientETags) = (nil, nil, [])
+        (self.filter, self.preferredCoding, self.clientETags) = (nil, nil, [])
     }
 }

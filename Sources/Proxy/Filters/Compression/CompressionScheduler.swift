@@ -6,28 +6,28 @@ import NIOCore
 ///
 /// Confined to its event loop.
 final class CompressionScheduler {
-    /// The bytes that may be compressed per event loop iteration at the fastest level, which takes almost a
-    /// millisecond.
+    /// The maximum bytes compressed per event loop iteration at the fastest level, which is almost a millisecond of work.
     ///
-    /// With a smaller budget, subsequent requests reach the backends one at a time, each causing a wakeup.
-    static let maxBytesPerIteration = 262_144
-    /// The fewest bytes that are worth compressing in an iteration.
+    /// A smaller budget would complete responses one at a time, so the clients' next requests would each wake a backend
+    /// separately.
+    static let maxBytesPerEventLoopIteration = 262_144
+    /// The minimum number of bytes worth compressing in one event loop iteration.
     private static let minChunkSize = 4_096
-    /// The encoder memory limit, beyond which responses are sent uncompressed.
+    /// The maximum bytes of encoder memory per event loop, beyond which responses are sent uncompressed.
     private static let maxEncoderMemory = 64 << 20
     private static let maxIdleEncoders = 8
 
     private let eventLoop: any EventLoop
-    /// The budget used in this iteration, in bytes at the fastest level.
-    private var spentBudget = 0
-    /// The bodies queued for later iterations, oldest first.
-    private var queuedBodies: [CompressedBody] = []
+    /// The compression work done in this event loop iteration, in equivalent bytes at the fastest compression level.
+    private var budgetBytesSpentThisIteration = 0
+    /// The response bodies that wait to be compressed in later event loop iterations, oldest first.
+    private var queuedBodies: [CompressingBodyFilter] = []
     private var isCompressionScheduled = false
     private(set) var idleEncoders: [(kind: EncoderKind, encoder: any BodyEncoder)] = []
-    /// The memory size of each encoder kind used so far.
-    private var memorySizeByKind: [EncoderKind: Int] = [:]
-    /// The encoder memory reserved by responses in progress.
-    private(set) var reservedBytes = 0
+    /// The memory in bytes that one encoder needs, for each encoder kind used so far.
+    private var memoryBytesByEncoderKind: [EncoderKind: Int] = [:]
+    /// The bytes of encoder memory reserved by responses that are being compressed.
+    private(set) var reservedEncoderBytes = 0
     /// The output buffer shared by all encoders.
     var scratchBuffer = ByteBuffer()
     let cache = CompressionCache()
@@ -36,18 +36,18 @@ final class CompressionScheduler {
     struct EncoderKind: Hashable {
         let coding: ContentCoding
         let level: Int
-        /// Whether the encoder uses little memory; see ``BodyEncoder``.
+        /// Whether the encoder uses a small window to save memory, as suits many long-lived event streams.
         let isLowMemory: Bool
 
-        /// The CPU cost per byte relative to the fastest level.
+        /// The CPU cost per byte, relative to the fastest compression level.
         var relativeCPUCost: Int {
             self.level < 3 && !self.isLowMemory ? 1 : self.level < 4 ? 4 : self.level < 7 ? 12 : 24
         }
 
-        var bytesPerIteration: Int { CompressionScheduler.maxBytesPerIteration / self.relativeCPUCost }
+        var bytesPerIteration: Int { CompressionScheduler.maxBytesPerEventLoopIteration / self.relativeCPUCost }
 
         fileprivate func makeEncoder() -> (any BodyEncoder)? {
-            self.coding.encoder(level: self.level, usesLowMemory: self.isLowMemory)
+            self.coding.makeEncoder(level: self.level, usesLowMemory: self.isLowMemory)
         }
     }
 
@@ -55,28 +55,29 @@ final class CompressionScheduler {
 
     // MARK: Encoders
 
-    /// Reserves memory for an encoder until ``release(_:)``.
+    /// Reserves memory for an encoder until ``releaseEncoderMemory(_:)``.
     ///
     /// Returns false at the memory limit.
-    func reserve(_ kind: EncoderKind) -> Bool {
-        guard self.reservedBytes < Self.maxEncoderMemory else { return false }
-        if self.memorySizeByKind[kind] == nil, let first = kind.makeEncoder() {
-            self.memorySizeByKind[kind] = first.memorySize
+    func reserveEncoderMemory(_ kind: EncoderKind) -> Bool {
+        guard self.reservedEncoderBytes < Self.maxEncoderMemory else { return false }
+        if self.memoryBytesByEncoderKind[kind] == nil, let first = kind.makeEncoder() {
+            self.memoryBytesByEncoderKind[kind] = first.memoryFootprintBytes
             self.addIdleEncoder(first, kind)
         }
-        guard let size = self.memorySizeByKind[kind] else { return false }
-        self.reservedBytes += size
+        guard let size = self.memoryBytesByEncoderKind[kind] else { return false }
+        self.reservedEncoderBytes += size
         return true
     }
 
     /// Releases the memory reserved for one encoder.
-    func release(_ kind: EncoderKind) { self.reservedBytes -= self.memorySizeByKind[kind] ?? 0 }
+    func releaseEncoderMemory(_ kind: EncoderKind) {
+        self.reservedEncoderBytes -= self.memoryBytesByEncoderKind[kind] ?? 0
+    }
 
-    /// Returns an encoder.
+    /// Returns a compression encoder.
     ///
-    /// The caller must have a reservation, or recycle the encoder immediately.
-    ///
-    /// Responses take one only when they run, so queued responses share a few encoders, which stay in the CPU cache.
+    /// The caller must have reserved encoder memory, or must recycle the encoder immediately. Queued responses take one
+    /// only when their turn comes, so they share a few encoders that stay in the CPU cache.
     func takeEncoder(_ kind: EncoderKind) -> any BodyEncoder {
         if let index = self.idleEncoders.lastIndex(where: { $0.kind == kind }) {
             return self.idleEncoders.remove(at: index).encoder
@@ -97,20 +98,21 @@ final class CompressionScheduler {
 
     // MARK: Iterations
 
-    /// Returns how many bytes may still be compressed in this iteration, or 0 if too few to be worthwhile.
-    func remainingBudget(for kind: EncoderKind) -> Int {
-        let room = (Self.maxBytesPerIteration - self.spentBudget) / kind.relativeCPUCost
-        return room < min(Self.minChunkSize, kind.bytesPerIteration) ? 0 : room
+    /// Returns how many bytes may still be compressed in this event loop iteration, or 0 if too few to be worthwhile.
+    func bytesAllowedThisIteration(for kind: EncoderKind) -> Int {
+        let remainingBudget =
+            (Self.maxBytesPerEventLoopIteration - self.budgetBytesSpentThisIteration) / kind.relativeCPUCost
+        return remainingBudget < min(Self.minChunkSize, kind.bytesPerIteration) ? 0 : remainingBudget
     }
 
-    /// Charges compressed bytes to this iteration's budget.
-    func chargeBudget(_ bytes: Int, by kind: EncoderKind) {
-        self.spentBudget += bytes * kind.relativeCPUCost
+    /// Counts bytes against the compression budget of the current event loop iteration.
+    func chargeIterationBudget(_ bytes: Int, using kind: EncoderKind) {
+        self.budgetBytesSpentThisIteration += bytes * kind.relativeCPUCost
         self.scheduleQueuedCompression()
     }
 
-    /// Queues a body for a later iteration.
-    func enqueue(_ body: CompressedBody) {
+    /// Queues a response body for compression in a later event loop iteration.
+    func enqueue(_ body: CompressingBodyFilter) {
         guard !body.isQueuedInScheduler else { return }
         body.isQueuedInScheduler = true
         self.queuedBodies.append(body)
@@ -126,21 +128,22 @@ final class CompressionScheduler {
 
     private func compressQueuedBodies() {
         self.isCompressionScheduled = false
-        self.spentBudget = 0
+        self.budgetBytesSpentThisIteration = 0
         let bodies = self.queuedBodies
         self.queuedBodies = []
-        var written: [CompressedBody] = []
+        var written: [CompressingBodyFilter] = []
         for (index, body) in bodies.enumerated() {
-            guard self.spentBudget < Self.maxBytesPerIteration else {
+            guard self.budgetBytesSpentThisIteration < Self.maxBytesPerEventLoopIteration else {
                 // Requeue the unprocessed bodies at the front, ahead of those queued during this iteration.
                 self.queuedBodies.insert(contentsOf: bodies[index...], at: 0)
                 break
             }
             body.isQueuedInScheduler = false
-            if body.resume() { written.append(body) }
+            if body.compressMoreIfWritable() { written.append(body) }
         }
-        // Send in one burst: compressing between sends would let the receiver sleep and need a wakeup for each.
-        for body in written { body.send() }
+        // Send all compressed chunks together. Compressing between sends would cost the receiver a wakeup for each
+        // chunk.
+        for body in written { body.finishOrRequestMoreInput() }
         if !self.queuedBodies.isEmpty { self.scheduleQueuedCompression() }
     }
 }

@@ -9,27 +9,28 @@ import TLS
 /// A connection that sends mirrored requests one at a time and discards the responses.
 ///
 /// Confined to its event loop, which makes the unchecked conformance sound.
-final class MirrorConnection: TimedObject, @unchecked Sendable {
+final class MirrorConnection: TimerWheelEntry, @unchecked Sendable {
     private static let headLimits = HeadLimits(headerSize: 65_536, headerCount: 200)
 
     /// A strong reference to the pool, which keeps the unowned ``MirrorSender`` alive while requests are in flight.
-    private let pool: LoopPool
+    private let pool: PerLoopPoolState
     private unowned(unsafe) let sender: MirrorSender
-    let backend: LoopBackend
-    /// The backend's generation at connect time.
+    let backend: PerLoopBackendState
+    /// The backend's connection generation when this connection was opened.
     ///
-    /// The connection is not reused once the generation changes.
-    let generation: UInt32
-    /// The host that this connection is dedicated to, or nil if it serves all.
-    let host: String?
+    /// The generation advances when the backend's address or TLS files change, and older connections are then not
+    /// reused.
+    let backendConnectionGeneration: UInt32
+    /// The host name that this connection is dedicated to, or nil if it can carry requests for any host.
+    let dedicatedSNIHost: String?
     /// The request in flight, or nil while idle.
     private var request: MirrorRequest?
     /// The underlying transport; nil before connecting and after closing.
     private var connection: Connection?
     /// The current and remaining addresses to try; nil once connected, and for an HTTP/2 stream.
-    private var failover: AddressFailover?
+    private var failover: BackendAddressFailover?
     /// Whether the TLS handshake is still to come.
-    private var awaitsHandshake = false
+    private var isTLSHandshakePending = false
     /// The underlying connect error, if known.
     ///
     /// It takes precedence over the error reported on close.
@@ -40,32 +41,32 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
     private var responseBuffer = ByteBuffer()
     private var headScanProgress = HeadScanProgress()
     /// The response body reader, once the head is parsed.
-    private var body: BodyReader?
-    private var status: Int?
+    private var bodyReader: BodyReader?
+    private var responseStatus: Int?
     private var keepsAlive = false
 
     init(sender: MirrorSender, request: consuming MirrorRequest) {
         self.sender = sender
         self.pool = request.lease.pool
         self.backend = request.lease.backend
-        self.generation = request.lease.backend.generation
-        self.host = request.lease.pool.requestedHost(of: request.bytes)
+        self.backendConnectionGeneration = request.lease.backend.connectionGeneration
+        self.dedicatedSNIHost = request.lease.pool.sniHost(of: request.bytes)
         self.request = consume request
     }
 
     /// Sends a request on the idle connection.
     func begin(_ request: consuming MirrorRequest, now: UInt64) {
         self.request = consume request
-        self.write(now: now)
+        self.writeRequest(now: now)
     }
 
-    func connect(_ failover: AddressFailover, by tls: TLSConnectionState?) {
+    func connect(_ failover: BackendAddressFailover, using tls: TLSConnectionState?) {
         let worker = self.pool.worker
         self.failover = failover
-        self.awaitsHandshake = tls != nil
+        self.isTLSHandshakePending = tls != nil
         worker.timers.setDeadline(self, now: worker.now, after: failover.timeout)
         let header = self.request?.proxyHeader
-        let connection = worker.connector.connect(to: failover.address, by: tls, after: header, for: worker)
+        let connection = worker.connector.connect(to: failover.address, tls: tls, proxyHeader: header, for: worker)
         self.attach(connection)
         // With TLS, the PROXY header was already sent before the handshake.
         if tls == nil, let header { connection.enqueue(header) }
@@ -82,7 +83,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
             self.sender.drop(request)
             return
         }
-        self.pool.shared.tls?.handshakeFailed(error, at: self.backend.shared.name, host: self.host)
+        self.pool.shared.tls?.handshakeFailed(error, backendName: self.backend.shared.name, host: self.dedicatedSNIHost)
         self.backend.counts.connectFailures &+= 1
         self.finish(.failed(.connection(LocalResponseReason(connectError: error))))
     }
@@ -92,7 +93,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
 
     func close() { self.connection?.close() }
 
-    private func write(now: UInt64) {
+    private func writeRequest(now: UInt64) {
         guard let bytes = self.request?.bytes else { return }
         // One response timeout covers both sending the request and reading the response.
         self.pool.worker.timers.setDeadline(self, now: now, after: self.pool.settings.responseTimeout)
@@ -105,17 +106,18 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
             self.connection?.close(isOrderly: false)
             return
         }
-        // Finish first, or the close of a reused connection would be treated as stale and retried.
+        // Record the timeout before closing. Otherwise the close would look like a stale keep-alive connection and
+        // trigger a retry.
         self.finish(.failed(.timeout))
         self.close()
     }
 
     // MARK: Responses
 
-    /// Reads heads up to the final one.
+    /// Reads response heads, skipping 1xx responses up to the final one.
     ///
     /// Returns false if the response is malformed.
-    private func readHead() -> Bool {
+    private func tryReadResponseHead() -> Bool {
         let parser = self.pool.worker.parser
         while self.responseBuffer.readableBytes > 0 {
             let outcome = self.responseBuffer.withUnsafeReadableBytes { raw -> HeadParseResult in
@@ -134,9 +136,9 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
                 self.responseBuffer.moveReaderIndex(forwardBy: length)
                 let head = parser.response
                 guard head.status >= 200 else { continue }
-                self.status = head.status
+                self.responseStatus = head.status
                 self.keepsAlive = head.keepAlive
-                self.body = BodyReader(head.framing)
+                self.bodyReader = BodyReader(head.framing)
                 return true
             }
         }
@@ -147,7 +149,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
         let isReusable = self.keepsAlive && isClean && self.request?.usesConnectionAuth != true
         self.finish(self.outcome)
         self.isReused = true
-        guard isReusable, self.sender.addIdleConnection(self) else {
+        guard isReusable, self.sender.keepIdleIfReusable(self) else {
             self.close()
             return
         }
@@ -161,7 +163,7 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
             self.sender.removeIdleConnection(self)
             return
         }
-        if let body = self.body {
+        if let body = self.bodyReader {
             self.finish(body.isCloseDelimited ? self.outcome : .failed(.connection(.responseIncomplete)))
         } else if self.isReused, self.responseBuffer.readableBytes == 0 {
             // A stale keep-alive connection is not a backend failure.
@@ -172,12 +174,12 @@ final class MirrorConnection: TimedObject, @unchecked Sendable {
     }
 
     /// The outcome of a complete response.
-    private var outcome: MirrorOutcome { self.status.map { .responded($0) } ?? .failed(.invalid) }
+    private var outcome: MirrorOutcome { self.responseStatus.map { .responded($0) } ?? .failed(.invalid) }
 
     private func finish(_ outcome: MirrorOutcome) {
         guard let request = self.request.take() else { return }
-        self.body = nil
-        self.status = nil
+        self.bodyReader = nil
+        self.responseStatus = nil
         self.responseBuffer = ByteBuffer()
         self.headScanProgress.reset()
         if case .responded(let status) = outcome { self.pool.metrics.countResponse(status: status) }
@@ -190,17 +192,18 @@ extension MirrorConnection: ConnectionDelegate {
         self.failover = nil
         self.connection?.read()
         let worker = self.pool.worker
-        if self.awaitsHandshake {
+        if self.isTLSHandshakePending {
             worker.timers.setDeadline(self, now: worker.now, after: self.pool.settings.responseTimeout)
         } else {
-            self.write(now: worker.now)
+            self.writeRequest(now: worker.now)
         }
     }
 
-    func tlsEstablished(_ agreed: String?) {
-        self.awaitsHandshake = false
-        guard agreed == "h2", let connectionPool = self.pool.http2Pool, let connection = self.connection else {
-            self.write(now: self.pool.worker.now)
+    func tlsEstablished(_ negotiatedProtocol: String?) {
+        self.isTLSHandshakePending = false
+        guard negotiatedProtocol == "h2", let connectionPool = self.pool.http2Pool, let connection = self.connection
+        else {
+            self.writeRequest(now: self.pool.worker.now)
             return
         }
         self.connection = nil
@@ -214,20 +217,22 @@ extension MirrorConnection: ConnectionDelegate {
             return
         }
         self.responseBuffer.writeImmutableBuffer(bytes)
-        if self.body == nil {
-            guard self.readHead() else {
+        if self.bodyReader == nil {
+            guard self.tryReadResponseHead() else {
                 self.finish(.failed(.invalid))
                 self.close()
                 return
             }
-            guard self.body != nil else { return }
+            guard self.bodyReader != nil else { return }
         }
         // Leftover bytes, such as a partial chunk size, are prepended to the next read.
         var rest = self.responseBuffer
         self.responseBuffer = ByteBuffer()
-        switch self.body?.isComplete == true ? .complete : self.body?.read(&rest, as: .plain, emit: { _ in }) {
+        switch self.bodyReader?.isComplete == true
+            ? .complete : self.bodyReader?.read(&rest, as: .plain, emit: { _ in })
+        {
         case .complete:
-            let isClean = rest.readableBytes == 0 && self.body?.hasAmbiguousFraming != true
+            let isClean = rest.readableBytes == 0 && self.bodyReader?.hasAmbiguousFraming != true
             self.responseCompleted(isClean: isClean)
         case .needsMore: self.responseBuffer = rest
         case .failed, nil:
@@ -236,7 +241,7 @@ extension MirrorConnection: ConnectionDelegate {
         }
     }
 
-    func readEnded() { self.connection?.read() }
+    func readCompleted() { self.connection?.read() }
 
     func inputEnded() { self.close() }
 

@@ -13,67 +13,75 @@ final class MirrorFilter: HTTPFilter {
     init(_ settings: Route.Mirror) { self.settings = settings }
 
     func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult {
-        context.state(MirrorState.self).settings = self.settings
+        context.state(MirrorRequestBuilder.self).settings = self.settings
         return .next
     }
 }
 
-/// Builds the copy of one request while that request is forwarded.
-private final class MirrorState: FilterState, RequestBodyObserver {
+/// Builds the mirrored copy of a request while the original is forwarded.
+private final class MirrorRequestBuilder: FilterState, RequestBodyObserver {
     var settings: Route.Mirror?
-    /// The unfinished copy, whose bytes count against the event loop's buffer limit.
-    private var copy: MirrorCopy?
+    /// The mirrored request being built.
+    ///
+    /// Its bytes count against the event loop's buffer limit.
+    private var requestBuffer: MirrorRequestBuffer?
 
     override func onUpstreamRequest(_ head: inout ByteBuffer, original request: RequestView, _ context: FilterContext) {
         let worker = context.worker
         // Upgrades are not mirrored, since the mirrored tunnel would have no client.
-        guard !context.isUpgrade, let mirror = self.settings, let pool = context.pool(at: mirror.pool)?.successorOrSelf,
-            worker.random.below(1_000_000) < mirror.ratePerMillion
+        guard !context.isUpgrade, let mirror = self.settings,
+            let pool = context.pool(at: mirror.poolIndex)?.replacementOrSelf,
+            worker.random.nextIntBelow(1_000_000) < mirror.ratePerMillion
         else { return }
-        guard context.remainingContentLength ?? 0 <= UInt64(mirror.bodySize), worker.requestMemory.hasRoom else {
-            pool.metrics.mirrorsDropped &+= 1
+        guard context.remainingContentLength ?? 0 <= UInt64(mirror.maxBodyBytes), worker.requestBufferUsage.isBelowLimit
+        else {
+            pool.metrics.droppedMirrorRequests &+= 1
             return
         }
-        var copy = MirrorCopy(
+        var copy = MirrorRequestBuffer(
             pool: pool,
             method: context.method,
             // Copy the bytes, because the request's buffer is recycled when the response starts.
             head: ByteBuffer(bytes: head.readableBytesView),
-            maxBodySize: mirror.bodySize,
-            hashKey: pool.settings.hashKeySource.key(request),
-            client: request.client.address
+            maxBodySize: mirror.maxBodyBytes,
+            hashKey: pool.settings.hashKeySource.hashKey(for: request),
+            clientAddress: request.client.address
         )
-        copy.proxyHeader = pool.settings.sendProxy.map { ByteBuffer(bytes: context.proxyHeader.serialized($0)) }
-        copy.usesConnectionAuth = request.parser.request.usesConnectionAuth
-        worker.requestMemory.bytes += copy.bufferedBytes
-        self.copy = copy
+        copy.proxyHeader = pool.settings.proxyProtocolVersion.map {
+            ByteBuffer(bytes: context.proxyHeader.serialized($0))
+        }
+        copy.usesConnectionAuth = request.parser.request.usesNTLMOrNegotiateAuth
+        worker.requestBufferUsage.bufferedBytes += copy.bufferedBytes
+        self.requestBuffer = copy
         context.observeRequestBody(with: self)
     }
 
     func upstreamHeadChanged(to head: ByteBuffer, _ context: FilterContext) {
-        guard let previous = self.copy?.head else { return }
-        self.copy?.head = ByteBuffer(bytes: head.readableBytesView)
-        context.worker.requestMemory.bytes += head.readableBytes - previous.readableBytes
+        guard let previous = self.requestBuffer?.head else { return }
+        self.requestBuffer?.head = ByteBuffer(bytes: head.readableBytesView)
+        context.worker.requestBufferUsage.bufferedBytes += head.readableBytes - previous.readableBytes
     }
 
     func bodyForwarded(_ chunk: ByteBuffer, _ context: FilterContext) {
-        guard var copy = self.copy.take() else { return }
-        if context.worker.requestMemory.hasRoom, copy.append(chunk) {
-            self.copy = copy
-            context.worker.requestMemory.bytes += chunk.readableBytes
+        guard var copy = self.requestBuffer.take() else { return }
+        if context.worker.requestBufferUsage.isBelowLimit, copy.appendIfWithinLimit(chunk) {
+            self.requestBuffer = copy
+            context.worker.requestBufferUsage.bufferedBytes += chunk.readableBytes
         } else {
-            context.worker.requestMemory.bytes -= copy.bufferedBytes
-            copy.pool.metrics.mirrorsDropped &+= 1
+            context.worker.requestBufferUsage.bufferedBytes -= copy.bufferedBytes
+            copy.pool.metrics.droppedMirrorRequests &+= 1
         }
     }
 
     func requestEnded(_ context: FilterContext) {
-        guard let copy = self.copy.take() else { return }
+        guard let copy = self.requestBuffer.take() else { return }
         copy.pool.ensureMirrorSender().send(copy, now: context.worker.now)
     }
 
     override func onComplete(_ completed: CompletedRequest, _ context: FilterContext) {
         self.settings = nil
-        if let unsent = self.copy.take() { context.worker.requestMemory.bytes -= unsent.bufferedBytes }
+        if let unsent = self.requestBuffer.take() {
+            context.worker.requestBufferUsage.bufferedBytes -= unsent.bufferedBytes
+        }
     }
 }

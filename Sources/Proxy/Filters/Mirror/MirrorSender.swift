@@ -13,53 +13,55 @@ import TLS
 /// They are balanced, counted and health-tracked like the pool's other requests, but use separate connections and never
 /// block a client. Confined to its event loop.
 final class MirrorSender {
-    /// The concurrency limit, which allows 12,800 requests per second per event loop at 10 ms each.
+    /// The maximum number of mirrored requests in flight per event loop, which allows 12,800 a second at 10 ms each.
     static let maxInFlight = 128
 
     /// The mirror pool, which owns this sender.
-    unowned(unsafe) let pool: LoopPool
+    unowned(unsafe) let pool: PerLoopPoolState
     private var inFlightCount = 0
 
-    init(pool: LoopPool) { self.pool = pool }
+    init(pool: PerLoopPoolState) { self.pool = pool }
 
     /// Sends a mirrored request, or drops it if there is no capacity.
     ///
     /// Its bytes count toward the event loop's buffer limit until it ends.
-    func send(_ copy: MirrorCopy, now: UInt64) {
-        guard !self.sendOrDrop(copy, now: now) else { return }
-        let waiter = GrantWaiter(in: self.pool, tried: TriedBackends(), now: now) {
-            self.sendOrDrop(copy, now: self.pool.worker.now)
-        } giveUp: {
-            self.drop(copy)
+    func send(_ requestCopy: MirrorRequestBuffer, now: UInt64) {
+        guard !self.sendOrDropUnlessAwaitingQuota(requestCopy, now: now) else { return }
+        let waiter = ClusterConnectionQuotaWaiter(in: self.pool, tried: TriedBackends(), now: now) {
+            self.sendOrDropUnlessAwaitingQuota(requestCopy, now: self.pool.worker.now)
+        } onFailure: {
+            self.drop(requestCopy)
         }
-        if waiter == nil { self.drop(copy) }
+        if waiter == nil { self.drop(requestCopy) }
     }
 
-    /// Returns false if the request must first wait for the limit coordinator.
-    private func sendOrDrop(_ copy: MirrorCopy, now: UInt64) -> Bool {
-        guard self.inFlightCount < Self.maxInFlight, !self.pool.isRetired else {
-            self.drop(copy)
+    /// Sends or drops a mirrored request.
+    ///
+    /// Returns false if it must first wait for quota under a cluster-wide connection limit.
+    private func sendOrDropUnlessAwaitingQuota(_ requestCopy: MirrorRequestBuffer, now: UInt64) -> Bool {
+        guard self.inFlightCount < Self.maxInFlight, !self.pool.isReplacedByReload else {
+            self.drop(requestCopy)
             return true
         }
-        switch self.pool.acquire(key: copy.hashKey, tried: TriedBackends(), now: now) {
-        case .backend(let lease): self.begin(copy, lease, now: now)
+        switch self.pool.acquireBackend(hashKey: requestCopy.hashKey, tried: TriedBackends(), now: now) {
+        case .backend(let lease): self.startSending(requestCopy, lease, now: now)
         case .awaitingGrant: return false
-        default: self.drop(copy)
+        default: self.drop(requestCopy)
         }
         return true
     }
 
-    private func drop(_ copy: MirrorCopy) {
-        self.pool.worker.requestMemory.bytes -= copy.bufferedBytes
-        self.pool.metrics.mirrorsDropped &+= 1
+    private func drop(_ requestCopy: MirrorRequestBuffer) {
+        self.pool.worker.requestBufferUsage.bufferedBytes -= requestCopy.bufferedBytes
+        self.pool.metrics.droppedMirrorRequests &+= 1
     }
 
-    private func begin(_ copy: MirrorCopy, _ lease: consuming Lease, now: UInt64) {
+    private func startSending(_ requestCopy: MirrorRequestBuffer, _ lease: consuming BackendLease, now: UInt64) {
         self.inFlightCount += 1
         self.pool.metrics.mirroredRequests &+= 1
         let backend = lease.backend
         backend.counts.requests &+= 1
-        let request = MirrorRequest(copy, lease)
+        let request = MirrorRequest(requestCopy, lease)
         if let connection = backend.idleMirrorConnections.popLast() {
             connection.begin(request, now: now)
         } else {
@@ -67,14 +69,14 @@ final class MirrorSender {
         }
     }
 
-    /// Opens a connection to the request's leased backend.
+    /// Opens a connection to the backend that was selected for the mirrored request.
     func connect(_ request: consuming MirrorRequest) {
-        if let connectionPool = self.pool.connectionPool(to: request.lease.backend) {
+        if let connectionPool = self.pool.http2ConnectionPool(to: request.lease.backend) {
             self.openStream(connectionPool, request)
             return
         }
         let backend = request.lease.backend
-        let failover = AddressFailover(
+        let failover = BackendAddressFailover(
             backend.shared,
             timeout: self.pool.settings.connectTimeout,
             now: self.pool.worker.now
@@ -88,17 +90,17 @@ final class MirrorSender {
     }
 
     /// Connects to one address of the backend; when that fails, the connection tries the next one.
-    func connect(_ failover: AddressFailover, _ request: consuming MirrorRequest) {
+    func connect(_ failover: BackendAddressFailover, _ request: consuming MirrorRequest) {
         var secured: TLSConnectionState?
         if let tls = self.pool.shared.tls {
-            let host = self.pool.requestedHost(of: request.bytes)
+            let host = self.pool.sniHost(of: request.bytes)
             guard let handler = try? tls.makeTLSHandler(for: request.lease.backend.shared.endpoint, host: host) else {
                 self.requestEnded(request, .failed(.connection(.backendUnreachable)))
                 return
             }
             secured = TLSConnectionState(handler)
         }
-        MirrorConnection(sender: self, request: request).connect(failover, by: secured)
+        MirrorConnection(sender: self, request: request).connect(failover, using: secured)
     }
 
     private func openStream(_ connectionPool: HTTP2ConnectionPool, _ request: consuming MirrorRequest) {
@@ -110,7 +112,7 @@ final class MirrorSender {
 
     /// Records the outcome of a mirrored request.
     func requestEnded(_ request: consuming MirrorRequest, _ outcome: MirrorOutcome) {
-        self.release(request)
+        self.releaseInFlightCapacity(of: request)
         let backend = request.lease.backend
         let failure: BackendFailure
         switch outcome {
@@ -120,8 +122,8 @@ final class MirrorSender {
         case .responded(let status): failure = .status(status)
         case .failed(let reason): failure = reason
         }
-        let fingerprint = RequestFingerprint.make(client: request.client, head: request.bytes)
-        self.pool.recordFailure(failure, backend: backend, of: fingerprint)
+        let fingerprint = ClientAndPathHash.make(clientAddress: request.clientAddress, requestHead: request.bytes)
+        self.pool.recordFailure(failure, backend: backend, requestFingerprint: fingerprint)
     }
 
     /// Retries an idempotent request whose reused connection closed before any response.
@@ -129,23 +131,24 @@ final class MirrorSender {
         if request.method.isIdempotent { self.connect(request) } else { self.drop(request) }
     }
 
-    /// Drops a request that got no response.
+    /// Abandons a mirrored request that got no response, and counts it as dropped.
     func drop(_ request: consuming MirrorRequest) {
-        self.release(request)
-        self.pool.metrics.mirrorsDropped &+= 1
+        self.releaseInFlightCapacity(of: request)
+        self.pool.metrics.droppedMirrorRequests &+= 1
     }
 
-    private func release(_ request: borrowing MirrorRequest) {
+    private func releaseInFlightCapacity(of request: borrowing MirrorRequest) {
         self.inFlightCount -= 1
-        self.pool.worker.requestMemory.bytes -= request.bytes.readableBytes
+        self.pool.worker.requestBufferUsage.bufferedBytes -= request.bytes.readableBytes
     }
 
-    /// Pools a connection.
+    /// Keeps a mirror connection for reuse.
     ///
-    /// Returns false if the pool is full or the connection is dedicated to one client or host.
-    func addIdleConnection(_ connection: MirrorConnection) -> Bool {
+    /// Returns false at the idle connection limit, or if the connection is dedicated to one client or host.
+    func keepIdleIfReusable(_ connection: MirrorConnection) -> Bool {
         let backend = connection.backend
-        guard !self.pool.settings.restrictsConnectionReuse, connection.generation == backend.generation,
+        guard !self.pool.settings.limitsReuseToSameClientOrHost,
+            connection.backendConnectionGeneration == backend.connectionGeneration,
             self.pool.allowsKeepAlive(backend: backend),
             backend.idleMirrorConnections.count < self.pool.settings.maxIdleConnections
         else { return false }
@@ -159,7 +162,7 @@ final class MirrorSender {
     }
 
     /// Closes a backend's idle mirror connections.
-    func closeIdleConnections(_ backend: LoopBackend) {
+    func closeIdleConnections(_ backend: PerLoopBackendState) {
         let connections = backend.idleMirrorConnections
         backend.idleMirrorConnections = []
         for connection in connections { connection.close() }
@@ -177,19 +180,21 @@ struct MirrorRequest: ~Copyable {
     let bytes: ByteBuffer
     let method: HTTPWire.Method
     /// The client whose request is copied.
-    let client: IPAddress?
-    /// The PROXY header, if any, which makes the connection single-use.
+    let clientAddress: IPAddress?
+    /// The PROXY protocol header, if any.
+    ///
+    /// A backend connection that sends one is not reused.
     let proxyHeader: ByteBuffer?
     /// Whether the request uses connection-based authentication, which makes the connection single-use.
     let usesConnectionAuth: Bool
-    let lease: Lease
+    let lease: BackendLease
 
-    init(_ copy: MirrorCopy, _ lease: consuming Lease) {
+    init(_ copy: MirrorRequestBuffer, _ lease: consuming BackendLease) {
         var bytes = copy.head
         bytes.writeImmutableBuffer(copy.body)
         self.bytes = bytes
         self.method = copy.method
-        self.client = copy.client
+        self.clientAddress = copy.clientAddress
         self.proxyHeader = copy.proxyHeader
         self.usesConnectionAuth = copy.usesConnectionAuth
         self.lease = lease

@@ -8,8 +8,8 @@ import Routing
 /// connection (RFC 9110 section 15.5.20). Trusted proxies are exempt, since they share connections between all hosts.
 final class MisdirectedRequestFilter: HTTPFilter {
     func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult {
-        guard let peer = context.stream?.peer, peer.client.trustedHeaders.isEmpty,
-            peer.tls?.serverCertificate?.isMisdirected(request.parser.request.host.slice(of: request.bytes)) == true
+        guard let peer = context.stream?.clientInfo, peer.effectiveClient.trustedHeaders.isEmpty,
+            peer.tls?.serverCertificate?.isMisdirected(request.parser.request.host.slice(of: request.headBytes)) == true
         else { return .next }
         return .reject(RequestRejection(.misdirected))
     }

@@ -20,64 +20,69 @@ final class OIDCAuthenticator: Sendable {
         let refreshTimes: (due: UInt64, late: UInt64)
         /// The user's identity, or nil if the cookie holds only a reference to a session in the shared table.
         let client: AuthenticatedClient?
-        /// Why `allow` rejects the user, or nil if access is allowed.
-        let denial: String?
+        /// Why the route's `allow` rules reject the user, or nil if access is allowed.
+        let accessDeniedReason: String?
         /// The time until which the cookie is accepted without checking the session table.
         let validUntil = Atomic<UInt64>(0)
-        /// The session table's change count when the cookie was last validated.
+        /// The OIDC session table's modification count when the cookie was last validated.
         ///
-        /// Any later change may be a logout, and voids ``validUntil``.
+        /// A later modification may be a logout, so it forces revalidation even before ``validUntil``.
         let tableChangeCountAtValidation = Atomic<UInt64>(0)
 
         init(_ session: OIDCSession, sealedValue: [UInt8], host: String, rules: Route.OIDC) {
             (self.sealedValue, self.host, self.id, self.revision) = (sealedValue, host, session.id, session.revision)
-            (self.expiry, self.refreshTimes) = (session.expiresAt, session.refreshTimes)
-            let claims = Claims(json: session.claims)
-            self.client = claims.map { AuthenticatedClient($0.headers(for: rules), fallback: $0.displayName) }
-            self.denial = claims.flatMap { AllowRuleEvaluator($0, settings: rules).denial }
+            (self.expiry, self.refreshTimes) = (session.expiresAt, session.tokenRefreshDeadlines)
+            let claims = JWTClaims(json: session.claimsJSON)
+            self.client = claims.map { AuthenticatedClient($0.backendHeaders(for: rules), fallback: $0.displayName) }
+            self.accessDeniedReason = claims.flatMap { OIDCAllowRuleEvaluator($0, settings: rules).denialMessage }
         }
     }
 
-    /// The limit on the total bytes of cached sealed sessions.
-    private static let maxCacheSize = 16 << 20
+    /// The maximum total bytes of encrypted OIDC sessions that the authenticator caches.
+    private static let maxSessionCacheBytes = 16 << 20
     /// How long a request waits for expired tokens to be refreshed before it proceeds anyway.
-    private static let refreshTimeout = Duration.seconds(3)
+    private static let tokenRefreshWaitTimeout = Duration.seconds(3)
     private static let redirectPolicy = LoginRedirectPolicy(.browsers)
 
-    let rules: Route.OIDC
+    let settings: Route.OIDC
     let loginFlow: OIDCLoginFlow
     /// The bearer token authenticator, or nil if `jwt` is not configured.
-    let jwt: JWTAuthenticator?
+    let jwtAuthenticator: JWTAuthenticator?
     private let sessionManager: OIDCSessionManager
     private let cookieName: String
-    private let cache = NIOLockedValueBox<(people: [UInt64: CachedSession], size: Int)>(([:], 0))
-    private let salt = UInt64.random(in: .min ... .max)
+    private let sessionCache = NIOLockedValueBox<(sessionsByHash: [UInt64: CachedSession], size: Int)>(([:], 0))
+    private let cacheHashSeed = UInt64.random(in: .min ... .max)
 
     init(_ rules: Route.OIDC, sessionManager: OIDCSessionManager, authCache: AuthResultCache) throws {
-        (self.rules, self.sessionManager, self.loginFlow) = (rules, sessionManager, OIDCLoginFlow(sessionManager))
-        self.cookieName = sessionManager.sealer.clientFingerprint
-        self.jwt = try rules.jwt.map { try JWTAuthenticator($0, authCache: authCache, beside: rules) }
+        (self.settings, self.sessionManager, self.loginFlow) = (rules, sessionManager, OIDCLoginFlow(sessionManager))
+        self.cookieName = sessionManager.encryptor.clientFingerprint
+        self.jwtAuthenticator = try rules.jwt.map { try JWTAuthenticator($0, authCache: authCache, beside: rules) }
     }
 
     /// Authenticates a request by its session cookie, or returns nil if its bearer token should decide.
-    func lookUp(at request: RequestView, cookies: OIDCCookies, hasToken: @autoclosure () -> Bool) -> Authentication
+    func authenticateByCookie(_ request: RequestView, cookies: OIDCCookies, hasBearerToken: @autoclosure () -> Bool)
+        -> Authentication
         .LookupResult?
     {
-        let (now, changes) = (WallClock.milliseconds, self.sessionManager.table.writeCount)
-        let presented = cookies.withValue(of: self.cookieName) { self.cachedSession($0, at: request.requestedHost) }
+        let (now, changes) = (WallClock.unixMilliseconds, self.sessionManager.sessionTable.writeCount)
+        let presented = cookies.withValue(of: self.cookieName) {
+            self.cachedSession(sealedValue: $0, host: request.requestedHost)
+        }
         if let presented, presented.tableChangeCountAtValidation.load(ordering: .acquiring) == changes,
             now < presented.validUntil.load(ordering: .relaxed), let client = presented.client
         {
             return .known(.admitted(client))
         }
-        guard let presented, let cached = self.latestRevision(presented, now: now) else {
-            if hasToken() { return nil }
-            guard Self.redirectPolicy.shouldRedirect(request) else { return .known(Self.unauthenticated) }
+        guard let presented, let cached = self.latestRevision(of: presented, now: now) else {
+            if hasBearerToken() { return nil }
+            guard Self.redirectPolicy.shouldRedirect(request) else { return .known(Self.unauthenticatedVerdict) }
             let visit = OIDCLoginFlow.RequestInfo(request, cookies: cookies)
             return .pending { await self.loginFlow.beginLogin(visit) }
         }
-        if cached === presented, presented.denial == nil {
-            let backoff = self.sessionManager.table[OIDCSessionManager.EntryKind.backoff.key(presented.id)]?.end ?? 0
+        if cached === presented, presented.accessDeniedReason == nil {
+            let backoff =
+                self.sessionManager.sessionTable[OIDCSessionManager.EntryKind.backoff.sharedTableKey(presented.id)]?
+                .validUntil ?? 0
             presented.validUntil.store(
                 min(presented.expiry, max(presented.refreshTimes.due, backoff)),
                 ordering: .relaxed
@@ -85,90 +90,109 @@ final class OIDCAuthenticator: Sendable {
             presented.tableChangeCountAtValidation.store(changes, ordering: .releasing)
         }
         guard now >= cached.refreshTimes.due,
-            !self.sessionManager.isRefreshDoneOrInBackoff(cached.id, revision: cached.revision)
+            !self.sessionManager.isRefreshDoneOrInBackoff(sessionID: cached.id, revision: cached.revision)
         else {
             return .known(
-                self.verdict(on: cached, presented: presented, isBrowser: Self.redirectPolicy.shouldRedirect(request))
+                self.authorize(
+                    cached,
+                    cookieSession: presented,
+                    isBrowser: Self.redirectPolicy.shouldRedirect(request)
+                )
             )
         }
         self.sessionManager.requestRefresh(
             cached.sealedValue,
             id: cached.id,
             revision: cached.revision,
-            at: cached.host
+            forHost: cached.host
         )
         let isBrowser = Self.redirectPolicy.shouldRedirect(request)
         guard now >= cached.refreshTimes.late,
-            self.sessionManager.table[OIDCSessionManager.EntryKind.backoff.key(cached.id)] == nil
+            self.sessionManager.sessionTable[OIDCSessionManager.EntryKind.backoff.sharedTableKey(cached.id)] == nil
         else {
-            return .known(self.verdict(on: cached, presented: presented, isBrowser: isBrowser))
+            return .known(self.authorize(cached, cookieSession: presented, isBrowser: isBrowser))
         }
         let visit = OIDCLoginFlow.RequestInfo(request, cookies: cookies)
         return .pending {
             await self.sessionManager.waitForRefresh(
-                cached.id,
+                sessionID: cached.id,
                 revision: cached.revision,
-                within: Self.refreshTimeout
+                timeout: Self.tokenRefreshWaitTimeout
             )
-            if let next = self.latestRevision(presented, now: WallClock.milliseconds) {
-                return self.verdict(on: next, presented: presented, isBrowser: isBrowser)
+            if let next = self.latestRevision(of: presented, now: WallClock.unixMilliseconds) {
+                return self.authorize(next, cookieSession: presented, isBrowser: isBrowser)
             }
-            return isBrowser ? await self.loginFlow.beginLogin(visit) : Self.unauthenticated
+            return isBrowser ? await self.loginFlow.beginLogin(visit) : Self.unauthenticatedVerdict
         }
     }
 
-    private static let unauthenticated = Authentication.Verdict.rejected(
-        cause: Authentication.noCredentials,
+    private static let unauthenticatedVerdict = Authentication.Verdict.rejected(
+        cause: Authentication.noCredentialsCause,
         challenge: "Bearer"
     )
 
-    /// Applies `allow`, and renews the cookie if the `presented` session is outdated.
-    private func verdict(on cached: CachedSession, presented: CachedSession, isBrowser: @autoclosure () -> Bool)
+    /// Checks the user against the route's `allow` rules, and renews the session cookie if it is outdated.
+    ///
+    /// `cookieSession` is the OIDC session from the client's cookie, and `latestSession` is its latest revision.
+    private func authorize(
+        _ latestSession: CachedSession,
+        cookieSession: CachedSession,
+        isBrowser: @autoclosure () -> Bool
+    )
         -> Authentication.Verdict
     {
-        guard cached.denial == nil, let client = cached.client else {
-            let user = cached.client?.user ?? ""
+        guard latestSession.accessDeniedReason == nil, let client = latestSession.client else {
+            let user = latestSession.client?.userName ?? ""
             let response = isBrowser() ? self.loginFlow.forbiddenPage(user) : .error(403)
-            return .forbidden(response, user: user, cause: cached.denial ?? "access denied: the session has no claims")
+            return .forbidden(
+                response,
+                user: user,
+                cause: latestSession.accessDeniedReason ?? "access denied: the session has no claims"
+            )
         }
-        guard cached.revision > presented.revision,
-            let session = self.sessionManager.decryptSession(cached.sealedValue, at: cached.host)
+        guard latestSession.revision > cookieSession.revision,
+            let session = self.sessionManager.decryptSession(latestSession.sealedValue, forHost: latestSession.host)
         else {
             return .admitted(client)
         }
-        let cookie = self.loginFlow.sessionCookieHeader(for: session, at: cached.host)
+        let cookie = self.loginFlow.sessionCookieHeader(for: session, host: latestSession.host)
         return .admitted(client, cookies: [cookie, ("Cache-Control", Array("private".utf8))])
     }
 
     /// Returns the latest revision of a session, or nil if it has ended or is no longer stored.
-    private func latestRevision(_ presented: CachedSession, now: UInt64) -> CachedSession? {
-        guard now < presented.expiry else { return nil }
-        guard let entry = self.sessionManager.table[OIDCSessionManager.EntryKind.session.key(presented.id)],
-            entry.inlineValue > presented.revision || presented.client == nil
-        else { return presented.client == nil ? nil : presented }
-        guard entry.inlineValue != OIDCSessionManager.tombstoneRevision else { return nil }
-        var host = presented.host
+    private func latestRevision(of cookieSession: CachedSession, now: UInt64) -> CachedSession? {
+        guard now < cookieSession.expiry else { return nil }
+        guard
+            let entry = self.sessionManager.sessionTable[
+                OIDCSessionManager.EntryKind.session.sharedTableKey(cookieSession.id)
+            ],
+            entry.inlineValue > cookieSession.revision || cookieSession.client == nil
+        else { return cookieSession.client == nil ? nil : cookieSession }
+        guard entry.inlineValue != OIDCSessionManager.endedSessionRevision else { return nil }
+        var host = cookieSession.host
         return host.withUTF8 { host in
-            entry.content.withUnsafeBytes { self.cachedSession($0, at: UnsafeRawBufferPointer(host)) }
+            entry.content.withUnsafeBytes { self.cachedSession(sealedValue: $0, host: UnsafeRawBufferPointer(host)) }
         }
     }
 
-    private func cachedSession(_ presented: UnsafeRawBufferPointer, at askedHost: UnsafeRawBufferPointer)
+    private func cachedSession(sealedValue: UnsafeRawBufferPointer, host requestedHost: UnsafeRawBufferPointer)
         -> CachedSession?
     {
-        // A sealed value starts with random bytes. Only a client that knows them reaches the comparison, so its timing
-        // leaks nothing.
-        let hash = XXH64.hash(UnsafeRawBufferPointer(rebasing: presented.prefix(32)), seed: self.salt)
-        if let known = self.cache.withLockedValue({ $0.people[hash] }), known.sealedValue.isEqual(to: presented) {
+        // The comparison below need not be constant-time: an encrypted cookie starts with random bytes, and only a
+        // client that already knows them gets a cache hit.
+        let hash = XXH64.hash(UnsafeRawBufferPointer(rebasing: sealedValue.prefix(32)), seed: self.cacheHashSeed)
+        if let known = self.sessionCache.withLockedValue({ $0.sessionsByHash[hash] }),
+            known.sealedValue.isEqual(to: sealedValue)
+        {
             var host = known.host
-            if host.withUTF8({ ASCII.equals(askedHost, lowercase: UnsafeRawBufferPointer($0)) }) { return known }
+            if host.withUTF8({ ASCII.equals(requestedHost, lowercase: UnsafeRawBufferPointer($0)) }) { return known }
         }
-        let (sealed, host) = (Array(presented), OIDCLoginFlow.normalizedHost(askedHost))
-        guard let session = self.sessionManager.decryptSession(sealed, at: host) else { return nil }
-        let cached = CachedSession(session, sealedValue: sealed, host: host, rules: self.rules)
-        self.cache.withLockedValue { known in
-            if known.size > Self.maxCacheSize { known = ([:], 0) }
-            known.people[hash] = cached
+        let (sealed, host) = (Array(sealedValue), OIDCLoginFlow.normalizedHost(requestedHost))
+        guard let session = self.sessionManager.decryptSession(sealed, forHost: host) else { return nil }
+        let cached = CachedSession(session, sealedValue: sealed, host: host, rules: self.settings)
+        self.sessionCache.withLockedValue { known in
+            if known.size > Self.maxSessionCacheBytes { known = ([:], 0) }
+            known.sessionsByHash[hash] = cached
             known.size += sealed.count
         }
         return cached

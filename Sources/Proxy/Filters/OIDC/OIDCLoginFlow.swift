@@ -13,11 +13,11 @@ final class OIDCLoginFlow: Sendable {
 
     /// A copy of the request data that the flow needs, since the head is released before the provider responds.
     struct RequestInfo: Sendable {
-        private static let headers = (
+        private static let headerLookups = (
             referer: RequestHeaderLookup("referer"), site: RequestHeaderLookup("sec-fetch-site")
         )
 
-        private static let purposeHeaders = ["sec-purpose", "purpose", "x-moz"].map { RequestHeaderLookup($0) }
+        private static let prefetchPurposeHeaders = ["sec-purpose", "purpose", "x-moz"].map { RequestHeaderLookup($0) }
 
         let host: String
         /// The scheme and host that the browser uses.
@@ -34,11 +34,12 @@ final class OIDCLoginFlow: Sendable {
             func text(_ bytes: UnsafeRawBufferPointer?) -> String? { bytes.map { String(decoding: $0, as: UTF8.self) } }
             let head = request.parser.request
             self.host = OIDCLoginFlow.normalizedHost(request.requestedHost)
-            let origin = PublicOrigin.of(request, host: self.host)
+            let origin = BrowserFacingOriginResolver.origin(of: request, host: self.host)
             var target =
-                Array(request.path) + (head.hasQuery ? [UInt8(ascii: "?")] + head.query.slice(of: request.bytes) : [])
+                Array(request.path)
+                + (head.hasQuery ? [UInt8(ascii: "?")] + head.query.slice(of: request.headBytes) : [])
             // A form submission cannot be replayed, so return to the form's page.
-            let referer = Self.headers.referer.withFirstValue(in: request, text)
+            let referer = Self.headerLookups.referer.withFirstValue(in: request, text)
             if head.method != .get, let referer, referer.hasPrefix(origin + "/") {
                 target = Array(referer.utf8.dropFirst(origin.utf8.count))
             }
@@ -50,110 +51,118 @@ final class OIDCLoginFlow: Sendable {
                 origin, written.hasPrefix("/") ? written : "/", cookies
             )
             self.isCrossOrigin = ["cross-site", "same-site"].contains(
-                Self.headers.site.withFirstValue(in: request, text)
+                Self.headerLookups.site.withFirstValue(in: request, text)
             )
-            self.isPrefetch = Self.purposeHeaders.contains {
+            self.isPrefetch = Self.prefetchPurposeHeaders.contains {
                 $0.withFirstValue(in: request, text)?.hasPrefix("prefetch") == true
             }
-            let pairs = QueryPairs(head.query.slice(of: request.bytes))
+            let pairs = QueryPairs(head.query.slice(of: request.headBytes))
             self.query = ["code", "state", "iss", "error"].reduce(into: [:]) {
-                $0[$1] = pairs.withFirstValue($1.utf8, text)
+                $0[$1] = pairs.withFirstValue(named: $1.utf8, text)
             }
         }
     }
 
-    /// The callback parameters that are removed from logs and traces.
+    /// The query parameters of the OIDC callback that are removed from logs and traces.
     static let secretParameters: Set<[UInt8]> = Set(["code", "state", "session_state"].map { Array($0.utf8) })
-    /// The longest return target stored in `state`.
+    /// The longest post-login path and query, in bytes, that is stored in the OAuth `state` parameter.
     ///
     /// Longer ones go in a cookie, since providers limit URL length.
     private static let maxReturnTargetLength = 600
 
     let sessionManager: OIDCSessionManager
-    private let paths: (callback: [UInt8], signOut: [UInt8])
+    private let endpointPaths: (callback: [UInt8], signOut: [UInt8])
 
     init(_ sessionManager: OIDCSessionManager) {
         self.sessionManager = sessionManager
-        self.paths = (
-            Array("\(sessionManager.provider.client.path)/callback".utf8),
-            Array("\(sessionManager.provider.client.path)/sign_out".utf8)
+        self.endpointPaths = (
+            Array("\(sessionManager.provider.clientSettings.endpointPathPrefix)/callback".utf8),
+            Array("\(sessionManager.provider.clientSettings.endpointPathPrefix)/sign_out".utf8)
         )
     }
 
-    /// The host that cookies are bound to.
-    static func normalizedHost(_ asked: UnsafeRawBufferPointer) -> String {
-        String(decoding: asked, as: UTF8.self).lowercased()
+    /// Returns the requested host in the normalized form that OIDC cookies are bound to.
+    static func normalizedHost(_ requestedHost: UnsafeRawBufferPointer) -> String {
+        String(decoding: requestedHost, as: UTF8.self).lowercased()
     }
 
     func endpoint(at path: UnsafeRawBufferPointer) -> FlowEndpoint? {
-        if path.count == self.paths.callback.count, path.elementsEqual(self.paths.callback) { return .callback }
-        return path.count == self.paths.signOut.count && path.elementsEqual(self.paths.signOut) ? .signOut : nil
+        if path.count == self.endpointPaths.callback.count, path.elementsEqual(self.endpointPaths.callback) {
+            return .callback
+        }
+        return path.count == self.endpointPaths.signOut.count && path.elementsEqual(self.endpointPaths.signOut)
+            ? .signOut : nil
     }
 
     /// Handles a callback or logout request with the login flow of the matching OIDC client.
-    static func respond(_ endpoint: FlowEndpoint, _ info: RequestInfo, by clients: [OIDCLoginFlow]) async
+    static func respond(to endpoint: FlowEndpoint, _ info: RequestInfo, using flows: [OIDCLoginFlow]) async
         -> Authentication.Verdict
     {
-        if endpoint == .signOut { return await self.signOut(info, of: clients) }
-        for flow in clients {
+        if endpoint == .signOut { return await self.signOut(info, of: flows) }
+        for flow in flows {
             if let attempt = flow.loginAttempt(of: info) { return await flow.completeLogin(attempt, info) }
         }
-        let advice = "The sign-in was started in another browser, or cookies are blocked. Cookies require HTTPS."
+        let advice = "The login was started in another browser, or cookies are blocked. Cookies require HTTPS."
         return self.failureVerdict(
-            400,
-            "This sign-in cannot be completed",
-            advice,
-            retryAt: "/",
+            status: 400,
+            title: "Login could not be completed",
+            advice: advice,
+            retryPath: "/",
             cause: "OIDC state does not match the browser's cookie"
         )
     }
 
     // MARK: Login redirect
 
-    /// Redirects a browser to the provider's authorization endpoint.
+    /// Redirects a browser to the OpenID provider's authorization endpoint.
     ///
-    /// `state` is bound to a random cookie of that browser. Tabs share the cookie unless they start at the same moment.
+    /// A random cookie binds the OAuth `state` to this browser. An existing cookie is reused, so logins in several tabs
+    /// usually share one.
     func beginLogin(_ info: RequestInfo) async -> Authentication.Verdict {
         let metadata: OIDCProviderMetadata
         do throws(OIDCError) { metadata = try await self.sessionManager.provider.freshMetadata() } catch {
-            return Self.failureVerdict(error, retryAt: info.returnTarget)
+            return Self.failureVerdict(error, retryPath: info.returnTarget)
         }
         var random = SystemRandomNumberGenerator()
         let known = info.cookies.cookieNameSuffixes(after: "tab-").first {
             $0.utf8.count == 22 && $0.utf8.allSatisfy(Base64.isInURLAlphabet)
         }
-        let browser = known ?? Base64.text(of: random.bytes(16), as: .url)
-        let seconds = OIDCLoginAttempt.lifetime / 1_000
-        var cookies = [OIDCCookies.setCookieHeader("tab-\(browser)", Array("1".utf8), seconds: seconds)]
+        let browser = known ?? Base64.encodedString(of: random.randomBytes(16), as: .url)
+        let seconds = OIDCLoginAttempt.lifetimeMilliseconds / 1_000
+        var cookies = [OIDCCookies.setCookieHeader("tab-\(browser)", Array("1".utf8), maxAgeSeconds: seconds)]
         var attempt = OIDCLoginAttempt(
             originalRequestTarget: info.returnTarget,
-            now: WallClock.milliseconds,
+            now: WallClock.unixMilliseconds,
             using: &random
         )
         if info.returnTarget.utf8.count > Self.maxReturnTargetLength {
             let page = Base64.encode(Array(info.returnTarget.utf8), as: .url)
-            if page.count <= OIDCSession.maxCookieSize {
-                cookies.append(OIDCCookies.setCookieHeader("page", page, seconds: seconds))
+            if page.count <= OIDCSession.maxCookieValueBytes {
+                cookies.append(OIDCCookies.setCookieHeader("page", page, maxAgeSeconds: seconds))
             }
             let path = info.returnTarget.prefix { $0 != "?" }
             attempt.originalRequestTarget =
-                "\(path.utf8.count > Self.maxReturnTargetLength ? "/" : path) \(Self.digest(of: page))"
+                "\(path.utf8.count > Self.maxReturnTargetLength ? "/" : path) \(Self.digest(ofReturnTarget: page))"
         }
-        let state = self.sessionManager.sealer.seal(attempt, context: "state \(info.host) \(browser)", using: &random)
+        let state = self.sessionManager.encryptor.seal(
+            attempt,
+            context: "state \(info.host) \(browser)",
+            using: &random
+        )
         let url = metadata.loginURL(
             attempt,
             state: String(decoding: state, as: UTF8.self),
-            callback: self.callbackURL(for: info)
+            callbackURL: self.callbackURL(for: info)
         )
-        return .customResponse(Self.redirect(to: url, cookies: cookies), cause: Authentication.noCredentials)
+        return .customResponse(Self.redirect(to: url, cookies: cookies), cause: Authentication.noCredentialsCause)
     }
 
-    private static func digest(of page: [UInt8]) -> String {
-        Base64.text(of: Array(SHA256.hash(page).prefix(18)), as: .url)
+    private static func digest(ofReturnTarget target: [UInt8]) -> String {
+        Base64.encodedString(of: Array(SHA256.hash(target).prefix(18)), as: .url)
     }
 
     private func callbackURL(for info: RequestInfo) -> String {
-        info.origin + String(decoding: self.paths.callback, as: UTF8.self)
+        info.origin + String(decoding: self.endpointPaths.callback, as: UTF8.self)
     }
 
     // MARK: Callback
@@ -161,22 +170,23 @@ final class OIDCLoginFlow: Sendable {
     private func loginAttempt(of info: RequestInfo) -> OIDCLoginAttempt? {
         guard let state = info.query["state"].map({ Array($0.utf8) }) else { return nil }
         return info.cookies.cookieNameSuffixes(after: "tab-").lazy.compactMap {
-            self.sessionManager.sealer.open(OIDCLoginAttempt.self, state, context: "state \(info.host) \($0)")
+            self.sessionManager.encryptor.open(OIDCLoginAttempt.self, from: state, context: "state \(info.host) \($0)")
         }.first
     }
 
     private func completeLogin(_ attempt: OIDCLoginAttempt, _ info: RequestInfo) async -> Authentication.Verdict {
         let parts = attempt.originalRequestTarget.split(separator: " ")
         var (target, cookies) = (String(parts.first ?? "/"), [RawHeader]())
-        if parts.count == 2, let page = info.cookies["page"], Self.digest(of: page) == parts[1],
+        if parts.count == 2, let page = info.cookies["page"], Self.digest(ofReturnTarget: page) == parts[1],
             let bytes = Base64.decode(page, as: .url)
         {
             (target, cookies) = (
-                String(decoding: bytes, as: UTF8.self), [OIDCCookies.setCookieHeader("page", [], seconds: 0)]
+                String(decoding: bytes, as: UTF8.self), [OIDCCookies.setCookieHeader("page", [], maxAgeSeconds: 0)]
             )
         }
-        // Ignore the code and redirect: a logged-in user gets the page, and anyone else starts a new login.
-        guard WallClock.milliseconds < attempt.startedAt + OIDCLoginAttempt.lifetime,
+        // For a stale login attempt, ignore the authorization code and redirect to the original page, which starts a
+        // new login if necessary.
+        guard WallClock.unixMilliseconds < attempt.startedAtUnixMilliseconds + OIDCLoginAttempt.lifetimeMilliseconds,
             !self.sessionManager.isLoginAttemptCompleted(attempt)
         else {
             return .customResponse(
@@ -186,140 +196,153 @@ final class OIDCLoginFlow: Sendable {
         }
         do throws(OIDCError) {
             guard try await self.sessionManager.provider.metadata().isValidIssuerParameter(info.query["iss"]) else {
-                throw .rejected("issuer mismatch in callback")
+                throw .rejected("issuer mismatch in OIDC callback")
             }
             guard info.query["error"] == nil, let code = info.query["code"] else {
-                let code = OIDCError.sanitizedCode(info.query["error"] ?? "no_code")
+                let code = OIDCError.sanitizedErrorCode(info.query["error"] ?? "no_code")
                 let isUnavailable = code == "server_error" || code == "temporarily_unavailable"
-                throw isUnavailable ? .unavailable("provider returned \(code)") : .rejected("provider returned \(code)")
+                throw isUnavailable
+                    ? .unavailable("OIDC provider returned \(code)") : .rejected("OIDC provider returned \(code)")
             }
             let session = try await self.sessionManager.createSession(
                 attempt,
                 code: code,
-                callback: self.callbackURL(for: info),
-                at: info.host
+                callbackURL: self.callbackURL(for: info),
+                forHost: info.host
             )
             return .customResponse(
                 Self.redirect(
                     to: info.origin + target,
-                    cookies: cookies + [self.sessionCookieHeader(for: session, at: info.host)]
+                    cookies: cookies + [self.sessionCookieHeader(for: session, host: info.host)]
                 ),
                 cause: "signed in"
             )
         } catch {
-            return Self.failureVerdict(error, retryAt: target)
+            return Self.failureVerdict(error, retryPath: target)
         }
     }
 
     /// Returns the `Set-Cookie` header for a session.
-    func sessionCookieHeader(for session: OIDCSession, at host: String) -> RawHeader {
+    func sessionCookieHeader(for session: OIDCSession, host: String) -> RawHeader {
         OIDCCookies.setCookieHeader(
-            self.sessionManager.sealer.clientFingerprint,
-            self.sessionManager.cookieValue(of: session, at: host),
-            seconds: (session.expiresAt - min(session.expiresAt, WallClock.milliseconds)) / 1_000 + 1
+            self.sessionManager.encryptor.clientFingerprint,
+            self.sessionManager.cookieValue(of: session, forHost: host),
+            maxAgeSeconds: (session.expiresAt - min(session.expiresAt, WallClock.unixMilliseconds)) / 1_000 + 1
         )
     }
 
     // MARK: Logout
 
-    /// Ends all sessions that the browser has at the host, and redirects to the first logout page.
+    /// Ends all of the browser's OIDC sessions for the requested host.
+    ///
+    /// The response redirects to the logout URL of the first session that has one, or else is a "signed out" page.
     private static func signOut(_ info: RequestInfo, of flows: [OIDCLoginFlow]) async -> Authentication.Verdict {
-        // Clients that differ only in settings such as `path` share one cookie.
+        // Deduplicate by cookie name, since OIDC clients that differ only in settings such as `path` share one session
+        // cookie.
         var names = Set<String>()
         let managers = flows.map(\.sessionManager).filter {
-            info.cookies[$0.sealer.clientFingerprint] != nil && names.insert($0.sealer.clientFingerprint).inserted
+            info.cookies[$0.encryptor.clientFingerprint] != nil && names.insert($0.encryptor.clientFingerprint).inserted
         }
         if info.isCrossOrigin || info.isPrefetch, !managers.isEmpty, let path = flows.first?.signOutPath {
             let (kind, advice) =
                 info.isCrossOrigin
                 ? ("cross-site", "Another site sent you to this page.") : ("prefetched", "You are still signed in.")
-            let page = self.page(200, "Sign out?", advice, link: ("Sign out", path))
+            let page = self.htmlPage(200, "Sign out?", advice, link: ("Sign out", path))
             return .customResponse(page, cause: "\(kind) logout needs confirmation")
         }
-        // The logouts run concurrently, so that a slow provider does not keep another session valid.
+        // Log out of all providers concurrently, so that a slow one does not delay the end of the other sessions.
         let logouts = managers.compactMap { manager -> Task<String?, Never>? in
-            guard let cookie = info.cookies[manager.sealer.clientFingerprint],
-                let session = manager.decryptSession(cookie, at: info.host)
+            guard let cookie = info.cookies[manager.encryptor.clientFingerprint],
+                let session = manager.decryptSession(cookie, forHost: info.host)
             else { return nil }
-            // A route's client often omits `post_logout_url`, so borrow it from the same registration.
-            let client = manager.provider.client
-            let related = flows.map(\.sessionManager.provider.client).filter {
+            // A route's OIDC client often omits `post_logout_url`, so take it from another with the same issuer and
+            // client ID.
+            let client = manager.provider.clientSettings
+            let related = flows.map(\.sessionManager.provider.clientSettings).filter {
                 $0.issuer == client.issuer && $0.id == client.id
             }
             let returnURL = client.postLogoutURL ?? related.compactMap(\.postLogoutURL).first
-            return Task { await manager.logOut(session, at: info.host, returningTo: returnURL) }
+            return Task {
+                await manager.logOutReturningRedirectURL(session, forHost: info.host, returningTo: returnURL)
+            }
         }
         var urls: [String] = []
         for logout in logouts { if let url = await logout.value { urls.append(url) } }
-        let cookies = names.sorted().map { OIDCCookies.setCookieHeader($0, [], seconds: 0) }
+        let cookies = names.sorted().map { OIDCCookies.setCookieHeader($0, [], maxAgeSeconds: 0) }
         let response =
             urls.first.map { self.redirect(to: $0, cookies: cookies) } ?? self.signedOutPage(cookies: cookies)
         return .customResponse(response, cause: logouts.isEmpty ? "no active session" : "signed out")
     }
 
-    private var signOutPath: String { String(decoding: self.paths.signOut, as: UTF8.self) }
+    private var signOutPath: String { String(decoding: self.endpointPaths.signOut, as: UTF8.self) }
 
     // MARK: Responses
 
-    func forbiddenPage(_ user: String) -> RouteResponse {
+    func forbiddenPage(_ user: String) -> RouteGeneratedResponse {
         let advice = "You are signed in as \(user). If you need access, contact the site administrator."
-        return Self.page(403, "You may not see this page", advice, link: ("Sign out", self.signOutPath))
+        return Self.htmlPage(403, "Access denied", advice, link: ("Sign out", self.signOutPath))
     }
 
-    private static func signedOutPage(cookies: [RawHeader]) -> RouteResponse {
+    private static func signedOutPage(cookies: [RawHeader]) -> RouteGeneratedResponse {
         let advice = "You may still be signed in to your identity provider."
-        return self.page(200, "You are signed out of this site", advice, link: ("Sign in again", "/"), cookies: cookies)
+        return self.htmlPage(
+            200,
+            "You are signed out of this site",
+            advice,
+            link: ("Sign in again", "/"),
+            cookies: cookies
+        )
     }
 
-    private static func failureVerdict(_ failure: OIDCError, retryAt target: String) -> Authentication.Verdict {
+    private static func failureVerdict(_ failure: OIDCError, retryPath: String) -> Authentication.Verdict {
         guard case .unavailable = failure else {
             return self.failureVerdict(
-                403,
-                "You are not signed in",
-                "The sign-in was refused.",
-                retryAt: target,
+                status: 403,
+                title: "Login failed",
+                advice: "The login attempt was rejected.",
+                retryPath: retryPath,
                 cause: failure.message
             )
         }
         let advice = "The identity provider is unavailable. Please try again in a few minutes."
         return self.failureVerdict(
-            503,
-            "Signing in is not possible right now",
-            advice,
-            retryAt: target,
+            status: 503,
+            title: "Login temporarily unavailable",
+            advice: advice,
+            retryPath: retryPath,
             cause: failure.message
         )
     }
 
     private static func failureVerdict(
-        _ status: Int,
-        _ title: String,
-        _ advice: String,
-        retryAt target: String,
+        status: Int,
+        title: String,
+        advice: String,
+        retryPath: String,
         cause: String
     )
         -> Authentication.Verdict
     {
         // The `/.` prefix keeps a path that starts with `//` from being read as a host.
-        .customResponse(self.page(status, title, advice, link: ("Try again", "/." + target)), cause: cause)
+        .customResponse(self.htmlPage(status, title, advice, link: ("Try again", "/." + retryPath)), cause: cause)
     }
 
-    private static func page(
+    private static func htmlPage(
         _ status: Int,
         _ title: String,
         _ advice: String,
         link: (text: String, target: String),
         cookies: [RawHeader] = []
-    ) -> RouteResponse {
+    ) -> RouteGeneratedResponse {
         let metadata = ErrorResponseInfo(
             status: status,
-            phrase: "\(ReasonPhrase.of(status))",
+            phrase: "\(ReasonPhrase.forStatus(status))",
             reason: "",
-            time: WallClock.now.timestamp + "Z",
+            time: WallClock.now.rfc3339Timestamp + "Z",
             requestID: ""
         )
         let type: RawHeader = ("Content-Type", Array("text/html; charset=utf-8".utf8))
-        return self.respond(
+        return self.makeResponse(
             status,
             cookies + [type],
             body: DefaultErrorPage.htmlPage(metadata, title: title, advice: advice, link: link)
@@ -327,16 +350,16 @@ final class OIDCLoginFlow: Sendable {
     }
 
     /// Redirects with 303, so that browsers do not resubmit a form (RFC 9700 section 4.12).
-    private static func redirect(to url: String, cookies: [RawHeader]) -> RouteResponse {
-        self.respond(303, cookies + [("Location", Array(url.utf8))], body: "")
+    private static func redirect(to url: String, cookies: [RawHeader]) -> RouteGeneratedResponse {
+        self.makeResponse(303, cookies + [("Location", Array(url.utf8))], body: "")
     }
 
-    private static func respond(_ status: Int, _ headers: [RawHeader], body: String) -> RouteResponse {
-        var head = ByteBuffer(string: "HTTP/1.1 \(status) \(ReasonPhrase.of(status))\r\n")
+    private static func makeResponse(_ status: Int, _ headers: [RawHeader], body: String) -> RouteGeneratedResponse {
+        var head = ByteBuffer(string: "HTTP/1.1 \(status) \(ReasonPhrase.forStatus(status))\r\n")
         for field in headers { head.write(field) }
         head.writeString(
             "Cache-Control: no-store\r\nReferrer-Policy: no-referrer\r\nContent-Length: \(body.utf8.count)\r\n"
         )
-        return RouteResponse(status: status, head: head, body: ByteBuffer(string: body))
+        return RouteGeneratedResponse(status: status, head: head, body: ByteBuffer(string: body))
     }
 }

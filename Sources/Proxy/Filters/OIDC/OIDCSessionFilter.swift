@@ -3,26 +3,31 @@ import Routing
 /// Admits a route's requests by their OIDC session cookie, or else by their bearer token.
 final class OIDCSessionFilter: HTTPFilter {
     let authenticator: OIDCAuthenticator
-    private let bearerTokens: CredentialFilter?
-    private let verdicts: AuthVerdictHandler
+    private let bearerTokenFilter: BasicOrJWTAuthFilter?
+    private let authVerdictConverter: AuthToFilterResultConverter
 
-    init(_ authenticator: OIDCAuthenticator, verdicts: AuthVerdictHandler) {
+    init(_ authenticator: OIDCAuthenticator, verdictHandler: AuthToFilterResultConverter) {
         self.authenticator = authenticator
-        self.bearerTokens = authenticator.jwt.map { CredentialFilter($0, verdicts: verdicts) }
-        self.verdicts = verdicts
+        self.bearerTokenFilter = authenticator.jwtAuthenticator.map {
+            BasicOrJWTAuthFilter($0, verdictHandler: verdictHandler)
+        }
+        self.authVerdictConverter = verdictHandler
     }
 
     func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult {
-        let lookup = self.authenticator.lookUp(
-            at: request,
+        let lookup = self.authenticator.authenticateByCookie(
+            request,
             cookies: context.state(OIDCRequestState.self).cookies,
-            hasToken: self.bearerTokens?.credential(in: request, context) != nil
+            hasBearerToken: self.bearerTokenFilter?.credential(in: request, context) != nil
         )
         switch lookup {
-        case .known(let verdict)?: return self.verdicts.result(of: verdict, request, context)
+        case .known(let verdict)?: return self.authVerdictConverter.filterResult(of: verdict, request, context)
         case .pending(let findVerdict)?:
-            return .suspend { suspended in Task { self.verdicts.resume(suspended, with: await findVerdict()) } }
-        case nil: return self.bearerTokens?.onRequest(request, context) ?? .reject(RequestRejection(.internalError))
+            return .suspend { suspended in
+                Task { self.authVerdictConverter.resume(suspended, with: await findVerdict()) }
+            }
+        case nil:
+            return self.bearerTokenFilter?.onRequest(request, context) ?? .reject(RequestRejection(.internalError))
         }
     }
 }

@@ -12,142 +12,171 @@ import SharedTables
 final class OIDCSessionManager: Sendable {
     /// The kinds of entries in the shared OIDC session table.
     enum EntryKind: UInt8 {
-        /// The sealed session.
+        /// An entry that holds the encrypted OIDC session.
         ///
-        /// The entry's number is its revision, or ``OIDCSessionManager/tombstoneRevision``.
+        /// Its `inlineValue` is the session's revision, or ``OIDCSessionManager/endedSessionRevision`` once the session
+        /// has ended.
         case session
-        /// The provider was unavailable, so no refresh is attempted until the entry ends.
+        /// The OpenID provider was unavailable, so no token refresh is attempted before the entry's end time.
         case backoff
-        /// The login attempt has been used to create its session.
+        /// An entry that marks an OIDC login attempt as having already created its session.
         case loginCompleted
 
-        func key(_ id: (high: UInt64, low: UInt64)) -> SharedTableKey {
+        func sharedTableKey(_ id: (high: UInt64, low: UInt64)) -> SharedTableKey {
             SharedTableKey(high: id.high, low: id.low, kind: self.rawValue)
         }
     }
 
-    static let tombstoneRevision = UInt32.max
-    /// Milliseconds between refresh attempts while the provider is unavailable.
+    static let endedSessionRevision = UInt32.max
+    /// Milliseconds between token refresh attempts while the OpenID provider is unavailable.
     private static let refreshBackoffMilliseconds: UInt64 = 30_000
 
     let provider: OIDCProviderClient
-    let sealer: OIDCSealer
-    let secrets: [SymmetricKey]
-    let table: SharedTable
+    let encryptor: OIDCStateEncryptor
+    let cookieSecrets: [SymmetricKey]
+    let sessionTable: SharedTable
     private let registry: OIDCSessionRegistry
 
-    init(_ provider: OIDCProviderClient, secrets: [SymmetricKey], of registry: OIDCSessionRegistry) {
-        (self.provider, self.secrets, self.registry, self.table) = (provider, secrets, registry, registry.table)
-        self.sealer = OIDCSealer(secrets: secrets, client: provider.client)
+    init(_ provider: OIDCProviderClient, cookieSecrets: [SymmetricKey], of registry: OIDCSessionRegistry) {
+        (self.provider, self.cookieSecrets, self.registry, self.sessionTable) = (
+            provider, cookieSecrets, registry, registry.sessionTable
+        )
+        self.encryptor = OIDCStateEncryptor(secrets: cookieSecrets, client: provider.clientSettings)
     }
 
-    func decryptSession(_ text: [UInt8], at host: String) -> OIDCSession? {
-        self.sealer.open(OIDCSession.self, text, context: "session \(host)")
+    func decryptSession(_ sealedSession: [UInt8], forHost host: String) -> OIDCSession? {
+        self.encryptor.open(OIDCSession.self, from: sealedSession, context: "session \(host)")
     }
 
-    private func encryptSession(_ session: OIDCSession, at host: String) -> [UInt8] {
+    private func encryptSession(_ session: OIDCSession, forHost host: String) -> [UInt8] {
         var random = SystemRandomNumberGenerator()
-        return self.sealer.seal(session, context: "session \(host)", using: &random)
+        return self.encryptor.seal(session, context: "session \(host)", using: &random)
     }
 
-    /// The value of a session's cookie.
-    func cookieValue(of session: OIDCSession, at host: String) -> [UInt8] {
-        session.cookieVariants.map { self.encryptSession($0, at: host) }.first { $0.count <= OIDCSession.maxCookieSize }
+    /// Returns the value of the cookie for an OIDC session.
+    func cookieValue(of session: OIDCSession, forHost host: String) -> [UInt8] {
+        session.cookieVariantsLargestFirst.map { self.encryptSession($0, forHost: host) }.first {
+            $0.count <= OIDCSession.maxCookieValueBytes
+        }
             ?? []
     }
 
-    /// Returns the cluster's copy of a session, unless the cookie's is newer.
-    func fullSession(_ presented: OIDCSession, at host: String) -> OIDCSession {
-        let stored = self.table[EntryKind.session.key(presented.id)].flatMap {
-            self.decryptSession($0.content, at: host)
+    /// Returns the OIDC session from the shared table, or the one from the cookie if that has a newer revision.
+    func newestSession(for cookieSession: OIDCSession, host: String) -> OIDCSession {
+        let stored = self.sessionTable[EntryKind.session.sharedTableKey(cookieSession.id)].flatMap {
+            self.decryptSession($0.content, forHost: host)
         }
-        return stored.flatMap { $0.revision >= presented.revision ? $0 : nil } ?? presented
+        return stored.flatMap { $0.revision >= cookieSession.revision ? $0 : nil } ?? cookieSession
     }
 
     // MARK: Login and logout
 
     /// Whether any node has already completed this login attempt.
     func isLoginAttemptCompleted(_ attempt: OIDCLoginAttempt) -> Bool {
-        self.table[EntryKind.loginCompleted.key(attempt.sessionID)] != nil
+        self.sessionTable[EntryKind.loginCompleted.sharedTableKey(attempt.sessionID)] != nil
     }
 
-    /// Redeems an authorization code, and returns the session once all members have it.
-    func createSession(_ attempt: OIDCLoginAttempt, code: String, callback: String, at host: String)
+    /// Exchanges an authorization code for tokens, and returns the session once it is replicated to all cluster
+    /// members.
+    func createSession(_ attempt: OIDCLoginAttempt, code: String, callbackURL: String, forHost host: String)
         async throws(OIDCError)
         -> OIDCSession
     {
         let tokens = try await self.provider.requestTokens(for: [
-            ("grant_type", "authorization_code"), ("code", code), ("redirect_uri", callback),
+            ("grant_type", "authorization_code"), ("code", code), ("redirect_uri", callbackURL),
             ("code_verifier", attempt.codeVerifier),
         ])
-        let now = WallClock.milliseconds
+        let now = WallClock.unixMilliseconds
         var session = OIDCSession(
             attempt,
-            expiresAt: now + self.provider.client.sessionLifetime.nanoseconds / 1_000_000
+            expiresAt: now + self.provider.clientSettings.sessionLifetime.nanoseconds / 1_000_000
         )
         try session.apply(tokens, claims: try await self.provider.claims(in: tokens, for: session), now: now)
-        let end = attempt.startedAt + OIDCLoginAttempt.lifetime
-        let begun = self.writeEntry(.loginCompleted, of: session, SharedTableEntry(time: now, end: end, expiry: end))
-        let records = begun + self.store(session, at: host)
-        await self.registry.members?.send(records)
+        let end = attempt.startedAtUnixMilliseconds + OIDCLoginAttempt.lifetimeMilliseconds
+        let begun = self.writeEntry(
+            .loginCompleted,
+            of: session,
+            SharedTableEntry(writtenAt: now, validUntil: end, retainedUntil: end)
+        )
+        let records = begun + self.store(session, forHost: host)
+        await self.registry.clusterOperations?.replicate(records)
         return session
     }
 
     /// Ends a session, revokes its refresh token, and returns the URL to which the browser should go next.
-    func logOut(_ presented: OIDCSession, at host: String, returningTo returnURL: String?) async -> String? {
-        let session = self.fullSession(presented, at: host)
+    func logOutReturningRedirectURL(_ cookieSession: OIDCSession, forHost host: String, returningTo returnURL: String?)
+        async -> String?
+    {
+        let session = self.newestSession(for: cookieSession, host: host)
         await self.endSession(session)
         guard let metadata = try? await self.provider.freshMetadata() else { return returnURL }
-        await self.provider.revoke(session.refreshToken)
+        await self.provider.revokeRefreshToken(session.refreshToken)
         return metadata.logoutURL(idToken: session.idToken, returnURL: returnURL) ?? returnURL
     }
 
     /// Ends a session on all nodes, invalidating every copy of its cookie.
     private func endSession(_ session: OIDCSession) async {
-        // The huge timestamp keeps a concurrent refresh from replacing the tombstone.
-        var entry = SharedTableEntry(time: 1 << 62, end: session.expiresAt, expiry: session.expiresAt)
-        (entry.inlineValue, entry.isManual) = (Self.tombstoneRevision, true)
+        // Give the tombstone a far-future timestamp, so that a concurrent token refresh cannot overwrite it.
+        var entry = SharedTableEntry(
+            writtenAt: 1 << 62,
+            validUntil: session.expiresAt,
+            retainedUntil: session.expiresAt
+        )
+        (entry.inlineValue, entry.isManual) = (Self.endedSessionRevision, true)
         let records = self.writeEntry(.session, of: session, entry)
-        await self.registry.members?.send(records)
+        await self.registry.clusterOperations?.replicate(records)
     }
 
-    private func store(_ session: OIDCSession, at host: String) -> [SharedTableRecord] {
-        var entry = SharedTableEntry(time: UInt64(session.revision), end: session.expiresAt, expiry: session.expiresAt)
-        (entry.inlineValue, entry.content) = (session.revision, self.encryptSession(session, at: host))
+    private func store(_ session: OIDCSession, forHost host: String) -> [SharedTableRecord] {
+        var entry = SharedTableEntry(
+            writtenAt: UInt64(session.revision),
+            validUntil: session.expiresAt,
+            retainedUntil: session.expiresAt
+        )
+        (entry.inlineValue, entry.content) = (session.revision, self.encryptSession(session, forHost: host))
         return self.writeEntry(.session, of: session, entry)
     }
 
     private func writeEntry(_ kind: EntryKind, of session: OIDCSession, _ entry: SharedTableEntry)
         -> [SharedTableRecord]
     {
-        self.table.writeRevision(entry, at: kind.key(session.id))
+        self.sessionTable.writeUnlessRevisionIsOlder(entry, at: kind.sharedTableKey(session.id))
     }
 
     // MARK: Refreshing
 
-    /// Whether this revision has been refreshed, or its refresh is in backoff.
-    func isRefreshDoneOrInBackoff(_ id: (high: UInt64, low: UInt64), revision: UInt32) -> Bool {
-        self.table[EntryKind.backoff.key(id)]?.end ?? 0 > WallClock.milliseconds
-            || self.table[EntryKind.session.key(id)]?.inlineValue ?? 0 > revision
+    /// Whether the tokens of this revision of an OIDC session have been refreshed, or their refresh is in backoff.
+    func isRefreshDoneOrInBackoff(sessionID: (high: UInt64, low: UInt64), revision: UInt32) -> Bool {
+        self.sessionTable[EntryKind.backoff.sharedTableKey(sessionID)]?.validUntil ?? 0 > WallClock.unixMilliseconds
+            || self.sessionTable[EntryKind.session.sharedTableKey(sessionID)]?.inlineValue ?? 0 > revision
     }
 
-    /// Asks the responsible member to refresh a session in the background, unless a request is already pending.
-    func requestRefresh(_ text: [UInt8], id: (high: UInt64, low: UInt64), revision: UInt32, at host: String) {
-        let key = EntryKind.session.key(id)
+    /// Asks the cluster member that owns an OIDC session to refresh its tokens in the background, unless already asked.
+    func requestRefresh(
+        _ sealedSession: [UInt8],
+        id: (high: UInt64, low: UInt64),
+        revision: UInt32,
+        forHost host: String
+    ) {
+        let key = EntryKind.session.sharedTableKey(id)
         guard self.registry.refreshesInProgress.withLockedValue({ $0.awaited.insert(key).inserted }) else { return }
         Task {
             var request = OIDCRefreshRequest()
-            (request.clientTag, request.host, request.sealedSession) = (self.sealer.clientFingerprint, host, text)
-            let known = await self.registry.members?.delegateRefresh(request, of: key) ?? self.refreshForMember(request)
-            self.table.merge(known ?? [], now: WallClock.milliseconds)
-            await self.waitForRefresh(id, revision: revision, within: .seconds(5))
+            (request.oidcClientFingerprint, request.host, request.sealedSession) = (
+                self.encryptor.clientFingerprint, host, sealedSession
+            )
+            let known =
+                await self.registry.clusterOperations?.delegateTokenRefreshToMember(request, sessionKey: key)
+                ?? self.handleRefreshRequest(request)
+            self.sessionTable.merge(known ?? [], now: WallClock.unixMilliseconds)
+            await self.waitForRefresh(sessionID: id, revision: revision, timeout: .seconds(5))
             self.registry.refreshesInProgress.withLockedValue { _ = $0.awaited.remove(key) }
         }
     }
 
-    func waitForRefresh(_ id: (high: UInt64, low: UInt64), revision: UInt32, within time: Duration) async {
-        let end = ContinuousClock.now + time
-        while !self.isRefreshDoneOrInBackoff(id, revision: revision), .now < end {
+    func waitForRefresh(sessionID: (high: UInt64, low: UInt64), revision: UInt32, timeout: Duration) async {
+        let end = ContinuousClock.now + timeout
+        while !self.isRefreshDoneOrInBackoff(sessionID: sessionID, revision: revision), .now < end {
             try? await Task.sleep(for: .milliseconds(10))
         }
     }
@@ -155,49 +184,58 @@ final class OIDCSessionManager: Sendable {
     /// Starts a local token refresh unless one is done or running.
     ///
     /// Returns the session's table entries, or nil if the session cannot be decrypted.
-    func refreshForMember(_ request: OIDCRefreshRequest) -> [SharedTableRecord]? {
-        guard let session = self.decryptSession(request.sealedSession, at: request.host) else { return nil }
-        let key = EntryKind.session.key(session.id)
-        // Check under the lock: a refresh stores its result before it leaves the in-progress set.
+    func handleRefreshRequest(_ request: OIDCRefreshRequest) -> [SharedTableRecord]? {
+        guard let session = self.decryptSession(request.sealedSession, forHost: request.host) else { return nil }
+        let key = EntryKind.session.sharedTableKey(session.id)
+        // Check under the lock to avoid refreshing twice: a token refresh stores its result before it leaves
+        // `refreshesInProgress`.
         let isDue = self.registry.refreshesInProgress.withLockedValue {
-            !self.isRefreshDoneOrInBackoff(session.id, revision: session.revision) && $0.own.insert(key).inserted
+            !self.isRefreshDoneOrInBackoff(sessionID: session.id, revision: session.revision)
+                && $0.own.insert(key).inserted
         }
         if isDue {
             Task {
-                await self.refreshTokens(self.fullSession(session, at: request.host), at: request.host)
+                await self.refreshTokens(self.newestSession(for: session, host: request.host), forHost: request.host)
                 self.registry.refreshesInProgress.withLockedValue { _ = $0.own.remove(key) }
             }
         }
-        return [key, EntryKind.backoff.key(session.id)].compactMap { key in
-            self.table[key].map { SharedTableRecord(key, $0) }
+        return [key, EntryKind.backoff.sharedTableKey(session.id)].compactMap { key in
+            self.sessionTable[key].map { SharedTableRecord(key, $0) }
         }
     }
 
-    private func refreshTokens(_ previous: OIDCSession, at host: String) async {
-        var (session, records) = (previous, [SharedTableRecord]())
+    private func refreshTokens(_ previousSession: OIDCSession, forHost host: String) async {
+        var (session, records) = (previousSession, [SharedTableRecord]())
         do throws(OIDCError) {
             let tokens = try await self.provider.requestTokens(for: [
-                ("grant_type", "refresh_token"), ("refresh_token", previous.refreshToken),
+                ("grant_type", "refresh_token"), ("refresh_token", previousSession.refreshToken),
             ])
-            let claims = try await self.provider.claims(in: tokens, for: previous)
-            try session.apply(tokens, claims: claims, now: WallClock.milliseconds)
-            records = self.store(session, at: host)
-            if self.table[EntryKind.session.key(session.id)]?.inlineValue == Self.tombstoneRevision {
-                // A logout during the refresh could revoke only the previous token.
-                return await self.provider.revoke(session.refreshToken)
+            let claims = try await self.provider.claims(in: tokens, for: previousSession)
+            try session.apply(tokens, claims: claims, now: WallClock.unixMilliseconds)
+            records = self.store(session, forHost: host)
+            if self.sessionTable[EntryKind.session.sharedTableKey(session.id)]?.inlineValue == Self.endedSessionRevision
+            {
+                // The user logged out during the refresh, which revoked only the previous refresh token, so revoke the
+                // new one too.
+                return await self.provider.revokeRefreshToken(session.refreshToken)
             }
         } catch .unavailable {
-            let (now, end) = (WallClock.milliseconds, WallClock.milliseconds + Self.refreshBackoffMilliseconds)
-            // The entry outlives the backoff so that no request blocks on the next attempt.
+            let (now, end) = (WallClock.unixMilliseconds, WallClock.unixMilliseconds + Self.refreshBackoffMilliseconds)
+            // Keep the backoff entry after it expires, as a sign that the provider was recently down. While it exists,
+            // requests proceed without waiting for a token refresh.
             records = self.writeEntry(
                 .backoff,
-                of: previous,
-                SharedTableEntry(time: now, end: end, expiry: end + 10 * Self.refreshBackoffMilliseconds)
+                of: previousSession,
+                SharedTableEntry(
+                    writtenAt: now,
+                    validUntil: end,
+                    retainedUntil: end + 10 * Self.refreshBackoffMilliseconds
+                )
             )
         } catch {
-            self.provider.logRejectedRefresh(of: previous, error)
-            return await self.endSession(previous)
+            self.provider.logRejectedRefresh(of: previousSession, error)
+            return await self.endSession(previousSession)
         }
-        await self.registry.members?.send(records)
+        await self.registry.clusterOperations?.replicate(records)
     }
 }

@@ -4,18 +4,18 @@ import HTTPWire
 import Routing
 
 /// Applies a `client_limit`, which bounds the concurrent requests of each client.
-final class ClientLimitFilter: HTTPFilter {
-    private let limiter: ClientLimiter
+final class ClientConcurrencyLimitFilter: HTTPFilter {
+    private let limiter: ClientConcurrencyLimiter
 
-    init(_ limiter: ClientLimiter) { self.limiter = limiter }
+    init(_ limiter: ClientConcurrencyLimiter) { self.limiter = limiter }
 
     func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult {
-        guard !context.isFromLoadBalancer else { return .next }
+        guard !context.hasProxyProtocolLocalCommand else { return .next }
         switch self.limiter.admit(request) {
         case .unlimited: break
-        case .counted(let slot): context.state(HeldSlots.self).clientSlots.append(slot)
+        case .counted(let slot): context.state(AcquiredConcurrencySlots.self).clientSlots.append(slot)
         case .rejected(let reason):
-            if self.limiter.limitKey.isShared { context.setRejectionCause(.blameless) }
+            if self.limiter.keyExtractor.isKeySharedByUnrelatedClients { context.setRejectionCause(.blameless) }
             return .reject(RequestRejection(reason, usesRouteSettings: true))
         }
         return .next
@@ -23,25 +23,27 @@ final class ClientLimitFilter: HTTPFilter {
 }
 
 /// Applies the `max_requests` of a listener or the node, which bounds the concurrent requests of all clients.
-final class MaxRequestsFilter: HTTPFilter {
-    private let counter: SlotCounter
+final class MaxConcurrentRequestsFilter: HTTPFilter {
+    private let requestSemaphore: NonBlockingSemaphore
 
-    init(_ counter: SlotCounter) { self.counter = counter }
+    init(_ counter: NonBlockingSemaphore) { self.requestSemaphore = counter }
 
     func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult {
-        guard self.counter.acquire() else { return .reject(RequestRejection(.requestLimit, usesRouteSettings: true)) }
-        context.state(HeldSlots.self).counters.append(self.counter)
+        guard self.requestSemaphore.tryAcquire() else {
+            return .reject(RequestRejection(.requestLimit, usesRouteSettings: true))
+        }
+        context.state(AcquiredConcurrencySlots.self).maxRequestsSemaphores.append(self.requestSemaphore)
         return .next
     }
 }
 
 /// The concurrency slots that a request holds until it ends, even if a later filter rejects it.
-private final class HeldSlots: FilterState {
+private final class AcquiredConcurrencySlots: FilterState {
     var clientSlots: [ClientConnectionSlot] = []
-    var counters: [SlotCounter] = []
+    var maxRequestsSemaphores: [NonBlockingSemaphore] = []
 
     override func onComplete(_ completed: CompletedRequest, _ context: FilterContext) {
-        while let counter = self.counters.popLast() { counter.release() }
+        while let counter = self.maxRequestsSemaphores.popLast() { counter.release() }
         while let slot = self.clientSlots.popLast() { slot.release() }
     }
 }

@@ -7,7 +7,7 @@ final class FilterChain: Sendable {
     let credentialExtractors: [any HTTPFilter]
     let requestFilters: [any HTTPFilter]
     private let responseHeaderFilters: [any HTTPFilter]
-    private let secretParameterFilters: [any HTTPFilter]
+    private let queryRedactionFilters: [any HTTPFilter]
 
     /// Creates a chain of the filters that are not nil, or returns nil if there are none.
     init?(_ candidates: [(any HTTPFilter)?]) {
@@ -17,23 +17,23 @@ final class FilterChain: Sendable {
         self.credentialExtractors = filters.filter { $0.phases.contains(.extractCredentials) }
         self.requestFilters = filters.filter { $0.phases.contains(.request) }
         self.responseHeaderFilters = filters.filter { $0.phases.contains(.responseHeaders) }
-        self.secretParameterFilters = filters.filter { $0.phases.contains(.secretParameters) }
+        self.queryRedactionFilters = filters.filter { $0.phases.contains(.redactedQueryParameters) }
     }
 
     /// Combines the response header changes of all filters, or returns nil if there are none.
     func responseHeaders(for request: @autoclosure () -> RequestView) -> ResponseHeaderChanges? {
         var combined: ResponseHeaderChanges?
         for filter in self.responseHeaderFilters {
-            if let changes = filter.responseHeaders(for: request()) { combined = changes.following(combined) }
+            if let changes = filter.responseHeaders(for: request()) { combined = changes.appliedAfter(combined) }
         }
         return combined
     }
 
     /// Combines the secret query parameters of all filters, or returns nil if there are none.
-    func secretParameters(of request: @autoclosure () -> RequestView) -> Set<[UInt8]>? {
+    func redactedQueryParameters(of request: @autoclosure () -> RequestView) -> Set<[UInt8]>? {
         var combined: Set<[UInt8]>?
-        for filter in self.secretParameterFilters {
-            if let names = filter.secretParameters(of: request()) { combined = combined?.union(names) ?? names }
+        for filter in self.queryRedactionFilters {
+            if let names = filter.redactedQueryParameters(of: request()) { combined = combined?.union(names) ?? names }
         }
         return combined
     }
@@ -45,34 +45,34 @@ final class FilterChain: Sendable {
 
 /// All filter chains of a listener.
 ///
-/// A request passes ``beforeRouting`` and then one of the others.
+/// A request passes ``preRoutingChain`` and then one of the others.
 struct ListenerFilterChains: Sendable {
-    var beforeRouting: FilterChain?
-    /// The chain of routes that only name a pool.
-    var forwardOnly: FilterChain?
-    /// The chain of requests that match no route.
-    var unrouted: FilterChain?
-    /// The chains of all other routes, by route group.
-    var routes: [RouteFilterChains] = []
+    var preRoutingChain: FilterChain?
+    /// The filter chain for routes that forward to a pool and have no other settings.
+    var forwardOnlyRouteChain: FilterChain?
+    /// The filter chain for requests that match no route.
+    var noRouteChain: FilterChain?
+    /// The filter chains of the routes that do more than forward to a pool, indexed by route group.
+    var chainsByRouteGroup: [RouteFilterChains] = []
 
     subscript(route: RouteActions) -> FilterChain? {
-        self.routes.isEmpty ? nil : self.routes[route.location.group][route]
+        self.chainsByRouteGroup.isEmpty ? nil : self.chainsByRouteGroup[route.routePosition.groupIndex][route]
     }
 }
 
 /// The filter chains of a group of routes.
 struct RouteFilterChains: Sendable {
-    private var chains: [ObjectIdentifier: FilterChain?] = [:]
+    private var chainsByRoute: [ObjectIdentifier: FilterChain?] = [:]
 
     /// A route's chain, or nil if it has no filters.
     subscript(route: RouteActions) -> FilterChain? {
         get {
-            // Treating an unknown route as unfiltered would serve it without its access rules.
-            guard let chain = self.chains[ObjectIdentifier(route)] else {
+            // Crash on an unknown route, since treating it as having no filters would bypass its access rules.
+            guard let chain = self.chainsByRoute[ObjectIdentifier(route)] else {
                 preconditionFailure("a route has no filter chain entry")
             }
             return chain
         }
-        set { self.chains.updateValue(newValue, forKey: ObjectIdentifier(route)) }
+        set { self.chainsByRoute.updateValue(newValue, forKey: ObjectIdentifier(route)) }
     }
 }

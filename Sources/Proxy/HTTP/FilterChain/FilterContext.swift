@@ -12,18 +12,18 @@ struct FilterContext {
 
     init(_ exchange: Exchange) { self.exchange = exchange }
 
-    /// The event loop's clock, buffers and caches.
+    /// The worker that serves the request, which provides the event loop's clock, buffers and caches.
     var worker: Worker { self.exchange.worker }
 
-    /// Returns the request's state of the given type, and activates it if necessary.
+    /// Returns the request's ``FilterState`` of the given type, which from then on receives the request's events.
     func state<State: FilterState>(_ type: State.Type) -> State { self.exchange.filterStates.activate(type) }
 
     // MARK: The client
 
-    var client: RequestClient { self.exchange.connection.client }
+    var client: EffectiveClientInfo { self.exchange.connection.client }
 
-    /// Whether a downstream load balancer sent the request on its own behalf, as it does for health checks.
-    var isFromLoadBalancer: Bool { self.exchange.connection.origin?.isLocalCommand == true }
+    /// Whether the connection's PROXY header names no client, as when a downstream load balancer sends a health check.
+    var hasProxyProtocolLocalCommand: Bool { self.exchange.connection.proxiedClient?.isProxyProtocolLocal == true }
 
     /// The request's HTTP/2 or HTTP/3 stream, or nil for HTTP/1.
     var stream: DownstreamStream? { self.exchange.connection.stream }
@@ -33,62 +33,73 @@ struct FilterContext {
         ProxyProtocolHeader(endpoints: UpstreamProxyProtocol.addresses(of: self.exchange.connection))
     }
 
-    /// Identifies the client to logs, templates, later filters and the backend.
+    /// Records the authenticated user for logs, templates, later filters and the backend.
     ///
-    /// `names` has all identity headers of the route, including those for which `headers` has no value.
-    func setIdentity(user: String, headers: IdentityHeaderLines, names: HeaderNameSet, of request: RequestView) {
+    /// `names` lists all headers in which the route passes user details to the backend, including those for which
+    /// `headers` has no value.
+    func setIdentity(
+        user: String,
+        headers: IdentityHeaderLines,
+        allIdentityHeaderNames names: HeaderNameSet,
+        of request: RequestView
+    ) {
         let exchange = self.exchange
-        exchange.identity.user = user
+        exchange.identity.userName = user
         if !names.isEmpty {
             exchange.identity.headers = IdentityHeaders(exchange.identityHeaders, adding: names, headers)
         }
-        if exchange.identity.headers != nil { exchange.matchedRoute?.renderTemplates(for: exchange, request.bytes) }
+        if exchange.identity.headers != nil { exchange.matchedRoute?.renderTemplates(for: exchange, request.headBytes) }
     }
 
     // MARK: The request
 
     /// When the request's head was complete, in monotonic nanoseconds.
-    var receivedAt: UInt64 { self.exchange.record.startedAt }
+    var receivedAt: UInt64 { self.exchange.timingsAndOutcome.startedAt }
 
     var method: HTTPWire.Method { self.exchange.method }
 
     /// The number of body bytes still to be forwarded, or nil if it is unknown.
-    var remainingContentLength: UInt64? { self.exchange.requestBody.remainingContentLength }
+    var remainingContentLength: UInt64? { self.exchange.requestBodyReader.remainingContentLength }
 
     /// Whether the backend is asked to switch protocols.
     var isUpgrade: Bool { Tunnel.isUpgradeRequested(by: self.exchange) }
 
-    /// The route's changes to the request, with its variables filled in.
-    var requestChanges: RequestChanges? { self.exchange.requestChanges }
+    /// The route's request modifications, with template variables expanded.
+    var requestChanges: UpstreamRequestChanges? { self.exchange.requestChanges }
 
     /// The name of the pool that serves the request, once one is chosen.
     var poolName: String? { self.exchange.pool?.settings.name }
 
-    /// Resolves a pool index in the configuration of the request's route, which a reload may have replaced.
-    func pool(at index: Int) -> LoopPool? { self.exchange.matchedRoute?.pools[index] }
+    /// Returns the pool at `index` in the configuration that routed the request, even if a reload has replaced it.
+    func pool(at index: Int) -> PerLoopPoolState? { self.exchange.matchedRoute?.pools[index] }
 
     func observeRequestBody(with observer: any RequestBodyObserver) {
-        self.exchange.ensureExtras().requestBodyObservers.append(observer)
+        self.exchange.ensureRarelyUsedState().requestBodyObservers.append(observer)
     }
 
-    /// Sends a request through `router` on the client's behalf; see ``SubrequestConnection``.
+    /// Sends an internal subrequest, such as an auth check, to the pool that `router` selects.
+    ///
+    /// `completion` receives the response, or nil if it is missing or too large.
     func sendSubrequest(_ head: ByteBuffer, through router: Router, completion: @escaping (ByteBuffer?) -> Void) {
         let client = self.exchange.connection
         SubrequestConnection.send(
             head,
             for: client,
-            by: client.listener.subrequestCopy(with: router),
-            ended: completion
+            through: client.listener.copyForSubrequests(with: router),
+            trustedHeaders: [.forwarded, .xForwardedPrefix],
+            completion: completion
         )
     }
 
     // MARK: The response
 
-    /// Changes the headers of whichever response the request gets.
+    /// Adds header changes that apply to the request's response, whether it comes from a backend or from Apus.
     func changeResponseHeaders(_ changes: ResponseHeaderChanges) {
-        self.exchange.ensureExtras().responseHeaders.append(changes)
+        self.exchange.ensureRarelyUsedState().responseHeaderChanges.append(changes)
     }
 
-    /// Explains a rejection in the access log.
-    func setErrorDetail(_ detail: String) { self.exchange.ensureExtras().errorDetail = InvalidResponseError(detail) }
+    /// Sets the detail that the access log shows for a rejected request.
+    func setErrorDetail(_ detail: String) {
+        self.exchange.ensureRarelyUsedState().errorDetail = InvalidResponseError(detail)
+    }
 }

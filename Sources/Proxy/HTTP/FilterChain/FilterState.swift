@@ -32,12 +32,13 @@ struct CompletedRequest {
     /// The error with which Apus ended the request, if any.
     let error: LocalResponseReason?
     /// Whether a backend was picked for the request.
-    let hasBackend: Bool
+    let wasBackendPicked: Bool
 }
 
 /// Receives a request's body while it is forwarded, without delaying or changing it.
 protocol RequestBodyObserver: AnyObject {
-    /// Called if buffering changes the framing headers before the body begins.
+    /// Called before the request body is sent if buffering has changed its `Content-Length` or `Transfer-Encoding`
+    /// header.
     func upstreamHeadChanged(to head: ByteBuffer, _ context: FilterContext)
     /// Called with the next body bytes, including their framing.
     func bodyForwarded(_ chunk: ByteBuffer, _ context: FilterContext)
@@ -45,25 +46,25 @@ protocol RequestBodyObserver: AnyObject {
     func requestEnded(_ context: FilterContext)
 }
 
-/// The filter states of one exchange.
+/// The per-request state of each HTTP filter.
 struct FilterStateStore {
-    private var all: [FilterState] = []
-    /// The states of the current request.
-    private(set) var active: [FilterState] = []
+    private var allocatedStates: [FilterState] = []
+    /// The filter states that the current request has activated.
+    private(set) var activeStates: [FilterState] = []
 
-    mutating func activate<State: FilterState>(_ wanted: State.Type) -> State {
-        let index = self.all.firstIndex { type(of: $0) == wanted } ?? self.all.count
-        if index == self.all.count { self.all.append(State()) }
-        let found = unsafeDowncast(self.all[index], to: State.self)
+    mutating func activate<State: FilterState>(_ stateType: State.Type) -> State {
+        let index = self.allocatedStates.firstIndex { type(of: $0) == stateType } ?? self.allocatedStates.count
+        if index == self.allocatedStates.count { self.allocatedStates.append(State()) }
+        let found = unsafeDowncast(self.allocatedStates[index], to: State.self)
         if !found.isActive {
             found.isActive = true
-            self.active.append(found)
+            self.activeStates.append(found)
         }
         return found
     }
 
     mutating func deactivateAll() {
-        for state in self.active { state.isActive = false }
-        self.active.removeAll(keepingCapacity: true)
+        for state in self.activeStates { state.isActive = false }
+        self.activeStates.removeAll(keepingCapacity: true)
     }
 }

@@ -5,9 +5,10 @@ import Routing
 /// An optional HTTP feature of a listener or a route.
 ///
 /// A filter is built when the configuration loads and is shared by all event loops. It keeps per-request data in a
-/// ``FilterState``, which also receives the request's later events. ``FilterOrder`` lists all filters.
+/// ``FilterState``, which also receives the request's later events. ``FilterChainBuilder`` lists all filters.
 protocol HTTPFilter: AnyObject, Sendable {
-    /// The per-request methods that the filter implements; the default is ``FilterPhases/request``.
+    /// The callbacks that the filter implements, so that its chain can skip the others; the default is
+    /// ``FilterPhases/request``.
     var phases: FilterPhases { get }
 
     /// Returns an edit that removes credentials from the head before other filters and backends see it.
@@ -18,14 +19,14 @@ protocol HTTPFilter: AnyObject, Sendable {
     /// On a listener's filters, this is called only for requests without a route.
     func responseHeaders(for request: RequestView) -> ResponseHeaderChanges?
 
-    /// Decides how the request continues.
+    /// Decides whether the request passes to the next filter, gets a local response, is rejected or is suspended.
     func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult
 
     /// Notifies a listener's filter of a request that is rejected because its head is invalid or incomplete.
     func onInvalidRequest(_ head: ByteBuffer, _ context: FilterContext)
 
     /// Returns the names of the query parameters that a listener's filter keeps out of logs and traces.
-    func secretParameters(of request: RequestView) -> Set<[UInt8]>?
+    func redactedQueryParameters(of request: RequestView) -> Set<[UInt8]>?
 }
 
 extension HTTPFilter {
@@ -34,17 +35,19 @@ extension HTTPFilter {
     func responseHeaders(for request: RequestView) -> ResponseHeaderChanges? { nil }
     func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult { .next }
     func onInvalidRequest(_ head: ByteBuffer, _ context: FilterContext) {}
-    func secretParameters(of request: RequestView) -> Set<[UInt8]>? { nil }
+    func redactedQueryParameters(of request: RequestView) -> Set<[UInt8]>? { nil }
 }
 
-/// The methods of ``HTTPFilter`` that a chain calls only for the filters that ask for them.
+/// The ``HTTPFilter`` callbacks that a filter implements.
+///
+/// A filter chain skips the others.
 struct FilterPhases: OptionSet {
     let rawValue: UInt8
 
     static let extractCredentials = Self(rawValue: 1 << 0)
     static let responseHeaders = Self(rawValue: 1 << 1)
     static let request = Self(rawValue: 1 << 2)
-    static let secretParameters = Self(rawValue: 1 << 3)
+    static let redactedQueryParameters = Self(rawValue: 1 << 3)
 }
 
 /// A filter's decision about a request.
@@ -52,7 +55,7 @@ enum FilterResult {
     /// Continue with the next filter.
     case next
     /// Send this response, with its body streamed from `body` if that is set.
-    case respond(RouteResponse, body: (any ResponseBodySource)? = nil)
+    case respond(RouteGeneratedResponse, body: (any ResponseBodySource)? = nil)
     /// Send an error response.
     case reject(RequestRejection)
     /// Suspend the request and call the closure, which must return before the request is resumed.
@@ -65,13 +68,13 @@ enum FilterResult {
 struct RequestRejection {
     let reason: LocalResponseReason
     /// The `Retry-After` value in seconds, or nil for the reason's default.
-    let retryAfter: Int?
+    let retryAfterSeconds: Int?
     /// Whether a request that is rejected before routing still gets its route's response headers and error pages.
-    let usesRouteSettings: Bool
+    let usesRouteHeadersAndErrorPages: Bool
 
-    init(_ reason: LocalResponseReason, retryAfter: Int? = nil, usesRouteSettings: Bool = false) {
+    init(_ reason: LocalResponseReason, retryAfterSeconds: Int? = nil, usesRouteSettings: Bool = false) {
         self.reason = reason
-        self.retryAfter = retryAfter
-        self.usesRouteSettings = usesRouteSettings
+        self.retryAfterSeconds = retryAfterSeconds
+        self.usesRouteHeadersAndErrorPages = usesRouteSettings
     }
 }

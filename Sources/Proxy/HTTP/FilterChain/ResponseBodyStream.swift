@@ -8,7 +8,7 @@ import Routing
 protocol ResponseBodySource: AnyObject {
     /// The number of bytes that are still to be sent.
     var remainingLength: Int { get }
-    /// Whether the source, rather than the client, is holding up the response.
+    /// Whether the response is stalled waiting for body data rather than for the client to read.
     var isWaitingForData: Bool { get }
 
     /// Sends as much as the client accepts, and finishes the stream after the last byte.
@@ -17,25 +17,27 @@ protocol ResponseBodySource: AnyObject {
 
 /// Transforms a response body into chunked output, possibly over several event loop iterations.
 protocol ResponseBodyFilter: AnyObject {
-    /// Whether work remains, which pauses the body's producer and keeps the exchange open.
+    /// Whether the filter still has body data to process.
+    ///
+    /// While it does, the body's producer is paused and the exchange stays open.
     var hasPendingWork: Bool { get }
 
     /// Queues body bytes without their framing.
     func add(_ chunk: ByteBuffer)
     /// Queues a trailer line.
     func addTrailer(_ line: ByteBuffer)
-    /// Transforms as much queued input as the filter can now.
+    /// Transforms as much of the queued body as is possible in this event loop iteration.
     func process(into output: inout ByteBuffer)
     /// Marks the end of a ``ResponseBodySource``'s bytes.
     func inputEnded()
     /// Called when the backend has no more data for now.
     func backendPaused()
     /// Called when the backend closes its connection after a complete body.
-    func backendEnded()
+    func backendClosed()
     /// Called when the client becomes writable again.
-    func clientResumed()
+    func clientBecameWritable()
     /// Called when the exchange ends, after which the filter must not use its stream.
-    func end()
+    func exchangeEnded()
 }
 
 /// The output stream to the client, used by a ``ResponseBodySource`` or a ``ResponseBodyFilter``.
@@ -47,49 +49,55 @@ struct ResponseBodyStream {
     var worker: Worker { self.exchange.worker }
     var isWritable: Bool { self.exchange.connection.isWritable }
 
-    /// Whether the backend has sent the whole body, which is true at once for a response without one.
-    var isInputComplete: Bool { self.exchange.responseBody.isComplete }
+    /// Whether the backend has sent the whole response body.
+    ///
+    /// Always true for a response without a body.
+    var isInputComplete: Bool { self.exchange.responseBodyReader.isComplete }
 
-    var hasKnownLength: Bool { self.exchange.responseBody.remainingContentLength != nil }
+    var hasKnownLength: Bool { self.exchange.responseBodyReader.remainingContentLength != nil }
 
     /// The filter that transforms the body, if any.
     var filter: (any ResponseBodyFilter)? {
-        get { self.exchange.extras?.bodyFilter }
-        nonmutating set { self.exchange.ensureExtras().bodyFilter = newValue }
+        get { self.exchange.rarelyUsedState?.bodyFilter }
+        nonmutating set { self.exchange.ensureRarelyUsedState().bodyFilter = newValue }
     }
 
-    /// Whether the stream still carries this source's response, rather than having ended or been reused.
-    func isOpen(for source: any ResponseBodySource) -> Bool { self.exchange.extras?.bodySource === source }
+    /// Whether `source` still supplies the response body.
+    ///
+    /// False once the exchange has ended or been reused.
+    func isStillSupplied(by source: any ResponseBodySource) -> Bool {
+        self.exchange.rarelyUsedState?.bodySource === source
+    }
 
     /// Queues bytes for the client.
-    func write(_ bytes: ByteBuffer) { if bytes.readableBytes > 0 { self.exchange.write(bytes) } }
+    func write(_ bytes: ByteBuffer) { if bytes.readableBytes > 0 { self.exchange.writeToClient(bytes) } }
 
     /// Sends part of a file, without copying it where the transport allows that.
     func send(_ file: OpenFile, _ range: Range<Int>) -> Connection.SendFileResult {
         let result = self.exchange.connection.send(file, range)
-        if case .sent(let count) = result { self.exchange.record.bytesOut &+= UInt64(count) }
+        if case .sent(let count) = result { self.exchange.timingsAndOutcome.bytesOut &+= UInt64(count) }
         return result
     }
 
     func flush() { self.exchange.connection.flush() }
 
-    func restartIdleTimeout() { ExchangeDeadline.startIdleTimeout(of: self.exchange) }
+    func restartIdleTimeout() { ExchangeTimeoutHandler.startIdleTimeout(of: self.exchange) }
 
-    /// Flushes a filter's deferred output, and asks the backend or source for more if there is room.
+    /// Flushes a body filter's deferred output, and requests more of the response body unless back-pressure applies.
     func requestMoreInput() {
         let exchange = self.exchange
         exchange.connection.flush()
         exchange.setDeadline(now: self.worker.now)
         guard exchange.isClientWritable else { return }
         exchange.upstream?.resumeReading()
-        exchange.extras?.bodySource?.sendMore(to: self)
+        exchange.rarelyUsedState?.bodySource?.sendMore(to: self)
     }
 
     /// Ends the exchange after the body's last byte.
     func finish() {
         let (exchange, upstream) = (self.exchange, self.exchange.upstream)
-        let isClean = exchange.attempt?.unparsedBytes == nil && !exchange.responseBody.hasAmbiguousFraming
-        exchange.finish(nil, isClean: isClean, now: self.worker.now)
+        let isClean = exchange.attempt?.unparsedBytes == nil && !exchange.responseBodyReader.hasAmbiguousFraming
+        exchange.finish(nil, isUpstreamReusable: isClean, now: self.worker.now)
         upstream?.resumeReading()
     }
 

@@ -6,25 +6,27 @@ extension SubrequestConnection {
     /// Sends a subrequest, which must have `Connection: close`.
     ///
     /// - Parameters:
-    ///   - request: The request head. There is no body.
-    ///   - client: The client of the main request. The subrequest's `X-Forwarded-*` headers are trusted.
+    ///   - requestHead: The request head. There is no body.
+    ///   - client: The client of the main request.
     ///   - listener: The listener that handles the subrequest.
-    ///   - ended: Called in a later event loop iteration with the response, or nil if it is missing or too large.
+    ///   - trustedHeaders: The forwarding headers of the subrequest that are kept.
+    ///   - completion: Called in a later event loop iteration with the response, or nil if it is missing or too large.
     static func send(
-        _ request: ByteBuffer,
+        _ requestHead: ByteBuffer,
         for client: ClientConnection,
-        by listener: LoopListener,
-        ended: @escaping (ByteBuffer?) -> Void
+        through listener: PerLoopListenerState,
+        trustedHeaders: TrustedForwardingHeaders = .forwarded,
+        completion: @escaping (ByteBuffer?) -> Void
     ) {
         let worker = client.worker
-        let connection = SubrequestConnection(eventLoop: worker.eventLoop, completion: ended)
+        let connection = SubrequestConnection(eventLoop: worker.eventLoop, completion: completion)
         let inner = ClientConnection(worker: worker, listener: listener)
         inner.begin(on: connection)
-        inner.origin = nil
+        inner.proxiedClient = nil
         inner.client = client.client
-        inner.client.trustedHeaders = .forwarded
-        inner.clientAddress = client.clientAddress
-        inner.received(request)
-        inner.readEnded()
+        inner.client.trustedHeaders = trustedHeaders
+        inner.clientAddressString = client.clientAddressString
+        inner.received(requestHead)
+        inner.readCompleted()
     }
 }

@@ -12,10 +12,10 @@ final class SuspendedRequest: @unchecked Sendable {
     private let exchange: Exchange
     private let head: ByteBuffer
     private let headLimits: HeadLimits
-    private let position: RequestPipeline.Position
-    private let operation: (SuspendedRequest) -> Void
+    private let pipelinePosition: RequestPipeline.Position
+    private let filterOperation: (SuspendedRequest) -> Void
 
-    /// Copies the just-parsed head.
+    /// Creates a suspended request with a copy of the just-parsed request head.
     init(
         _ exchange: Exchange,
         _ raw: UnsafeRawBufferPointer,
@@ -25,54 +25,59 @@ final class SuspendedRequest: @unchecked Sendable {
         self.eventLoop = exchange.worker.eventLoop
         self.exchange = exchange
         self.head = ByteBuffer(bytes: UnsafeRawBufferPointer(rebasing: raw[..<exchange.parser.headLength]))
-        self.headLimits = exchange.connection.listener.settings.bounds.headLimits
-        self.position = position
-        self.operation = operation
+        self.headLimits = exchange.connection.listener.settings.limitsAndTimeouts.headLimits
+        self.pipelinePosition = position
+        self.filterOperation = operation
     }
 
     /// Whether the request is still suspended.
     ///
     /// False if the client has disconnected, after which the exchange may be reused.
-    var isWaiting: Bool { self.exchange.extras?.suspension?.request === self }
+    var isSuspended: Bool { self.exchange.rarelyUsedState?.suspensionReason?.suspendedRequest === self }
 
     var bufferedBytes: Int { self.head.readableBytes }
 
     /// The request's context, or nil if it is no longer suspended.
-    var context: FilterContext? { self.isWaiting ? FilterContext(self.exchange) : nil }
+    var context: FilterContext? { self.isSuspended ? FilterContext(self.exchange) : nil }
 
-    /// Starts the filter's operation, without a timeout.
-    func startOperation() {
+    /// Starts the asynchronous operation for which the filter suspended the request.
+    ///
+    /// No timeout applies.
+    func startFilterOperation() {
         self.exchange.worker.timers.clearDeadline(self.exchange.connection)
-        self.operation(self)
+        self.filterOperation(self)
     }
 
     /// Fails the request with 504 unless it is resumed within the idle timeout.
     func startIdleTimeout() {
-        if self.isWaiting { ExchangeDeadline.startIdleTimeout(of: self.exchange) }
+        if self.isSuspended { ExchangeTimeoutHandler.startIdleTimeout(of: self.exchange) }
     }
 
     /// Resumes the request with the filter's final decision, unless the request has ended.
-    func resume(_ decide: (RequestView, FilterContext) -> FilterResult) {
-        guard self.isWaiting else { return }
+    func resume(_ makeFilterResult: (RequestView, FilterContext) -> FilterResult) {
+        guard self.isSuspended else { return }
         let exchange = self.exchange
         let (connection, now) = (exchange.connection, exchange.worker.now)
-        exchange.extras?.suspension = nil
-        exchange.worker.requestMemory.bytes -= self.bufferedBytes
-        // Reset the worker's shared matching budget, which other requests have used in the meantime.
-        exchange.worker.matchBudget.reset()
+        exchange.rarelyUsedState?.suspensionReason = nil
+        exchange.worker.requestBufferUsage.bufferedBytes -= self.bufferedBytes
+        // Reset the event loop's CPU budget for route matching, since other requests used it while this one was suspended.
+        exchange.worker.routeMatchBudget.reset()
         let destination = self.head.withUnsafeReadableBytes { raw in
             // Parsing cannot fail: the head was already parsed with the same limits.
             _ = exchange.parser.parseRequest(raw, limits: self.headLimits)
             let identity = exchange.identity.headers
-            let result = decide(exchange.requestView(raw), FilterContext(exchange))
-            let destination = RequestPipeline(exchange, raw).proceed(from: self.position, with: result)
-            if exchange.identity.headers !== identity { Accounting.updateIdentityFields(exchange, raw) }
+            let result = makeFilterResult(exchange.requestView(raw), FilterContext(exchange))
+            let destination = RequestPipeline(exchange, raw).proceed(from: self.pipelinePosition, with: result)
+            if exchange.identity.headers !== identity {
+                RequestMetricsAndLogRecorder.updateIdentityInAccessLog(exchange, raw)
+            }
             return destination
         }
+        if let dryRun = exchange.explainCommandDryRun { return dryRun.recordDestination(of: exchange, destination) }
         exchange.start(destination, now: now)
         // Forward the body bytes that arrived while the request was suspended.
         if connection.exchange === exchange, exchange.stateMachine.request == .receivingBody {
-            connection.processStalledInput()
+            connection.resumeProcessingInput()
         }
     }
 }

@@ -9,49 +9,52 @@ import Routing
 /// The bytes stay in the client connection's input, and are later forwarded like any body that arrived before the
 /// backend connection.
 enum RequestBuffering {
-    /// The buffer limit per body, sized to fit uploads from phones.
-    static let maxSize = 16 << 20
+    /// The maximum bytes buffered per request body, sized to fit uploads from phones.
+    static let maxBufferedBodyBytes = 16 << 20
 
-    private static let continueHead = ByteBuffer(string: "HTTP/1.1 100 Continue\r\n\r\n")
+    private static let continueResponse = ByteBuffer(string: "HTTP/1.1 100 Continue\r\n\r\n")
 
     /// Waits for the request body, first sending 100 Continue if the client expects it.
     static func awaitBody(of exchange: Exchange, sendContinue: Bool, now: UInt64) {
-        exchange.connection.setDeadline(.exchange, now: now, after: exchange.bodyTimeout)
+        exchange.connection.setDeadline(.exchange, now: now, after: exchange.bodyReadTimeout)
         // Skip 100 Continue if the client has already started sending the body.
-        guard sendContinue, exchange.connection.input.bytes == nil else { return }
-        exchange.write(Self.continueHead)
+        guard sendContinue, exchange.connection.input.unprocessedBytes == nil else { return }
+        exchange.writeToClient(Self.continueResponse)
         exchange.connection.flush()
     }
 
     /// Whether the body is read before a backend is picked, for buffering, routing or hashing.
-    static func buffersBody(of exchange: Exchange, _ pool: LoopPool) -> Bool {
-        (pool.settings.buffersRequests && !exchange.requestBody.isComplete)
-            || exchange.extras?.bufferedBodyBytes ?? 0 > 0 || exchange.extras?.bodyHashKeys.isEmpty == false
+    static func buffersBody(of exchange: Exchange, _ pool: PerLoopPoolState) -> Bool {
+        (pool.settings.buffersRequests && !exchange.requestBodyReader.isComplete)
+            || exchange.rarelyUsedState?.bufferedBodyBytes ?? 0 > 0
+            || exchange.rarelyUsedState?.bodyHashKeySources.isEmpty == false
     }
 
     /// Starts buffering the request body, or returns false if it is to be forwarded immediately.
-    static func begin(_ exchange: Exchange, for pool: LoopPool) -> Bool {
-        let hashesBody = exchange.extras?.bodyHashKeys.isEmpty == false
+    static func beginIfNeeded(_ exchange: Exchange, for pool: PerLoopPoolState) -> Bool {
+        let hashesBody = exchange.rarelyUsedState?.bodyHashKeySources.isEmpty == false
         guard pool.settings.buffersRequests || hashesBody, exchange.stateMachine.request == .receivingBody else {
             return false
         }
-        let extras = exchange.ensureExtras()
-        // Routing may have inspected less of the body than the hash key needs, so the scan starts again.
-        if hashesBody { BodyRouting.releaseBody(extras, of: exchange.worker) }
+        let extras = exchange.ensureRarelyUsedState()
+        // Scan the body again from the start, since the load balancing hash key may need more of it than routing
+        // inspected.
+        if hashesBody { RequestBodyBasedRouting.releaseBodyMemory(extras, of: exchange.worker) }
         // A body that was inspected to find the route is buffered already.
         guard extras.bufferedBodyBytes == 0 else { return false }
-        extras.suspension = .body(exchange.requestBody)
+        extras.suspensionReason = .body(exchange.requestBodyReader)
         return true
     }
 
     /// Scans newly received body bytes.
     ///
     /// Returns false if more are needed or the exchange has ended.
-    static func bufferInput(_ exchange: Exchange) -> Bool {
-        guard let extras = exchange.extras, case .body(var body)? = extras.suspension, let pool = exchange.pool,
-            var rest = exchange.connection.input.bytes
+    static func tryFinishBufferingBody(_ exchange: Exchange) -> Bool {
+        guard let extras = exchange.rarelyUsedState, case .body(var body)? = extras.suspensionReason,
+            let pool = exchange.pool,
+            var rest = exchange.connection.input.unprocessedBytes
         else { return false }
-        extras.suspension = nil
+        extras.suspensionReason = nil
         let worker = exchange.worker
         let now = worker.now
         rest.moveReaderIndex(forwardBy: extras.bufferedBodyBytes)
@@ -60,11 +63,11 @@ enum RequestBuffering {
         let result = body.read(&rest, as: .plain) { chunk in
             guard isAtStart, let byte = chunk.readableBytesView.first else { return }
             isAtStart = false
-            if !JSONKeyHasher.mayBeginDocument(byte) { extras.bodyHashKeys = [] }
+            if !JSONBodyHashKeyReader.mayBeginDocument(byte) { extras.bodyHashKeySources = [] }
         }
         let count = before - rest.readableBytes
         extras.bufferedBodyBytes += count
-        worker.requestMemory.bytes += count
+        worker.requestBufferUsage.bufferedBytes += count
         if result == .failed {
             exchange.respond(.malformedBody, now: now)
             return false
@@ -75,18 +78,21 @@ enum RequestBuffering {
         }
         let hasEnough =
             result == .complete
-            || (!pool.settings.buffersRequests && body.payloadBytes >= BodyHashing.searchedLength(extras))
-        guard hasEnough || extras.bufferedBodyBytes > self.maxSize || !worker.requestMemory.hasRoomForStreamableBodies
+            || (!pool.settings.buffersRequests
+                && body.payloadBytes >= BodyHashKeyExtractor.maxBodyBytesToSearch(extras))
+        guard
+            hasEnough || extras.bufferedBodyBytes > self.maxBufferedBodyBytes
+                || !worker.requestBufferUsage.hasCapacityForOptionalBuffering
         else {
-            extras.suspension = .body(body)
-            guard SlowClientGuard.checkUploadRate(exchange, body.payloadBytes, now: now) else {
+            extras.suspensionReason = .body(body)
+            guard SlowClientGuard.meetsMinimumUploadRate(exchange, receivedBytes: body.payloadBytes, now: now) else {
                 exchange.respond(.bodyTimeout, now: now)
                 return false
             }
-            exchange.connection.setDeadline(.exchange, now: now, after: exchange.bodyTimeout)
+            exchange.connection.setDeadline(.exchange, now: now, after: exchange.bodyReadTimeout)
             return false
         }
-        BodyHashing.finish(exchange, extras)
+        BodyHashKeyExtractor.setHashKeyFromBody(exchange, extras)
         exchange.dispatch(to: pool, now: now)
         return true
     }
@@ -95,11 +101,12 @@ enum RequestBuffering {
     ///
     /// Many applications, such as WSGI and CGI ones, cannot read chunked requests.
     static func convertToContentLength(of exchange: Exchange) {
-        guard let extras = exchange.extras, extras.bufferedBodyBytes > 0,
+        guard let extras = exchange.rarelyUsedState, extras.bufferedBodyBytes > 0,
             exchange.stateMachine.request == .receivingBody,
-            exchange.requestBody.remainingContentLength == nil, var rest = exchange.connection.input.bytes
+            exchange.requestBodyReader.remainingContentLength == nil,
+            var rest = exchange.connection.input.unprocessedBytes
         else { return }
-        var (body, payload) = (exchange.requestBody, ByteBuffer())
+        var (body, payload) = (exchange.requestBodyReader, ByteBuffer())
         let whole = rest
         guard body.read(&rest, as: .plain, emit: { payload.writeImmutableBuffer($0) }) == .complete,
             !self.hasTrailers(whole.readableBytesView.dropLast(rest.readableBytes))
@@ -108,17 +115,17 @@ enum RequestBuffering {
         let heldBefore = extras.bufferedBytes
         extras.bufferedBodyBytes = length
         if let head = exchange.requestHead.take() {
-            let changed = Self.head(head, length: length)
+            let changed = Self.headWithContentLength(head, length: length)
             exchange.requestHead = changed
             for observer in extras.requestBodyObservers {
                 observer.upstreamHeadChanged(to: changed, FilterContext(exchange))
             }
             exchange.worker.buffers.recycle(head)
         }
-        exchange.worker.requestMemory.bytes += extras.bufferedBytes - heldBefore
+        exchange.worker.requestBufferUsage.bufferedBytes += extras.bufferedBytes - heldBefore
         payload.writeBuffer(&rest)
-        exchange.connection.input.bytes = payload.readableBytes > 0 ? payload : nil
-        exchange.requestBody = BodyReader(RequestFraming.length(UInt64(length)))
+        exchange.connection.input.unprocessedBytes = payload.readableBytes > 0 ? payload : nil
+        exchange.requestBodyReader = BodyReader(RequestFraming.length(UInt64(length)))
         if length == 0 { exchange.stateMachine.requestEnded() }
     }
 
@@ -129,7 +136,7 @@ enum RequestBuffering {
     }
 
     /// Returns the head with `Transfer-Encoding` replaced by `Content-Length`.
-    private static func head(_ head: ByteBuffer, length: Int) -> ByteBuffer {
+    private static func headWithContentLength(_ head: ByteBuffer, length: Int) -> ByteBuffer {
         head.withUnsafeReadableBytes { raw in
             guard let line = HeaderLines(raw).first(where: { $0.isNamed("transfer-encoding") }) else { return head }
             var changed = ByteBuffer()

@@ -3,19 +3,19 @@ import NIOCore
 
 /// The `Alt-Svc` header, which advertises HTTP/3 to clients (RFC 7838).
 enum AltSvcHeader {
-    /// Returns the port to advertise for the just-parsed request, or 0 for no header.
+    /// Returns the HTTP/3 port to advertise in `Alt-Svc` for the just-parsed request, or 0 to omit the header.
     ///
-    /// This is the port the client requested, since a load balancer or container runtime may map it to another. Trusted
-    /// proxies get no header, because their clients would apply it to the proxy.
-    static func port(for exchange: Exchange, _ raw: UnsafeRawBufferPointer) -> UInt16 {
-        guard exchange.connection.origin == nil else { return 0 }
+    /// The port comes from the request's authority, since port mapping may make the listener's own port unreachable.
+    /// Proxied clients get no header, because they would try HTTP/3 on the proxy.
+    static func advertisedPort(for exchange: Exchange, _ rawHead: UnsafeRawBufferPointer) -> UInt16 {
+        guard exchange.connection.proxiedClient == nil else { return 0 }
         let head = exchange.parser.request
-        let digits = head.authority.slice(of: raw).reversed().prefix { $0 != UInt8(ascii: ":") }
+        let digits = head.authority.slice(of: rawHead).reversed().prefix { $0 != UInt8(ascii: ":") }
         guard digits.count < head.authority.length else { return 443 }
         return UInt16(String(decoding: digits.reversed(), as: UTF8.self)) ?? 443
     }
 
-    /// Appends the header to the head at the end of the buffer.
+    /// Adds `Alt-Svc` to the response head at the end of the buffer.
     static func add(port: UInt16, to head: inout ByteBuffer) {
         // Insert `Alt-Svc` before the empty line that ends the head.
         head.moveWriterIndex(to: head.writerIndex - 2)
@@ -24,7 +24,7 @@ enum AltSvcHeader {
         head.writeStaticString("\"; ma=86400\r\n\r\n")
     }
 
-    /// Returns a copy of a complete response with the header added.
+    /// Returns a copy of a serialized response with `Alt-Svc` added.
     static func adding(port: UInt16, to response: ByteBuffer) -> ByteBuffer {
         guard port != 0, let end = response.readableBytesView.firstRange(of: "\r\n\r\n".utf8)?.upperBound else {
             return response

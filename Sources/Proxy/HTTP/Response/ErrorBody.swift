@@ -15,8 +15,8 @@ struct ErrorBody {
     }
 
     /// Creates the default one-line plain text body.
-    init(_ status: Int, _ phrase: StaticString) {
-        self.init(contentType: "text/plain", body: Array("\(status) \(phrase)\n".utf8))
+    init(_ status: Int, _ reasonPhrase: StaticString) {
+        self.init(contentType: "text/plain", body: Array("\(status) \(reasonPhrase)\n".utf8))
         self.variesByAccept = false
     }
 
@@ -28,34 +28,35 @@ struct ErrorBody {
 
     /// Renders the error page for a client, or returns nil if the default plain text line applies.
     ///
-    /// `reason` is nil if the status comes from a backend or a route. `customOnly` excludes the built-in pages.
+    /// `reason` is nil if the status comes from a backend or a route. `customPagesOnly` excludes the built-in pages.
     init?(
         for exchange: Exchange,
         status: Int,
-        phrase: StaticString,
+        reasonPhrase: StaticString,
         reason: LocalResponseReason? = nil,
-        customOnly: Bool = false
+        customPagesOnly: Bool = false
     ) {
-        let custom = exchange.responseRules?.errorPages?.templates(for: status) ?? []
+        let custom = exchange.responsePolicy?.errorPages?.templates(for: status) ?? []
         let builtIn =
-            customOnly ? [] : ResponseFormat.allCases.filter { format in !custom.contains { $0.format == format } }
-        let notes = exchange.extras?.errorPageContext
-        let accept = notes?.accept ?? Self.acceptHeader(of: exchange)
+            customPagesOnly
+            ? [] : LocalResponseFormat.allCases.filter { format in !custom.contains { $0.format == format } }
+        let notes = exchange.rarelyUsedState?.errorPageContext
+        let accept = notes?.acceptHeader ?? Self.acceptHeader(of: exchange)
         let format = accept.withUnsafeBytes {
-            ResponseFormat.preferred(by: $0, among: custom.map(\.format) + builtIn)
+            LocalResponseFormat.negotiate(acceptHeader: $0, among: custom.map(\.format) + builtIn)
         }
         // If no format is acceptable, use the first custom page or else the default.
         guard let format = format ?? custom.first?.format else { return nil }
         let info = ErrorResponseInfo(
             status: status,
-            phrase: "\(phrase)",
+            phrase: "\(reasonPhrase)",
             reason: reason.map { "\($0.name)" } ?? "",
-            time: exchange.worker.timestamp(),
-            requestID: exchange.extras?.renderedTemplates?.requestID ?? ""
+            time: exchange.worker.rfc3339Timestamp(),
+            requestID: exchange.rarelyUsedState?.renderedTemplates?.requestID ?? ""
         )
         if let page = custom.first(where: { $0.format == format }) {
             self.contentType = page.contentType
-            self.body = page.body(info, notes?.values ?? [])
+            self.body = page.body(info, notes?.templateValues ?? [])
         } else {
             guard let body = DefaultErrorPage.body(info, as: format) else { return nil }
             self.contentType = "\(format.contentType)"
@@ -69,17 +70,17 @@ struct ErrorBody {
     }
 }
 
-extension RouteResponse {
+extension RouteGeneratedResponse {
     /// The last header line of a response without a body.
     private static let zeroLengthHeader = Array("Content-Length: 0\r\n".utf8)
 
     /// Adds a body to a response that has none.
-    mutating func setBody(_ text: ErrorBody) {
+    mutating func setBody(_ errorBody: ErrorBody) {
         self.head.removeLast(Self.zeroLengthHeader.count)
         var headers = ByteBuffer()
-        text.writeContentType(to: &headers)
-        headers.writeString("Content-Length: \(text.body.count)\r\n")
+        errorBody.writeContentType(to: &headers)
+        headers.writeString("Content-Length: \(errorBody.body.count)\r\n")
         self.head += headers.readableBytesView
-        self.body = text.body
+        self.body = errorBody.body
     }
 }

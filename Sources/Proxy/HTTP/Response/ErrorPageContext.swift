@@ -4,15 +4,15 @@ import Routing
 
 /// Request data saved for rendering an error page after the request head has been released.
 struct ErrorPageContext {
-    let accept: [UInt8]
+    let acceptHeader: [UInt8]
     /// The request values that the error page templates refer to.
-    let values: [CapturedVariable]
+    let templateValues: [SavedTemplateVariable]
 
     /// Saves the request data that error pages will need.
-    static func save(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer, for destination: RequestDestination) {
-        let rules = exchange.responseRules
-        // A forwarded head still has its Accept header. A route's direct response needs an error page only if it has no
-        // body.
+    static func save(_ exchange: Exchange, _ rawHead: UnsafeRawBufferPointer, for destination: RequestDestination) {
+        let rules = exchange.responsePolicy
+        // Skip saving request data where error pages will not need it: a forwarded request's `Accept` header can be
+        // read from the head sent to the backend, and a streamed local response gets no error page.
         let isNeeded =
             switch destination {
             case .pool: rules?.errorPages?.variables.isEmpty == false
@@ -21,26 +21,29 @@ struct ErrorPageContext {
             case .rejection, .unrouted, .suspended: true
             }
         guard isNeeded else { return }
-        var values: [CapturedVariable] = []
+        var values: [SavedTemplateVariable] = []
         if let pages = rules?.errorPages, !pages.variables.isEmpty {
-            var requestID = exchange.extras?.renderedTemplates?.requestID ?? ""
+            var requestID = exchange.rarelyUsedState?.renderedTemplates?.requestID ?? ""
             if requestID.isEmpty, pages.variables.contains(.requestID) {
-                requestID = RequestID.make(for: exchange.requestView(raw))
+                requestID = RequestID.make(for: exchange.requestView(rawHead))
                 // Store the request ID so that the error page and the access log agree.
-                let extras = exchange.ensureExtras()
-                extras.renderedTemplates = extras.renderedTemplates ?? RouteTemplates.Expansion()
+                let extras = exchange.ensureRarelyUsedState()
+                extras.renderedTemplates = extras.renderedTemplates ?? RouteInterpolationTemplates.Expansion()
                 extras.renderedTemplates?.requestID = requestID
             }
-            let source = TemplateValues(request: exchange.requestView(raw), requestID: requestID)
+            let source = TemplateVariableResolver(request: exchange.requestView(rawHead), requestID: requestID)
             for value in pages.variables {
-                source.with(value) {
-                    values.append(CapturedVariable(value: value, bytes: $0.map { Array($0) }, kind: $1))
+                source.withValue(of: value) {
+                    values.append(SavedTemplateVariable(value: value, bytes: $0.map { Array($0) }, kind: $1))
                 }
             }
         }
-        let accept = exchange.parser.joinedValues(of: "accept", in: raw)
+        let accept = exchange.parser.joinedValues(of: "accept", in: rawHead)
         if !accept.isEmpty || !values.isEmpty {
-            exchange.ensureExtras().errorPageContext = ErrorPageContext(accept: accept, values: values)
+            exchange.ensureRarelyUsedState().errorPageContext = ErrorPageContext(
+                acceptHeader: accept,
+                templateValues: values
+            )
         }
     }
 }

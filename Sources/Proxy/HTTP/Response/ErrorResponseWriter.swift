@@ -5,10 +5,10 @@ import Routing
 /// Serializes locally generated error responses, with `Proxy-Status` (RFC 9209).
 struct ErrorResponseWriter: Sendable {
     /// The node name as a `Proxy-Status` item: a token if possible, otherwise a quoted string.
-    private let proxyStatusName: String
+    private let proxyStatusNodeName: String
 
     init(nodeName: String) {
-        self.proxyStatusName = Self.structuredItem(nodeName)
+        self.proxyStatusNodeName = Self.structuredFieldItem(nodeName)
     }
 
     /// Serializes an error response.
@@ -18,9 +18,9 @@ struct ErrorResponseWriter: Sendable {
     ///   - connection: The `Connection` header, if any.
     ///   - hasBody: False for a HEAD request.
     ///   - date: The `Date` value.
-    ///   - strictTransport: The `Strict-Transport-Security` value, if any.
+    ///   - hstsValue: The `Strict-Transport-Security` value, if any.
     ///   - isGRPC: Whether to report the error as a gRPC status.
-    ///   - retryAfter: The `Retry-After` value in seconds, if any.
+    ///   - retryAfterSeconds: The `Retry-After` value in seconds, if any.
     ///   - text: The body. Nil uses the status and its reason phrase.
     /// - Returns: The complete response.
     func response(
@@ -28,10 +28,10 @@ struct ErrorResponseWriter: Sendable {
         connection: DownstreamConnectionHeader,
         hasBody: Bool,
         date: String,
-        strictTransport: [UInt8]? = nil,
+        hstsValue: [UInt8]? = nil,
         isGRPC: Bool = false,
-        retryAfter: Int? = nil,
-        text: ErrorBody? = nil
+        retryAfterSeconds: Int? = nil,
+        errorBody text: ErrorBody? = nil
     ) -> ByteBuffer {
         let status = reason.status
         let text = isGRPC ? ErrorBody(contentType: "", body: []) : text ?? ErrorBody(status, reason.reasonPhrase)
@@ -46,11 +46,11 @@ struct ErrorResponseWriter: Sendable {
             text.writeContentType(to: &bytes)
         }
         bytes.writeString("Content-Length: \(text.body.count)\r\n")
-        bytes.writeString("Proxy-Status: \(self.proxyStatusName); error=")
-        bytes.writeStaticString(reason.errorType)
-        if let retryAfter { bytes.writeString("\r\nRetry-After: \(retryAfter)") }
+        bytes.writeString("Proxy-Status: \(self.proxyStatusNodeName); error=")
+        bytes.writeStaticString(reason.proxyStatusErrorType)
+        if let retryAfterSeconds { bytes.writeString("\r\nRetry-After: \(retryAfterSeconds)") }
         bytes.writeString("\r\n")
-        self.finishHead(&bytes, connection, strictTransport)
+        self.finishHead(&bytes, connection, hstsValue)
         if hasBody { bytes.writeBytes(text.body) }
         return bytes
     }
@@ -59,30 +59,30 @@ struct ErrorResponseWriter: Sendable {
     ///
     /// - Parameters:
     ///   - status: The backend's status.
-    ///   - lines: The backend's header lines to keep.
-    ///   - text: The body.
+    ///   - headerLines: The backend's header lines to keep.
+    ///   - errorBody: The body.
     ///   - connection: The `Connection` header, if any.
     ///   - hasBody: False for a HEAD request.
     ///   - date: The `Date` value.
-    ///   - strictTransport: The `Strict-Transport-Security` value, if any.
+    ///   - hstsValue: The `Strict-Transport-Security` value, if any.
     /// - Returns: The complete response.
     func response(
         status: Int,
-        lines: [UInt8],
-        text: ErrorBody,
+        headerLines: [UInt8],
+        errorBody: ErrorBody,
         connection: DownstreamConnectionHeader,
         hasBody: Bool,
         date: String,
-        strictTransport: [UInt8]?
+        hstsValue: [UInt8]?
     ) -> ByteBuffer {
         var bytes = ByteBuffer()
-        bytes.writeString("HTTP/1.1 \(status) \(ReasonPhrase.of(status))\r\nDate: \(date)\r\n")
-        text.writeContentType(to: &bytes)
-        bytes.writeString("Content-Length: \(text.body.count)\r\n")
-        bytes.writeBytes(lines)
-        bytes.writeString("Proxy-Status: \(self.proxyStatusName); received-status=\(status)\r\n")
-        self.finishHead(&bytes, connection, strictTransport)
-        if hasBody { bytes.writeBytes(text.body) }
+        bytes.writeString("HTTP/1.1 \(status) \(ReasonPhrase.forStatus(status))\r\nDate: \(date)\r\n")
+        errorBody.writeContentType(to: &bytes)
+        bytes.writeString("Content-Length: \(errorBody.body.count)\r\n")
+        bytes.writeBytes(headerLines)
+        bytes.writeString("Proxy-Status: \(self.proxyStatusNodeName); received-status=\(status)\r\n")
+        self.finishHead(&bytes, connection, hstsValue)
+        if hasBody { bytes.writeBytes(errorBody.body) }
         return bytes
     }
 
@@ -90,11 +90,11 @@ struct ErrorResponseWriter: Sendable {
     private func finishHead(
         _ bytes: inout ByteBuffer,
         _ connection: DownstreamConnectionHeader,
-        _ strictTransport: [UInt8]?
+        _ hstsValue: [UInt8]?
     ) {
-        if let strictTransport {
+        if let hstsValue {
             bytes.writeStaticString("Strict-Transport-Security: ")
-            bytes.writeBytes(strictTransport)
+            bytes.writeBytes(hstsValue)
             bytes.writeString("\r\n")
         }
         switch connection {
@@ -105,7 +105,7 @@ struct ErrorResponseWriter: Sendable {
     }
 
     /// Formats a name as a token (RFC 9651 section 3.3.4) if possible, otherwise as a string.
-    static func structuredItem(_ name: String) -> String {
+    static func structuredFieldItem(_ name: String) -> String {
         let isToken =
             name.utf8.first.map { UInt8(ascii: "a")...UInt8(ascii: "z") ~= $0 | 0x20 } ?? false
             && name.utf8.allSatisfy { byte in

@@ -11,58 +11,63 @@ struct LocalResponse {
 
     /// Creates an error response.
     ///
-    /// `retryAfter` is the `Retry-After` value in seconds, if any.
-    init(_ reason: LocalResponseReason, retryAfter: Int?, for exchange: Exchange) {
+    /// `retryAfterSeconds` is the `Retry-After` value in seconds, if any.
+    init(_ reason: LocalResponseReason, retryAfterSeconds: Int?, for exchange: Exchange) {
         let isGRPC = exchange.connection.stream?.isGRPC == true
-        let connection = Self.connectionHeader(after: exchange, closing: reason.closesConnection)
-        let bytes = exchange.worker.errorResponses.response(
+        let connection = Self.beginAndChooseConnectionHeader(for: exchange, closing: reason.closesConnection)
+        let bytes = exchange.worker.errorResponseWriter.response(
             reason,
             connection: connection,
             hasBody: exchange.method != .head,
             date: exchange.worker.httpDate(),
-            strictTransport: ResponseHeadWriter.hstsValue(for: exchange),
+            hstsValue: ResponseHeadWriter.hstsValue(for: exchange),
             isGRPC: isGRPC,
-            retryAfter: retryAfter,
-            text: isGRPC
-                ? nil : ErrorBody(for: exchange, status: reason.status, phrase: reason.reasonPhrase, reason: reason)
+            retryAfterSeconds: retryAfterSeconds,
+            errorBody: isGRPC
+                ? nil
+                : ErrorBody(for: exchange, status: reason.status, reasonPhrase: reason.reasonPhrase, reason: reason)
         )
         self.init(isGRPC ? 200 : reason.status, bytes, for: exchange, connection: connection)
     }
 
-    /// Creates the replacement for a backend's error response, preserving the header `lines`.
-    init(replacing status: Int, lines: [UInt8], for exchange: Exchange) {
-        let connection = Self.connectionHeader(after: exchange, closing: false)
-        let phrase = ReasonPhrase.of(status)
-        let bytes = exchange.worker.errorResponses.response(
+    /// Creates the error page that replaces a backend's error response, keeping the headers in `headerLines`.
+    init(replacing status: Int, headerLines: [UInt8], for exchange: Exchange) {
+        let connection = Self.beginAndChooseConnectionHeader(for: exchange, closing: false)
+        let phrase = ReasonPhrase.forStatus(status)
+        let bytes = exchange.worker.errorResponseWriter.response(
             status: status,
-            lines: lines,
-            text: ErrorBody(for: exchange, status: status, phrase: phrase) ?? ErrorBody(status, phrase),
+            headerLines: headerLines,
+            errorBody: ErrorBody(for: exchange, status: status, reasonPhrase: phrase) ?? ErrorBody(status, phrase),
             connection: connection,
             hasBody: exchange.method != .head,
             date: exchange.worker.httpDate(),
-            strictTransport: ResponseHeadWriter.hstsValue(for: exchange)
+            hstsValue: ResponseHeadWriter.hstsValue(for: exchange)
         )
         self.init(status, bytes, for: exchange, connection: connection)
     }
 
     /// Creates a route's direct response, with an error page if it has no body.
-    init(_ configured: RouteResponse, for exchange: Exchange) {
+    init(_ configured: RouteGeneratedResponse, for exchange: Exchange) {
         var response = configured
-        if response.needsErrorBody || (response.allowsErrorPage && exchange.responseRules?.errorPages != nil) {
-            let (status, phrase) = (response.status, ReasonPhrase.of(response.status))
-            if let text = ErrorBody(for: exchange, status: status, phrase: phrase, customOnly: !response.needsErrorBody)
-            {
+        if response.needsErrorBody || (response.allowsErrorPage && exchange.responsePolicy?.errorPages != nil) {
+            let (status, phrase) = (response.status, ReasonPhrase.forStatus(response.status))
+            if let text = ErrorBody(
+                for: exchange,
+                status: status,
+                reasonPhrase: phrase,
+                customPagesOnly: !response.needsErrorBody
+            ) {
                 response.setBody(text)
             } else if response.needsErrorBody {
                 response.setBody(ErrorBody(status, phrase))
             }
         }
-        let connection = Self.connectionHeader(after: exchange, closing: false)
+        let connection = Self.beginAndChooseConnectionHeader(for: exchange, closing: false)
         let bytes = response.serialized(
             connection: connection,
             hasBody: exchange.method != .head,
             date: exchange.worker.httpDate(),
-            strictTransport: ResponseHeadWriter.hstsValue(for: exchange)
+            hstsValue: ResponseHeadWriter.hstsValue(for: exchange)
         )
         self.init(
             response.status,
@@ -73,13 +78,18 @@ struct LocalResponse {
         )
     }
 
-    /// Returns the response's `Connection` header.
-    private static func connectionHeader(after exchange: Exchange, closing: Bool) -> DownstreamConnectionHeader {
-        let close = exchange.stateMachine.localResponseBegan(closing: closing, draining: exchange.connection.isDraining)
+    /// Records the start of a local response and returns its `Connection` header.
+    private static func beginAndChooseConnectionHeader(for exchange: Exchange, closing: Bool)
+        -> DownstreamConnectionHeader
+    {
+        let close = exchange.stateMachine.localResponseBegan(
+            forcesClose: closing,
+            isDraining: exchange.connection.isDraining
+        )
         return close ? .close : exchange.isHTTP10 ? .keepAlive : .none
     }
 
-    /// Applies the route's header changes and response rules.
+    /// Creates a response from serialized bytes, applying the route's header changes and `response_rules`.
     private init(
         _ status: Int,
         _ response: ByteBuffer,
@@ -88,7 +98,7 @@ struct LocalResponse {
         forbidsCaching: Bool = false
     ) {
         let response = AltSvcHeader.adding(port: exchange.altSvcPort, to: response)
-        let (changes, rules) = (ResponseHeadWriter.headerEdits(for: exchange), exchange.responseRules)
+        let (changes, rules) = (ResponseHeadWriter.headerEdits(for: exchange), exchange.responsePolicy)
         guard changes != nil || rules?.responseRules != nil else {
             self.status = status
             self.bytes = response
@@ -98,18 +108,21 @@ struct LocalResponse {
         var output = ByteBuffer()
         let (length, finalStatus) = response.withUnsafeReadableBytes { raw -> (Int, Int) in
             let limits = HeadLimits(headerSize: raw.count + 1, headerCount: 200)
-            // Parse it as a response to HEAD, so that its framing headers are left unchanged.
+            // Parse the local response as if it were for a HEAD request, so that its framing headers are left
+            // unchanged.
             guard case .complete(let length) = parser.parseResponse(raw, limits: limits, requestMethod: .head) else {
                 return (0, status)
             }
-            if let changed = ResponseRuleRewriter.rewrittenHead(of: exchange, rules, raw) {
-                changed.withUnsafeBytes { Self.write($0, parser, connection, changes, to: &output) }
+            if let changed = RuleBasedResponseHeadRewriter.rewrittenHead(of: exchange, rules, raw) {
+                changed.withUnsafeBytes { Self.writeRewrittenHead($0, parser, connection, changes, to: &output) }
                 return (length, parser.response.status)
             }
-            Self.write(raw, parser, connection, changes, to: &output)
+            Self.writeRewrittenHead(raw, parser, connection, changes, to: &output)
             return (length, status)
         }
-        if forbidsCaching, length > 0 { output = output.withUnsafeReadableBytes(Self.uncacheableHead) }
+        if forbidsCaching, length > 0 {
+            output = ByteBuffer(bytes: output.withUnsafeReadableBytes(CachingHeaderRewriter.forbiddingAllCaches))
+        }
         output.writeImmutableBuffer(
             response.getSlice(at: response.readerIndex + length, length: response.readableBytes - length)
                 ?? ByteBuffer()
@@ -118,58 +131,46 @@ struct LocalResponse {
         self.bytes = output
     }
 
-    /// Replaces a head's caching headers with `no-store`, including those that CDNs prefer to `Cache-Control`.
-    private static func uncacheableHead(_ head: UnsafeRawBufferPointer) -> ByteBuffer {
-        var bytes = Array(head.dropLast(2))
-        for line in HeaderLines(head).reversed() {
-            let name = String(decoding: line.name, as: UTF8.self).lowercased()
-            if name.hasSuffix("cache-control") || ["expires", "surrogate-control", "x-accel-expires"].contains(name) {
-                bytes.removeSubrange(line.range)
-            }
-        }
-        bytes += "Cache-Control: no-store\r\n\r\n".utf8
-        return ByteBuffer(bytes: bytes)
-    }
-
-    private static func write(
+    private static func writeRewrittenHead(
         _ head: UnsafeRawBufferPointer,
         _ parser: HeadParser,
-        _ connection: DownstreamConnectionHeader,
-        _ changes: HeaderEdits?,
+        _ connectionHeader: DownstreamConnectionHeader,
+        _ headerEdits: HeaderEdits?,
         to output: inout ByteBuffer
     ) {
-        output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.maxRewrittenResponseSize(changes: changes)) {
-            parser.writeResponse(head, framing: .noBody, connection: connection, changes: changes, into: $0)
+        output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.maxRewrittenResponseSize(changes: headerEdits))
+        {
+            parser.writeResponse(head, framing: .noBody, connection: connectionHeader, changes: headerEdits, into: $0)
         }
     }
 }
 
 extension Exchange {
     /// Sends a local response and ends the exchange, which for a streamed `body` may happen later.
-    func respond(_ configured: RouteResponse, body: (any ResponseBodySource)?, now: UInt64) {
-        guard !Tunnel.isExtendedConnect(by: self) || configured.status >= 300 else {
+    func respond(_ routeResponse: RouteGeneratedResponse, body: (any ResponseBodySource)?, now: UInt64) {
+        guard !Tunnel.isExtendedConnect(self) || routeResponse.status >= 300 else {
             return self.respond(.notImplemented, now: now)
         }
         self.discardBodyIfComplete()
-        self.connection.listener.metrics.countDirectResponse(status: configured.status)
-        let response = LocalResponse(configured, for: self)
+        self.connection.listener.metrics.countDirectResponse(status: routeResponse.status)
+        let response = LocalResponse(routeResponse, for: self)
         guard let body else {
-            self.write(response)
+            self.writeToClient(response)
             return self.finish(nil, now: now)
         }
-        self.ensureExtras().bodySource = body
-        self.responseBody = BodyReader(RequestFraming.length(UInt64(body.remainingLength)))
-        self.write(response, body: ResponseBodyStream(self))
+        self.ensureRarelyUsedState().bodySource = body
+        self.responseBodyReader = BodyReader(RequestFraming.length(UInt64(body.remainingLength)))
+        self.writeToClient(response, body: ResponseBodyStream(self))
         body.sendMore(to: ResponseBodyStream(self))
     }
 }
 
-extension RouteResponse {
+extension RouteGeneratedResponse {
     init(status: Int, head: ByteBuffer, body: ByteBuffer) {
         self.init(status: status, head: Array(head.readableBytesView), body: Array(body.readableBytesView))
     }
 
-    /// Space for the `Date`, `Connection` and `Strict-Transport-Security` headers.
+    /// The bytes reserved in the response buffer for the `Date`, `Connection` and `Strict-Transport-Security` headers.
     private static let extraHeaderCapacity = 256
 
     /// Serializes the response.
@@ -178,20 +179,20 @@ extension RouteResponse {
     ///   - connection: The `Connection` header, if any.
     ///   - hasBody: False for a HEAD request.
     ///   - date: The `Date` value.
-    ///   - strictTransport: The `Strict-Transport-Security` value to add unless the response has one.
+    ///   - hstsValue: The `Strict-Transport-Security` value to add unless the response has one.
     /// - Returns: The head and body.
     func serialized(
         connection: DownstreamConnectionHeader,
         hasBody: Bool,
         date: String,
-        strictTransport: [UInt8]? = nil
+        hstsValue: [UInt8]? = nil
     ) -> ByteBuffer {
         var bytes = ByteBufferAllocator().buffer(capacity: self.head.count + self.body.count + Self.extraHeaderCapacity)
         bytes.writeBytes(self.head)
         bytes.writeString("Date: \(date)\r\n")
-        if let strictTransport, !self.hasHSTS {
+        if let hstsValue, !self.hasHSTS {
             bytes.writeString("Strict-Transport-Security: ")
-            bytes.writeBytes(strictTransport)
+            bytes.writeBytes(hstsValue)
             bytes.writeString("\r\n")
         }
         switch connection {

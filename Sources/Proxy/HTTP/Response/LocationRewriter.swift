@@ -14,34 +14,34 @@ enum LocationRewriter {
     static func rewrittenHead(
         of exchange: Exchange,
         _ rewrite: ResponseURLRewrite,
-        _ raw: UnsafeRawBufferPointer,
-        pool: LoopPool
+        _ rawHead: UnsafeRawBufferPointer,
+        pool: PerLoopPoolState
     ) -> [UInt8]? {
         let parser = exchange.parser
-        // Fast path: most responses have none of these headers.
+        // Fast path: most responses have no header with a URL to rewrite.
         guard parser.response.status >= 200,
-            ResponseURLRewrite.rewrittenHeaderNames.contains(where: { parser.hasHeader(named: $0, in: raw) })
+            ResponseURLRewrite.rewrittenHeaderNames.contains(where: { parser.hasHeader(named: $0, in: rawHead) })
         else { return nil }
         var context = ResponseURLRewrite.RequestContext()
         context.changes = exchange.requestChanges
-        context.isSecure = exchange.connection.client.isSecure
-        context.isBackendSecure = pool.shared.tls != nil
+        context.clientUsesTLS = exchange.connection.client.isSecure
+        context.backendUsesTLS = pool.shared.tls != nil
         let hosts = exchange.requestHead?.withUnsafeReadableBytes {
             HeaderLines.joinedValues(of: "x-forwarded-host", in: $0)
         }
-        context.host = hosts.map { Array($0.prefix { $0 != UInt8(ascii: ",") }) } ?? []
+        context.requestedHost = hosts.map { Array($0.prefix { $0 != UInt8(ascii: ",") }) } ?? []
         let port = exchange.requestHead?.withUnsafeReadableBytes {
             HeaderLines.joinedValues(of: "x-forwarded-port", in: $0)
         }
-        context.port = port.flatMap { Int(String(decoding: $0, as: UTF8.self)) }
+        context.listenerPort = port.flatMap { Int(String(decoding: $0, as: UTF8.self)) }
         context.backendPort = exchange.backend?.shared.endpoint.port
-        guard let head = rewrite.rewriteHead(raw, of: context) else { return nil }
-        let limits = HeadLimits(headerSize: head.count + 1, headerCount: ResponseReader.limits.headerCount)
+        guard let head = rewrite.rewriteHead(rawHead, for: context) else { return nil }
+        let limits = HeadLimits(headerSize: head.count + 1, headerCount: ResponseReader.headLimits.headerCount)
         let outcome = head.withUnsafeBytes {
             parser.parseResponse($0, limits: limits, requestMethod: exchange.method)
         }
         guard case .complete = outcome else {
-            _ = parser.parseResponse(raw, limits: ResponseReader.limits, requestMethod: exchange.method)
+            _ = parser.parseResponse(rawHead, limits: ResponseReader.headLimits, requestMethod: exchange.method)
             return nil
         }
         return head

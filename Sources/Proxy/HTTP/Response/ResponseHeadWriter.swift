@@ -9,9 +9,9 @@ enum ResponseHeadWriter {
     /// `close` is true if the connection closes after this response.
     static func write(
         _ exchange: Exchange,
-        _ raw: UnsafeRawBufferPointer,
+        _ rawHead: UnsafeRawBufferPointer,
         close: Bool,
-        pool: LoopPool,
+        pool: PerLoopPoolState,
         to output: inout ByteBuffer
     ) {
         var framing = DownstreamFraming.asIs
@@ -22,26 +22,32 @@ enum ResponseHeadWriter {
         }
         let connection: DownstreamConnectionHeader = close ? .close : exchange.isHTTP10 ? .keepAlive : .none
         let start = output.writerIndex
-        self.writeHead(exchange, raw, framing, connection, to: &output)
+        self.writeHead(exchange, rawHead, framing, connection, to: &output)
         if !exchange.parser.hasDate { self.addDate(of: exchange, to: &output) }
         if exchange.altSvcPort != 0 { AltSvcHeader.add(port: exchange.altSvcPort, to: &output) }
-        exchange.selection.stickySession?.addCookie(at: exchange.backend, to: &output, from: start, pool: pool)
-        self.applyFilters(of: exchange, to: &output, from: start, body: ResponseBodyStream(exchange))
+        exchange.pickContext.stickySession?.addStickyCookie(
+            for: exchange.backend,
+            to: &output,
+            headStart: start,
+            pool: pool
+        )
+        self.applyFilters(of: exchange, to: &output, headOffset: start, body: ResponseBodyStream(exchange))
     }
 
-    /// Lets the request's filter states replace the head at `start`, as the last step for every final response.
+    /// Lets the request's filters replace the response head at offset `headOffset`, as the last step for every final
+    /// response.
     ///
     /// If `body` is nil, the serialized body follows the head in `output`.
     static func applyFilters(
         of exchange: Exchange,
         to output: inout ByteBuffer,
-        from start: Int,
+        headOffset: Int,
         body: ResponseBodyStream?
     ) {
-        guard !exchange.filterStates.active.isEmpty else { return }
-        let offset = start - output.readerIndex
+        guard !exchange.filterStates.activeStates.isEmpty else { return }
+        let offset = headOffset - output.readerIndex
         let bodyLength = body != nil ? 0 : output.withUnsafeReadableBytes { self.bodyLength(of: $0[offset...]) }
-        for state in exchange.filterStates.active {
+        for state in exchange.filterStates.activeStates {
             // Read the head in place: a slice would make the write below copy the whole buffer.
             let replacement = output.withUnsafeReadableBytes { bytes -> [UInt8]? in
                 let head = UnsafeRawBufferPointer(rebasing: bytes[offset..<(bytes.count - bodyLength)])
@@ -50,12 +56,12 @@ enum ResponseHeadWriter {
                 return changed
             }
             guard let replacement else { continue }
-            output.moveWriterIndex(to: start)
+            output.moveWriterIndex(to: headOffset)
             output.writeBytes(replacement)
         }
     }
 
-    /// Returns the number of bytes after the empty line of a serialized response.
+    /// Returns the body length of a serialized response, in bytes.
     private static func bodyLength(of response: Slice<UnsafeRawBufferPointer>) -> Int {
         let lineFeed = UInt8(ascii: "\n")
         let last = response.indices.dropFirst(2).first { response[$0] == lineFeed && response[$0 - 2] == lineFeed }
@@ -65,43 +71,48 @@ enum ResponseHeadWriter {
     /// Writes the 101 response that switches to the named protocol.
     static func writeUpgrade(
         _ exchange: Exchange,
-        _ raw: UnsafeRawBufferPointer,
-        to name: [UInt8],
-        pool: LoopPool,
+        _ rawHead: UnsafeRawBufferPointer,
+        to protocolName: [UInt8],
+        pool: PerLoopPoolState,
         into output: inout ByteBuffer
     ) {
         let start = output.writerIndex
-        self.writeHead(exchange, raw, .noBody, .none, to: &output)
-        Tunnel.writeUpgradeHeaders(name, to: &output)
-        exchange.selection.stickySession?.addCookie(at: exchange.backend, to: &output, from: start, pool: pool)
+        self.writeHead(exchange, rawHead, .noBody, .none, to: &output)
+        Tunnel.writeUpgradeHeaders(protocolName, to: &output)
+        exchange.pickContext.stickySession?.addStickyCookie(
+            for: exchange.backend,
+            to: &output,
+            headStart: start,
+            pool: pool
+        )
     }
 
     /// Writes an interim (1xx) head, to which the route's header changes do not apply.
-    static func writeInterim(_ exchange: Exchange, _ raw: UnsafeRawBufferPointer, to output: inout ByteBuffer) {
+    static func writeInterim(_ exchange: Exchange, _ rawHead: UnsafeRawBufferPointer, to output: inout ByteBuffer) {
         let parser = exchange.parser
         output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.maxRewrittenResponseSize(changes: nil)) {
-            parser.writeResponse(raw, framing: .noBody, connection: .none, changes: nil, into: $0)
+            parser.writeResponse(rawHead, framing: .noBody, connection: .none, changes: nil, into: $0)
         }
     }
 
     /// Returns the response header changes of the route and the filters.
     static func headerEdits(for exchange: Exchange) -> HeaderEdits? {
-        guard let extras = exchange.extras else { return exchange.route?.responseChanges }
-        return extras.responseHeaders.edits(
-            after: extras.renderedTemplates?.responseChanges ?? exchange.route?.responseChanges
+        guard let extras = exchange.rarelyUsedState else { return exchange.routeSettings?.responseChanges }
+        return extras.responseHeaderChanges.combinedEdits(
+            after: extras.renderedTemplates?.responseChanges ?? exchange.routeSettings?.responseChanges
         )
     }
 
     /// Returns the `Strict-Transport-Security` value to add, or nil if there is none or the route modifies that header.
     static func hstsValue(for exchange: Exchange) -> [UInt8]? {
         let connection = exchange.connection
-        guard connection.isSecure, exchange.route?.responseChanges?.modifiesHSTS != true else { return nil }
+        guard connection.isSecure, exchange.routeSettings?.responseChanges?.modifiesHSTS != true else { return nil }
         return connection.listener.settings.hstsValue
     }
 
     private static func writeHead(
         _ exchange: Exchange,
-        _ raw: UnsafeRawBufferPointer,
+        _ rawHead: UnsafeRawBufferPointer,
         _ framing: DownstreamFraming,
         _ connection: DownstreamConnectionHeader,
         to output: inout ByteBuffer
@@ -111,19 +122,19 @@ enum ResponseHeadWriter {
         guard let strictTransport = self.hstsValue(for: exchange) else {
             output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.maxRewrittenResponseSize(changes: changes))
             {
-                parser.writeResponse(raw, framing: framing, connection: connection, changes: changes, into: $0)
+                parser.writeResponse(rawHead, framing: framing, connection: connection, changes: changes, into: $0)
             }
             return
         }
         strictTransport.withUnsafeBytes { strictTransport in
-            let bound = parser.maxRewrittenResponseSize(changes: changes, strictTransport: strictTransport)
+            let bound = parser.maxRewrittenResponseSize(changes: changes, hstsHeader: strictTransport)
             output.writeWithUnsafeMutableBytes(minimumWritableBytes: bound) {
                 parser.writeResponse(
-                    raw,
+                    rawHead,
                     framing: framing,
                     connection: connection,
                     changes: changes,
-                    strictTransport: strictTransport,
+                    hstsHeader: strictTransport,
                     into: $0
                 )
             }

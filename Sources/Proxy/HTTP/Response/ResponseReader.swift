@@ -4,13 +4,14 @@ import HTTPWire
 import NIOCore
 import Routing
 
-/// The "response" phase: parses and rewrites backend response heads, and forwards bodies.
+/// Parses and rewrites backend response heads, and forwards response bodies.
 enum ResponseReader {
-    /// Response head limits.
+    /// The size and header count limits for backend response heads.
     ///
     /// Exceeding them causes a 502.
-    static var limits: HeadLimits { .responseDefault }
-    /// Body chunks up to this size are copied after the head, which is cheaper than a separate write.
+    static var headLimits: HeadLimits { .responseDefault }
+    /// The maximum size in bytes of a body chunk that is copied into the response head's buffer, which is cheaper than
+    /// a separate write.
     private static let maxCoalescedChunkSize = 2_048
 
     /// The result of processing backend bytes.
@@ -19,10 +20,10 @@ enum ResponseReader {
         /// The whole response has been forwarded.
         case complete
         /// The status triggers a retry on another backend.
-        case retry(Failover.Step)
+        case retry(BackendFailover.Step)
         /// An error page replaces the response, keeping these header lines.
         case replaced(lines: [UInt8])
-        /// The response is valid, but the client cannot use it.
+        /// The backend's response is valid but must not be forwarded, such as a 2xx that ignores an HTTP/2 client's WebSocket upgrade.
         case unusable(LocalResponseReason)
         /// The response is malformed even under lenient parsing.
         case invalid(InvalidResponseError)
@@ -30,13 +31,15 @@ enum ResponseReader {
 
     private enum ParsedHead {
         case incomplete
+        /// The response head is complete.
+        ///
         /// `normalized` is the repaired head if the original needed lenient parsing.
         case complete(length: Int, normalized: [UInt8]?)
         case invalid(InvalidResponseError)
     }
 
     private enum HeadDisposition {
-        /// An interim or final head was written.
+        /// An interim or final response head was written for the client.
         case written
         case replaced(lines: [UInt8])
         case unusable(LocalResponseReason)
@@ -44,7 +47,7 @@ enum ResponseReader {
     }
 
     /// Processes as many of the backend's bytes as possible.
-    static func read(_ exchange: Exchange, _ bytes: inout ByteBuffer, pool: LoopPool, now: UInt64) -> Outcome {
+    static func read(_ exchange: Exchange, _ bytes: inout ByteBuffer, pool: PerLoopPoolState, now: UInt64) -> Outcome {
         if var tail = exchange.attempt?.unparsedBytes.take() {
             // Compact the buffer, or it would grow to the size of the whole response.
             tail.discardReadBytes()
@@ -57,16 +60,16 @@ enum ResponseReader {
         defer { worker.responseBuffers.recycle(output) }
         let isHeadSent = exchange.stateMachine.response != .pending
         if let end = self.readHeads(exchange, &bytes, pool: pool, into: &output, now: now) { return end }
-        if let failure = self.readBody(exchange, &bytes, afterHead: isHeadSent, into: &output) {
+        if let failure = self.readBody(exchange, &bytes, isHeadSent: isHeadSent, into: &output) {
             return .invalid(failure)
         }
-        if exchange.stateMachine.response == .receivingBody, exchange.responseBody.isComplete,
-            exchange.extras?.bodyFilter?.hasPendingWork != true
+        if exchange.stateMachine.response == .receivingBody, exchange.responseBodyReader.isComplete,
+            exchange.rarelyUsedState?.bodyFilter?.hasPendingWork != true
         {
             exchange.writeFinalResponseBytes(output)
             return .complete
         }
-        if output.readableBytes > 0 { exchange.write(output) }
+        if output.readableBytes > 0 { exchange.writeToClient(output) }
         return .inProgress
     }
 
@@ -78,7 +81,7 @@ enum ResponseReader {
     private static func readHeads(
         _ exchange: Exchange,
         _ bytes: inout ByteBuffer,
-        pool: LoopPool,
+        pool: PerLoopPoolState,
         into output: inout ByteBuffer,
         now: UInt64
     ) -> Outcome? {
@@ -90,7 +93,7 @@ enum ResponseReader {
             }
             exchange.attempt?.headScanProgress.reset()
             if exchange.stateMachine.retryRules.retriesOnStatusOrTimeout,
-                let step = RetryHandler.step(forStatusRetryOf: exchange, pool: pool, now: now)
+                let step = RetryHandler.retryStepForStatus(of: exchange, pool: pool, now: now)
             {
                 bytes.moveReaderIndex(forwardBy: length)
                 return .retry(step)
@@ -115,7 +118,7 @@ enum ResponseReader {
     }
 
     private static func parseHead(_ exchange: Exchange, _ bytes: ByteBuffer) -> ParsedHead {
-        let (parser, limits, method) = (exchange.parser, self.limits, exchange.method)
+        let (parser, limits, method) = (exchange.parser, self.headLimits, exchange.method)
         return bytes.withUnsafeReadableBytes { raw -> ParsedHead in
             guard exchange.attempt?.headScanProgress.mayBeComplete(raw, limits: limits) != false else {
                 return .incomplete
@@ -134,18 +137,18 @@ enum ResponseReader {
         }
     }
 
-    /// Rewrites the head parsed from `raw` for the client.
+    /// Rewrites the head parsed from `rawHead` for the client.
     private static func processHead(
         _ exchange: Exchange,
-        _ raw: UnsafeRawBufferPointer,
-        pool: LoopPool,
+        _ rawHead: UnsafeRawBufferPointer,
+        pool: PerLoopPoolState,
         into output: inout ByteBuffer,
         now: UInt64
     ) -> HeadDisposition {
-        let rules = exchange.responseRules
+        let rules = exchange.responsePolicy
         let status = exchange.parser.response.status
         if status == 401 || status == 407, let upstream = exchange.upstream,
-            exchange.parser.offersConnectionAuth(in: raw)
+            exchange.parser.offersNTLMOrNegotiateAuth(in: rawHead)
         {
             exchange.connection.pin(upstream)
         }
@@ -154,7 +157,7 @@ enum ResponseReader {
             let head = LocationRewriter.rewrittenHead(
                 of: exchange,
                 rules?.urlRewrite ?? LocationRewriter.defaultRewrite,
-                raw,
+                rawHead,
                 pool: pool
             )
         {
@@ -162,80 +165,82 @@ enum ResponseReader {
                 self.processHead(exchange, $0, rules, pool: pool, into: &output, now: now)
             }
         }
-        return self.processHead(exchange, raw, rules, pool: pool, into: &output, now: now)
+        return self.processHead(exchange, rawHead, rules, pool: pool, into: &output, now: now)
     }
 
     private static func processHead(
         _ exchange: Exchange,
-        _ raw: UnsafeRawBufferPointer,
-        _ rules: ResponsePolicy?,
-        pool: LoopPool,
+        _ rawHead: UnsafeRawBufferPointer,
+        _ policy: CompiledResponseSettings?,
+        pool: PerLoopPoolState,
         into output: inout ByteBuffer,
         now: UInt64
     ) -> HeadDisposition {
-        if let rules, let lines = ErrorInterceptor.preservedHeaderLines(of: exchange, rules, raw) {
+        if let policy, let lines = BackendErrorInterceptor.preservedHeaderLines(of: exchange, policy, rawHead) {
             return .replaced(lines: lines)
         }
         let head = exchange.parser.response
-        if Tunnel.isExtendedConnect(by: exchange), 200..<300 ~= head.status { return .unusable(.notImplemented) }
+        if Tunnel.isExtendedConnect(exchange), 200..<300 ~= head.status { return .unusable(.notImplemented) }
         let isUnframed = head.framing == .untilClose || head.framing == .chunked
-        let action = exchange.stateMachine.responseHead(
+        let action = exchange.stateMachine.responseHeadReceived(
             status: head.status,
             keepAlive: head.keepAlive,
-            endsByClosing: exchange.isHTTP10 && isUnframed,
+            isCloseDelimited: exchange.isHTTP10 && isUnframed,
             draining: exchange.connection.isDraining
         )
         switch action {
         case .invalid: return .invalid(head.status == 101 ? .unrequestedUpgrade : .tooManyInterimResponses)
         case .dropInterim: break
         case .forwardInterim:
-            ResponseHeadWriter.writeInterim(exchange, raw, to: &output)
+            ResponseHeadWriter.writeInterim(exchange, rawHead, to: &output)
         case .forward(let close):
-            self.beginResponse(exchange, head, raw, pool: pool, now: now)
+            self.commitToResponse(exchange, head, rawHead, pool: pool, now: now)
             exchange.isCloseDelimited = exchange.isHTTP10 && isUnframed
-            if let changed = ResponseRuleRewriter.rewrittenHead(of: exchange, rules, raw) {
-                exchange.record.status = exchange.parser.response.status
+            if let changed = RuleBasedResponseHeadRewriter.rewrittenHead(of: exchange, policy, rawHead) {
+                exchange.timingsAndOutcome.status = exchange.parser.response.status
                 changed.withUnsafeBytes {
                     ResponseHeadWriter.write(exchange, $0, close: close, pool: pool, to: &output)
                 }
             } else {
-                ResponseHeadWriter.write(exchange, raw, close: close, pool: pool, to: &output)
+                ResponseHeadWriter.write(exchange, rawHead, close: close, pool: pool, to: &output)
             }
             exchange.releaseReplayBuffers()
         case .upgrade:
-            guard let name = Tunnel.acceptedUpgradeProtocol(of: exchange, raw) else {
+            guard let name = Tunnel.acceptedUpgradeProtocol(of: exchange, rawHead) else {
                 return .invalid(.unrequestedUpgrade)
             }
-            exchange.openTunnel(by: pool, now: now)
-            ResponseHeadWriter.writeUpgrade(exchange, raw, to: name, pool: pool, into: &output)
+            exchange.openTunnel(to: pool, now: now)
+            ResponseHeadWriter.writeUpgrade(exchange, rawHead, to: name, pool: pool, into: &output)
         }
         return .written
     }
 
     /// Commits to this response, after which there are no more retries.
-    private static func beginResponse(
+    private static func commitToResponse(
         _ exchange: Exchange,
         _ head: ResponseHead,
-        _ raw: UnsafeRawBufferPointer,
-        pool: LoopPool,
+        _ rawHead: UnsafeRawBufferPointer,
+        pool: PerLoopPoolState,
         now: UInt64
     ) {
-        exchange.record.status = head.status
-        exchange.record.responseStartedAt = now
-        exchange.responseBody = BodyReader(head.framing)
-        if head.framing == .chunked { self.configureTrailerForwarding(of: exchange, raw) }
+        exchange.timingsAndOutcome.status = head.status
+        exchange.timingsAndOutcome.responseStartedAt = now
+        exchange.responseBodyReader = BodyReader(head.framing)
+        if head.framing == .chunked { self.configureTrailerForwarding(of: exchange, rawHead) }
         if let backend = exchange.backend { pool.recordOutcome(status: head.status, backend: backend, of: exchange) }
-        if let extras = exchange.extras { RetryHandler.releaseRetryPermit(extras, pool: pool) }
+        if let extras = exchange.rarelyUsedState { RetryHandler.releaseRetryPermit(extras, pool: pool) }
     }
 
     /// Decides which trailers of a chunked response are forwarded.
-    private static func configureTrailerForwarding(of exchange: Exchange, _ raw: UnsafeRawBufferPointer) {
+    private static func configureTrailerForwarding(of exchange: Exchange, _ rawHead: UnsafeRawBufferPointer) {
         var rules = TrailerRules()
-        rules.limits = self.limits
-        rules.staySeparateFromHeaders = exchange.connection.stream != nil
-        exchange.responseBody.setTrailerRules(rules)
-        guard exchange.parser.response.connectionListsHeaders else { return }
-        exchange.ensureExtras().droppedResponseTrailers = exchange.parser.connectionHeaderNames(in: raw)
+        rules.limits = self.headLimits
+        rules.receiverKeepsTrailersSeparate = exchange.connection.stream != nil
+        exchange.responseBodyReader.setTrailerRules(rules)
+        guard exchange.parser.response.listsHopByHopHeaders else { return }
+        exchange.ensureRarelyUsedState().droppedResponseTrailers = exchange.parser.namesListedInConnectionHeader(
+            in: rawHead
+        )
     }
 
     // MARK: Bodies
@@ -246,30 +251,34 @@ enum ResponseReader {
     private static func readBody(
         _ exchange: Exchange,
         _ bytes: inout ByteBuffer,
-        afterHead isHeadSent: Bool,
+        isHeadSent: Bool,
         into output: inout ByteBuffer
     ) -> InvalidResponseError? {
-        let bodyFilter = exchange.extras?.bodyFilter
-        guard exchange.stateMachine.response != .pending, !exchange.responseBody.isComplete,
+        let bodyFilter = exchange.rarelyUsedState?.bodyFilter
+        guard exchange.stateMachine.response != .pending, !exchange.responseBodyReader.isComplete,
             bodyFilter != nil
-                || !exchange.responseBody.copyRemainingBody(&bytes, into: &output, max: self.maxCoalescedChunkSize)
+                || !exchange.responseBodyReader.copyRemainingBodyIfComplete(
+                    &bytes,
+                    into: &output,
+                    maxBytes: self.maxCoalescedChunkSize
+                )
         else { return nil }
         var isHeadSent = isHeadSent
         let isPlain = exchange.isHTTP10 || exchange.stateMachine.isTunnel || bodyFilter != nil
         let encoding: BodyReader.Encoding =
-            isPlain ? .plain : exchange.responseBody.isCloseDelimited ? .chunked : .asReceived
-        let hopNames = exchange.extras?.droppedResponseTrailers ?? HeaderNameSet()
-        let result = exchange.responseBody.read(&bytes, as: encoding, hopNames: hopNames) { chunk in
+            isPlain ? .plain : exchange.responseBodyReader.isCloseDelimited ? .chunked : .asReceived
+        let hopNames = exchange.rarelyUsedState?.droppedResponseTrailers ?? HeaderNameSet()
+        let result = exchange.responseBodyReader.read(&bytes, as: encoding, hopByHopNames: hopNames) { chunk in
             if let bodyFilter {
                 bodyFilter.add(chunk)
             } else if chunk.readableBytes <= self.maxCoalescedChunkSize, output.readableBytes > 0 {
                 output.writeImmutableBuffer(chunk)
             } else {
                 if output.readableBytes > 0 {
-                    exchange.write(output)
+                    exchange.writeToClient(output)
                     output.clear()
                 }
-                exchange.write(chunk)
+                exchange.writeToClient(chunk)
                 isHeadSent = true
             }
         } emitTrailer: { line in
@@ -278,19 +287,19 @@ enum ResponseReader {
         bodyFilter?.process(into: &output)
         guard case .failed = result else { return nil }
         if !isHeadSent {
-            // The head and the body before the error are still in `output`, and are discarded.
-            exchange.stateMachine.responseRetracted()
-            exchange.record.status = 0
+            // The response head and the body read so far have not been sent yet, so discard them with `output`.
+            exchange.stateMachine.unsentResponseDiscarded()
+            exchange.timingsAndOutcome.status = 0
         } else if output.readableBytes > 0 {
-            exchange.write(output)
+            exchange.writeToClient(output)
         }
-        return InvalidResponseError(exchange.responseBody.chunkError ?? .malformedSize)
+        return InvalidResponseError(exchange.responseBodyReader.chunkError ?? .malformedSize)
     }
 }
 
 extension InvalidResponseError {
     fileprivate static let unrequestedUpgrade = Self("upgrade to a protocol that was not requested")
     fileprivate static let tooManyInterimResponses = Self(
-        "more than \(ExchangeStateMachine.maxInterimResponses) interim responses"
+        "more than \(ExchangeStateMachine.maxInterimResponses) interim (1xx) responses before the final response"
     )
 }

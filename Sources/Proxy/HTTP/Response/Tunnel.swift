@@ -10,54 +10,57 @@ import Routing
 /// tunnel ends when either connection closes.
 enum Tunnel {
     /// A WebSocket Close frame with status 1001, "going away" (RFC 6455 section 7.4.1).
-    private static let goingAwayFrame: [UInt8] = [0x88, 0x02, 0x03, 0xE9]
+    private static let webSocketGoingAwayFrame: [UInt8] = [0x88, 0x02, 0x03, 0xE9]
 
     // MARK: The request
 
     /// Whether the request is an extended CONNECT, where any 2xx means that the tunnel is open.
-    static func isExtendedConnect(by exchange: Exchange) -> Bool { exchange.connection.stream?.requestsUpgrade == true }
+    static func isExtendedConnect(_ exchange: Exchange) -> Bool { exchange.connection.stream?.requestsUpgrade == true }
 
     /// Returns the allowed protocol that the client's `Upgrade` header requests, in the client's spelling.
-    static func requestedProtocol(of exchange: Exchange, _ raw: UnsafeRawBufferPointer) -> [UInt8]? {
-        let protocols = exchange.route?.upgrades ?? exchange.connection.listener.settings.upgrades
-        return protocols.protocolRequested(by: exchange.parser, in: raw).map { Array($0.slice(of: raw)) }
+    static func requestedProtocol(of exchange: Exchange, _ rawHead: UnsafeRawBufferPointer) -> [UInt8]? {
+        let protocols = exchange.routeSettings?.allowedUpgrades ?? exchange.connection.listener.settings.allowedUpgrades
+        return protocols.protocolRequested(by: exchange.parser, in: rawHead).map { Array($0.slice(of: rawHead)) }
     }
 
-    /// Whether the backend request includes an upgrade.
-    static func isUpgradeRequested(by exchange: Exchange) -> Bool { exchange.extras?.upgradeProtocol != nil }
+    /// Whether the request sent to the backend asks for a protocol upgrade.
+    static func isUpgradeRequested(by exchange: Exchange) -> Bool { exchange.rarelyUsedState?.upgradeProtocol != nil }
 
-    /// Whether an upgrade to an HTTP/2 backend fell back to HTTP/1.1.
+    /// Whether an upgrade request fell back to HTTP/1.1 because its HTTP/2 backend lacks extended CONNECT.
     ///
-    /// If that fails too, the protocol is unsupported.
-    static func isHTTP1Fallback(_ exchange: Exchange, pool: LoopPool) -> Bool {
+    /// If that attempt also fails, the client is told that the upgrade is not implemented.
+    static func isHTTP1Fallback(_ exchange: Exchange, pool: PerLoopPoolState) -> Bool {
         pool.http2Pool != nil && exchange.backend?.lacksExtendedConnect == true && self.isUpgradeRequested(by: exchange)
             && exchange.stateMachine.response == .pending
     }
 
     /// Adds `Connection` and `Upgrade` headers to a request or response head.
-    static func writeUpgradeHeaders(_ name: [UInt8], to head: inout ByteBuffer) {
+    static func writeUpgradeHeaders(_ protocolName: [UInt8], to head: inout ByteBuffer) {
         // Insert the headers before the empty line that ends the head.
         head.moveWriterIndex(to: head.writerIndex - 2)
         head.writeStaticString("Connection: Upgrade\r\nUpgrade: ")
-        head.writeBytes(name)
+        head.writeBytes(protocolName)
         head.writeStaticString("\r\n\r\n")
     }
 
     /// Returns the protocol accepted by the just-parsed response, or nil if it is not the requested one.
-    static func acceptedUpgradeProtocol(of exchange: Exchange, _ raw: UnsafeRawBufferPointer) -> [UInt8]? {
+    static func acceptedUpgradeProtocol(of exchange: Exchange, _ rawHead: UnsafeRawBufferPointer) -> [UInt8]? {
         let parser = exchange.parser
-        guard let name = exchange.extras?.upgradeProtocol, name.withUnsafeBytes({ parser.upgrades(to: $0, in: raw) }),
-            exchange.connection.stream?.isUpgradeAccepted(by: parser, in: raw) != false
+        guard let protocolName = exchange.rarelyUsedState?.upgradeProtocol,
+            protocolName.withUnsafeBytes({ parser.responseUpgrades(to: $0, in: rawHead) }),
+            exchange.connection.stream?.isUpgradeAccepted(by: parser, in: rawHead) != false
         else { return nil }
-        return name
+        return protocolName
     }
 
     // MARK: The tunnel
 
-    /// Forwards the client's bytes.
-    static func forwardInput(of exchange: Exchange) {
-        guard let upstream = exchange.upstream, var bytes = exchange.connection.input.bytes.take() else { return }
-        _ = exchange.requestBody.read(&bytes, as: .plain) { upstream.enqueue($0) }
+    /// Forwards the bytes that the client sent through the tunnel to the backend.
+    static func forwardClientInput(of exchange: Exchange) {
+        guard let upstream = exchange.upstream, var bytes = exchange.connection.input.unprocessedBytes.take() else {
+            return
+        }
+        _ = exchange.requestBodyReader.read(&bytes, as: .plain) { upstream.enqueue($0) }
         exchange.attempt?.needsFlush = true
         exchange.setDeadline(now: exchange.worker.now)
     }
@@ -85,16 +88,16 @@ enum Tunnel {
     static func backendClosed(of exchange: Exchange, error: (any Error)?) -> LocalResponseReason? {
         // After the backend's half-close, a close or reset is not a failure.
         let isBroken = (error is IOError || error is HTTP2BackendError) && exchange.stateMachine.response == .tunnel
-        if isBroken { exchange.connection.stream?.markTunnelBroken() }
+        if isBroken { exchange.connection.stream?.markTunnelBackendFailed() }
         return isBroken ? .connectionTerminated : nil
     }
 
     /// Sends a Close frame to a WebSocket client at shutdown, unless a frame from the backend is incomplete.
-    static func sendGoingAway(on connection: ClientConnection) {
+    static func sendWebSocketGoingAway(on connection: ClientConnection) {
         guard let exchange = connection.exchange, exchange.stateMachine.response == .tunnel,
-            exchange.responseBody.canInsertCloseFrame
+            exchange.responseBodyReader.canInsertCloseFrame
         else { return }
-        connection.send(ByteBuffer(bytes: self.goingAwayFrame))
+        connection.send(ByteBuffer(bytes: self.webSocketGoingAwayFrame))
         if connection.stream != nil { connection.endOutput() }
     }
 
@@ -108,20 +111,21 @@ enum Tunnel {
 
 extension Exchange {
     /// Turns the two connections into a tunnel after the backend's 101.
-    func openTunnel(by pool: LoopPool, now: UInt64) {
+    func openTunnel(to pool: PerLoopPoolState, now: UInt64) {
         self.stateMachine.tunnelOpened()
         self.upstream?.allowHalfClosure()
-        self.requestBody = BodyReader(ResponseFraming.untilClose)
-        let name = String(decoding: self.extras?.upgradeProtocol ?? [], as: UTF8.self).lowercased()
-        self.responseBody = name == "websocket" ? .webSocketFrames : BodyReader(ResponseFraming.untilClose)
+        self.requestBodyReader = BodyReader(ResponseFraming.untilClose)
+        let protocolName = String(decoding: self.rarelyUsedState?.upgradeProtocol ?? [], as: UTF8.self).lowercased()
+        self.responseBodyReader =
+            protocolName == "websocket" ? .webSocketReader : BodyReader(ResponseFraming.untilClose)
         self.releaseReplayBuffers()
-        if let extras = self.extras { RetryHandler.releaseRetryPermit(extras, pool: pool) }
-        self.record.status = 101
-        self.record.responseStartedAt = now
+        if let extras = self.rarelyUsedState { RetryHandler.releaseRetryPermit(extras, pool: pool) }
+        self.timingsAndOutcome.status = 101
+        self.timingsAndOutcome.responseStartedAt = now
         if let backend = self.backend { pool.recordSuccess(backend: backend) }
         // Count the 101 response now, because the tunnel may stay open for days.
         pool.metrics.countResponse(status: 101)
-        pool.metrics.duration.record(nanoseconds: now &- self.record.startedAt)
+        pool.metrics.requestDurations.record(nanoseconds: now &- self.timingsAndOutcome.startedAt)
         self.connection.listener.metrics.openTunnels += 1
         if self.span != nil { ExchangeTracing.tunnelOpened(for: self) }
     }

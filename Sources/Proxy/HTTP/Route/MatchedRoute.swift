@@ -4,26 +4,26 @@ import Balancing
 import HTTPWire
 import Routing
 
-/// The route of a request whose destination is not decided yet.
+/// The route that matched a request, stored until the request's destination is decided.
 struct MatchedRoute {
     let actions: RouteActions
-    /// The pools that the route's indices refer to, retained across a reload.
-    let pools: [LoopPool]
+    /// The pool list that the route's pool indices refer to, held so that they stay valid after a reload.
+    let pools: [PerLoopPoolState]
 
     /// Renders the route's templates, if it has any, replacing earlier results.
-    func renderTemplates(for exchange: Exchange, _ raw: UnsafeRawBufferPointer) {
+    func renderTemplates(for exchange: Exchange, _ rawHead: UnsafeRawBufferPointer) {
         guard let templates = self.actions.templates else { return }
-        let request = exchange.requestView(raw)
-        let known = exchange.extras?.renderedTemplates?.requestID
+        let request = exchange.requestView(rawHead)
+        let known = exchange.rarelyUsedState?.renderedTemplates?.requestID
         let requestID = templates.needsRequestID ? known ?? RequestID.make(for: request) : ""
         var rendered = templates.expand(request, requestID: requestID)
         rendered.requestID = rendered.requestID ?? known
-        exchange.ensureExtras().renderedTemplates = rendered
+        exchange.ensureRarelyUsedState().renderedTemplates = rendered
     }
 
-    /// Returns the destination for the route's target.
-    func destination(for exchange: Exchange, _ raw: UnsafeRawBufferPointer) -> RequestDestination {
-        if let rendered = exchange.extras?.renderedTemplates {
+    /// Resolves the matched route to a pool, a local response or a rejection.
+    func destination(for exchange: Exchange, _ rawHead: UnsafeRawBufferPointer) -> RequestDestination {
+        if let rendered = exchange.rarelyUsedState?.renderedTemplates {
             if rendered.isRejected { return .rejection(RequestRejection(.malformedRequest)) }
             if let response = rendered.response { return .response(response) }
         }
@@ -32,20 +32,28 @@ struct MatchedRoute {
         switch self.actions.target {
         case .pool(let pool): index = pool
         case .split(let split):
-            let (number, hasCookie) = self.trafficSplitValue(split, for: exchange, raw)
+            let (number, hasCookie) = self.trafficSplitValue(split, for: exchange, rawHead)
             let share = split.target(for: number)
-            guard let pool = share?.pool else { return .response(.error(share?.status ?? 503)) }
+            guard let pool = share?.poolIndex else { return .response(.error(share?.errorStatus ?? 503)) }
             index = pool
-            forwarding.hasSplitCookie = hasCookie
+            forwarding.hasTrafficSplitCookie = hasCookie
         case .dynamicPool(let pool):
-            // This fails only if the pool name depends on the authenticated identity.
-            guard let pool = pool.poolIndex(for: exchange.requestView(raw)) else {
+            // A pool name that depends on the authenticated user is known only now, after the filters have run, and may match no pool.
+            let request = exchange.requestView(rawHead)
+            guard
+                exchange.explainCommandDryRun?.readsUnknownIdentityHeader(
+                    request,
+                    during: { _ = pool.poolIndex(for: request) }
+                ) != true,
+                let pool = pool.poolIndex(for: request)
+            else {
                 return .rejection(RequestRejection(.noRoute))
             }
             index = pool
         case .redirect(let redirect):
             // A redirect fails only if the request has no host.
-            return redirect.response(exchange.requestView(raw)).map { .response($0) } ?? .unrouted(.malformedRequest)
+            return redirect.response(for: exchange.requestView(rawHead)).map { .response($0) }
+                ?? .unrouted(.malformedRequest)
         case .respond(let fixed): return .response(fixed.response)
         }
         exchange.usePool(self.pools[index])
@@ -58,18 +66,18 @@ struct MatchedRoute {
     private func trafficSplitValue(
         _ split: WeightedSplit,
         for exchange: Exchange,
-        _ raw: UnsafeRawBufferPointer
+        _ rawHead: UnsafeRawBufferPointer
     ) -> (number: UInt64, hasCookie: Bool) {
         if case .none = split.hashKeySource { return (exchange.worker.random.next(), false) }
-        let request = exchange.requestView(raw)
-        let cookie = SplitCookie.value(in: request)
-        if let number = cookie.flatMap(SplitCookie.parseSplitValue) { return (number, true) }
-        if let key = split.hashKeySource.keyIfPresent(request) {
+        let request = exchange.requestView(rawHead)
+        let cookie = TrafficSplitCookie.value(in: request)
+        if let number = cookie.flatMap(TrafficSplitCookie.parseSplitValue) { return (number, true) }
+        if let key = split.hashKeySource.hashKeyIfPresent(request) {
             return (WeightedSplit.remixHashKey(key), cookie != nil)
         }
-        let number = WeightedSplit.remixHashKey(HashKeySource.clientKey(request.client.address))
-        exchange.ensureExtras().responseHeaders.prepend(
-            ResponseHeaderChanges(added: SplitCookie.headers(number, for: request))
+        let number = WeightedSplit.remixHashKey(HashKeySource.clientAddressHashKey(request.client.address))
+        exchange.ensureRarelyUsedState().responseHeaderChanges.prepend(
+            ResponseHeaderChanges(addedHeaders: TrafficSplitCookie.setCookieHeaders(number, for: request))
         )
         return (number, cookie != nil)
     }

@@ -10,38 +10,39 @@ struct RequestHeadEdit {
     ///
     /// The original head is parsed again afterwards, unless `restoresHead` is false and `body` was called.
     func apply<Result>(
-        to raw: UnsafeRawBufferPointer,
+        to rawHead: UnsafeRawBufferPointer,
         of exchange: Exchange,
         restoresHead: Bool = true,
         _ body: (UnsafeRawBufferPointer) -> Result
     ) -> Result? {
-        let (parser, limits) = (exchange.parser, exchange.connection.listener.settings.bounds.headLimits)
-        let rest = UnsafeRawBufferPointer(rebasing: raw[self.range.end..<parser.headLength])
+        let (parser, limits) = (exchange.parser, exchange.connection.listener.settings.limitsAndTimeouts.headLimits)
+        let rest = UnsafeRawBufferPointer(rebasing: rawHead[self.range.end..<parser.headLength])
         let restOffset = self.range.offset + self.replacement.count
         let length = restOffset + rest.count
         let result = withUnsafeTemporaryAllocation(byteCount: length, alignment: 1) { memory -> Result? in
-            memory.copyMemory(from: UnsafeRawBufferPointer(rebasing: raw[..<self.range.offset]))
+            memory.copyMemory(from: UnsafeRawBufferPointer(rebasing: rawHead[..<self.range.offset]))
             UnsafeMutableRawBufferPointer(rebasing: memory[self.range.offset...]).copyBytes(from: self.replacement)
             UnsafeMutableRawBufferPointer(rebasing: memory[restOffset...]).copyMemory(from: rest)
             let head = UnsafeRawBufferPointer(rebasing: memory[..<length])
             guard case .complete = parser.parseRequest(head, limits: limits) else { return nil }
             return body(head)
         }
-        if restoresHead || result == nil { _ = parser.parseRequest(raw, limits: limits) }
+        if restoresHead || result == nil { _ = parser.parseRequest(rawHead, limits: limits) }
         return result
     }
 
     /// Calls `body` with secrets removed from the query, for logs and traces.
     static func withRedactedHead<Result>(
-        _ raw: UnsafeRawBufferPointer,
+        _ rawHead: UnsafeRawBufferPointer,
         of exchange: Exchange,
         _ body: (UnsafeRawBufferPointer) -> Result
     ) -> Result {
-        guard exchange.parser.request.hasQuery, let chain = exchange.connection.listener.settings.filters.beforeRouting,
-            let names = chain.secretParameters(of: exchange.requestView(raw))
-        else { return body(raw) }
-        let edit = RequestHeadEdit(removingParameters: names, from: exchange.requestView(raw))
-        return edit.apply(to: raw, of: exchange, body) ?? body(raw)
+        guard exchange.parser.request.hasQuery,
+            let chain = exchange.connection.listener.settings.filterChains.preRoutingChain,
+            let names = chain.redactedQueryParameters(of: exchange.requestView(rawHead))
+        else { return body(rawHead) }
+        let edit = RequestHeadEdit(removingParameters: names, from: exchange.requestView(rawHead))
+        return edit.apply(to: rawHead, of: exchange, body) ?? body(rawHead)
     }
 }
 
@@ -50,7 +51,9 @@ extension RequestHeadEdit {
     init?(_ normalization: PathNormalization, of request: RequestView) {
         let path = request.parser.request.path
         var bytes = [UInt8](repeating: 0, count: path.count)
-        let length = bytes.withUnsafeMutableBytes { normalization.write(path.slice(of: request.bytes), into: $0) }
+        let length = bytes.withUnsafeMutableBytes {
+            normalization.normalize(path.slice(of: request.headBytes), into: $0)
+        }
         guard let length else { return nil }
         bytes.removeLast(bytes.count - length)
         self.init(range: path, replacement: bytes)
@@ -59,7 +62,7 @@ extension RequestHeadEdit {
     /// Removes the query parameters with the given unescaped names.
     init(removingParameters names: Set<[UInt8]>, from request: RequestView) {
         let head = request.parser.request
-        let rest = QueryPairs(head.query.slice(of: request.bytes)).queryString(without: names)
+        let rest = QueryPairs(head.query.slice(of: request.headBytes)).queryString(without: names)
         self.init(
             range: ByteRange(from: head.path.end, to: head.target.end),
             replacement: rest.isEmpty ? [] : [UInt8(ascii: "?")] + rest

@@ -5,7 +5,7 @@ import Routing
 enum RequestID {
     private static let requestIDHeader = RequestHeaderLookup("x-request-id")
 
-    /// A trusted proxy's X-Request-ID, or else a random number.
+    /// Returns the `X-Request-ID` sent by a trusted proxy, or else a random ID.
     static func make(for request: RequestView) -> String {
         if !request.client.trustedHeaders.isEmpty {
             let forwarded = self.requestIDHeader.withFirstValue(in: request) { value in

@@ -1,7 +1,7 @@
 import HTTPWire
 import Routing
 
-/// The "route" phase: matches a request against a listener's routes.
+/// Matches a request against a listener's routes.
 enum RouteFinder {
     enum RoutingResult {
         case route(RouteMatchResult)
@@ -12,21 +12,22 @@ enum RouteFinder {
     /// Returns the first matching route, or the normalization that the path needs first.
     ///
     /// `body` is as much of the body as is known. `budget` limits the cost of matching.
-    static func find(
-        _ request: RequestView,
+    static func findRoute(
+        for request: RequestView,
         body: RequestBodyView,
-        by router: Router,
-        budget: MatchBudget
+        using router: Router,
+        budget: RuleMatchingCPUBudget
     ) -> RoutingResult {
-        let found = router.find(request, body: body, budget: budget)
+        let found = router.findRoute(for: request, body: body, budget: budget)
         if found.target == .hasDotSegments { return .needsNormalization(.removeDotSegments) }
         if router.dependsOnPath,
-            RequestPath.extraLeadingSlashCount(request.parser.request.path.slice(of: request.bytes)) > 0,
+            RequestPath.extraLeadingSlashCount(request.parser.request.path.slice(of: request.headBytes)) > 0,
             router.dependsOnPath(of: request)
         {
-            // Many URL parsers treat the text after `//` as a host, and would see a different path.
-            if router.hasExternalPathCheck(found.target)
-                || router.target(for: request, body: body, budget: budget, skipsHost: true) != found.target
+            // A backend may parse the path `//a/b` as host `a` and path `/b`. Merge the leading slashes if that could
+            // bypass another route, or path-based authentication or limits.
+            if router.hasPathBasedAuthOrLimit(found.target)
+                || router.target(for: request, body: body, budget: budget, skipsHostInPath: true) != found.target
             {
                 return .needsNormalization(.mergeLeadingSlashes)
             }
@@ -42,41 +43,41 @@ enum PathNormalization {
     case mergeLeadingSlashes
 
     /// Writes the normalized path, which is never longer, and returns its length, or nil on failure.
-    func write(_ path: UnsafeRawBufferPointer, into memory: UnsafeMutableRawBufferPointer) -> Int? {
+    func normalize(_ path: UnsafeRawBufferPointer, into buffer: UnsafeMutableRawBufferPointer) -> Int? {
         switch self {
-        case .removeDotSegments: DotSegments.resolve(path, into: memory)
-        case .mergeLeadingSlashes: RequestPath.collapseLeadingSlashes(path, into: memory)
+        case .removeDotSegments: DotSegments.writeResolvedPath(path, into: buffer)
+        case .mergeLeadingSlashes: RequestPath.collapseLeadingSlashes(path, into: buffer)
         }
     }
 }
 
-/// State carried over from earlier phases and earlier routing passes.
+/// The inputs to route matching besides the request head: the body read so far and the CPU time already spent.
 struct RoutingContext {
     let body: RequestBodyView
-    /// The routing budget already spent; see ``MatchBudget/used``.
-    var spentBudget: Int64 = 0
+    /// The CPU nanoseconds already spent on matching this request against routes, which count toward its limit.
+    var routeMatchingCPUNanoseconds: Int64 = 0
 }
 
-/// How a request is served, as decided before the "pick" phase.
+/// Where a request goes after routing and filtering, before any backend is picked.
 enum RequestDestination {
-    /// A backend of the exchange's pool.
+    /// The request is forwarded to a backend of the exchange's pool.
     case pool(ForwardingOptions)
     /// A local response, with its body streamed from `body` if that is set.
-    case response(RouteResponse, body: (any ResponseBodySource)? = nil)
+    case response(RouteGeneratedResponse, body: (any ResponseBodySource)? = nil)
     /// An error response, because the request was rejected.
     case rejection(RequestRejection)
     /// An error response, because no route applies.
     case unrouted(LocalResponseReason)
-    /// The destination is undecided because the request is suspended; see ``ExchangeExtras/suspension``.
+    /// The destination is undecided because the request is waiting for its body or for an asynchronous filter.
     case suspended
 }
 
 /// Options for a request that is forwarded to a backend.
 struct ForwardingOptions {
     /// Whether the request has a traffic split cookie, which is not forwarded.
-    var hasSplitCookie = false
+    var hasTrafficSplitCookie = false
     /// Whether Apus handles `Expect: 100-continue` itself and removes the header.
-    var handlesExpect = false
-    /// Replaces the route's request changes when identity headers are added.
-    var changes: RequestChanges?
+    var handlesExpectContinue = false
+    /// The route's request modifications plus the user identity headers, or nil to use the route's unchanged.
+    var requestChanges: UpstreamRequestChanges?
 }

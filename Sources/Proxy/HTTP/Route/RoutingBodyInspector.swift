@@ -16,7 +16,9 @@ struct RoutingBodyInspector {
         case failed
     }
 
-    /// The wire bytes allowed beyond twice the payload limit, since chunks may be tiny and have extensions.
+    /// The extra bytes allowed for chunk sizes and extensions when a request body is inspected for routing.
+    ///
+    /// Inspection stops once the encoded body exceeds twice ``maxPayloadBytes`` plus this value.
     private static let maxFramingOverhead = 16_384
 
     /// The original request head.
@@ -25,37 +27,43 @@ struct RoutingBodyInspector {
     let headLimits: HeadLimits
     /// The maximum number of payload bytes to inspect.
     let maxPayloadBytes: Int
-    /// The routing budget already spent on the head; see ``MatchBudget/used``.
-    let routingCost: Int64
-    /// Whether the client waits for 100 (Continue), which this node sends.
-    var handlesExpect = false
+    /// The CPU nanoseconds already spent on matching the request head against routes, which count toward the request's limit.
+    let routeMatchingCPUNanoseconds: Int64
+    /// Whether the client sent `Expect: 100-continue` and Apus, rather than the backend, responds to it.
+    var handlesExpectContinue = false
     /// The body so far, without its framing.
-    private(set) var payload = ByteBuffer()
-    private var reader: BodyReader
+    private(set) var decodedBody = ByteBuffer()
+    private var bodyReader: BodyReader
     /// The number of body bytes scanned so far, including chunked framing.
     private(set) var scannedBytes = 0
 
-    init(head: ByteBuffer, headLimits: HeadLimits, framing: RequestFraming, maxPayloadBytes: Int, routingCost: Int64) {
+    init(
+        head: ByteBuffer,
+        headLimits: HeadLimits,
+        framing: RequestFraming,
+        maxPayloadBytes: Int,
+        spentMatchBudget: Int64
+    ) {
         self.head = head
         self.headLimits = headLimits
         self.maxPayloadBytes = maxPayloadBytes
-        self.routingCost = routingCost
-        self.reader = BodyReader(framing)
+        self.routeMatchingCPUNanoseconds = spentMatchBudget
+        self.bodyReader = BodyReader(framing)
     }
 
-    var bufferedBytes: Int { self.head.readableBytes + self.payload.readableBytes + self.scannedBytes }
+    var bufferedBytes: Int { self.head.readableBytes + self.decodedBody.readableBytes + self.scannedBytes }
 
     /// Decodes the bytes that have arrived since the last call.
     ///
-    /// `waiting` holds all bytes received after the head, including those already scanned.
-    mutating func scan(input waiting: ByteBuffer) -> Progress {
-        var rest = waiting
+    /// `receivedBytes` holds all bytes received after the head, including those already scanned.
+    mutating func scan(input receivedBytes: ByteBuffer) -> Progress {
+        var rest = receivedBytes
         rest.moveReaderIndex(forwardBy: self.scannedBytes)
         let before = rest.readableBytes
-        var payload = self.payload
-        self.payload = ByteBuffer()
-        let result = self.reader.read(&rest, as: .plain) { payload.writeImmutableBuffer($0) }
-        self.payload = payload
+        var payload = self.decodedBody
+        self.decodedBody = ByteBuffer()
+        let result = self.bodyReader.read(&rest, as: .plain) { payload.writeImmutableBuffer($0) }
+        self.decodedBody = payload
         self.scannedBytes += before - rest.readableBytes
         switch result {
         case .failed: return .failed

@@ -6,35 +6,35 @@ import NIOCore
 ///
 /// Reading a small body to its end is cheaper than opening a new connection.
 final class ResponseDrainer {
-    /// The largest body that is drained.
+    /// The size in bytes of the largest discarded response body that is read to its end.
     ///
     /// Error pages are usually smaller.
     private static let maxBodySize: UInt64 = 65_536
-    /// The drain timeout in nanoseconds.
-    static let timeout: UInt64 = 5_000_000_000
+    /// The nanoseconds allowed for reading the rest of a discarded response body.
+    static let timeoutNanoseconds: UInt64 = 5_000_000_000
 
-    private var body: BodyReader
+    private var bodyReader: BodyReader
     /// An incomplete framing line of a chunked response body.
     private var partialLine = ByteBuffer()
 
     /// Returns nil if the connection is not keep-alive or the body is too large.
     init?(_ head: ResponseHead) {
         guard head.keepAlive else { return nil }
-        self.body = BodyReader(head.framing)
-        if let length = self.body.remainingContentLength, length > Self.maxBodySize { return nil }
+        self.bodyReader = BodyReader(head.framing)
+        if let length = self.bodyReader.remainingContentLength, length > Self.maxBodySize { return nil }
     }
 
-    var isComplete: Bool { self.body.isComplete }
+    var isComplete: Bool { self.bodyReader.isComplete }
 
     /// Discards more of the body.
     ///
     /// Returns false if it is too large, malformed or followed by extra bytes.
-    func read(_ bytes: ByteBuffer) -> Bool {
+    func tryDiscardBody(_ bytes: ByteBuffer) -> Bool {
         var bytes = bytes
         self.partialLine.writeBuffer(&bytes)
-        let result = self.body.read(&self.partialLine, as: .plain) { _ in }
+        let result = self.bodyReader.read(&self.partialLine, as: .plain) { _ in }
         self.partialLine.discardReadBytes()
-        guard result != .failed, self.body.payloadBytes <= Self.maxBodySize else { return false }
-        return !self.isComplete || (self.partialLine.readableBytes == 0 && !self.body.hasAmbiguousFraming)
+        guard result != .failed, self.bodyReader.payloadBytes <= Self.maxBodySize else { return false }
+        return !self.isComplete || (self.partialLine.readableBytes == 0 && !self.bodyReader.hasAmbiguousFraming)
     }
 }

@@ -3,13 +3,13 @@
 /// A failing pool therefore gets little extra load, while a low-traffic pool can still retry. Finagle and Linkerd use
 /// the same rule.
 struct RetryBudget {
-    /// The window length in seconds, including the current second.
+    /// The length of the retry budget's sliding window in seconds, including the current second.
     static let windowSeconds = 10
-    /// Storage shared by all budgets until their first write.
+    /// An all-zero array that retry budgets share until their first write, to save allocations.
     private static let emptyWindow = [UInt64](repeating: 0, count: Self.windowSeconds)
 
-    private let percent: UInt64?
-    private let minimum: UInt64
+    private let retryPercent: UInt64?
+    private let minRetriesPerWindow: UInt64
     /// A ring buffer of request counts, with one entry per second of the window.
     private var requestsBySecond = Self.emptyWindow
     private var retriesBySecond = Self.emptyWindow
@@ -19,11 +19,11 @@ struct RetryBudget {
     /// Creates a budget.
     ///
     /// - Parameters:
-    ///   - percent: The retries allowed per 100 requests, or nil for no limit.
-    ///   - minimum: The retries allowed per window regardless of traffic.
-    init(percent: Int?, minimum: Int) {
-        self.percent = percent.map { UInt64($0) }
-        self.minimum = UInt64(minimum)
+    ///   - retryPercent: The retries allowed per 100 requests, or nil for no limit.
+    ///   - minRetriesPerWindow: The retries allowed per window regardless of traffic.
+    init(retryPercent: Int?, minRetriesPerWindow: Int) {
+        self.retryPercent = retryPercent.map { UInt64($0) }
+        self.minRetriesPerWindow = UInt64(minRetriesPerWindow)
     }
 
     /// Counts a request.
@@ -37,17 +37,17 @@ struct RetryBudget {
     /// Takes one retry out of the budget; false when it is used up.
     mutating func tryConsumeRetry(now: UInt64) -> Bool {
         self.advance(to: now)
-        if let percent = self.percent {
-            let allowed = self.minimum + self.requestsBySecond.reduce(0, +) * percent / 100
+        if let percent = self.retryPercent {
+            let allowed = self.minRetriesPerWindow + self.requestsBySecond.reduce(0, +) * percent / 100
             guard self.retriesBySecond.reduce(0, +) < allowed else { return false }
         }
         self.retriesBySecond[Int(self.latestSecond % UInt64(Self.windowSeconds))] += 1
         return true
     }
 
-    /// Clears the seconds that have left the window.
+    /// Resets the per-second counters that have left the sliding window.
     ///
-    /// An earlier time counts as the latest second.
+    /// A time in the past counts as the latest second.
     private mutating func advance(to now: UInt64) {
         let second = now / 1_000_000_000
         guard second > self.latestSecond else { return }
@@ -65,7 +65,10 @@ extension RetryBudget {
     private static let minRetriesPerSecond = 10
 
     /// Creates one event loop's share of a pool's retry budget.
-    init(percent: Int?, loops: Int) {
-        self.init(percent: percent, minimum: max(1, Self.minRetriesPerSecond * Self.windowSeconds / loops))
+    init(retryPercent: Int?, eventLoopCount: Int) {
+        self.init(
+            retryPercent: retryPercent,
+            minRetriesPerWindow: max(1, Self.minRetriesPerSecond * Self.windowSeconds / eventLoopCount)
+        )
     }
 }

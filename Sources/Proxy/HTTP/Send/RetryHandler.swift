@@ -7,17 +7,17 @@ import Routing
 /// Retries triggered by a response status or a per-try timeout, as configured on the pool or route.
 enum RetryHandler {
     /// Returns the route's retry settings, or else the pool's.
-    static func policy(for exchange: Exchange, _ pool: LoopPool) -> RetryPolicy? {
-        exchange.route?.retries ?? pool.settings.retryPolicy
+    static func policy(for exchange: Exchange, _ pool: PerLoopPoolState) -> RetryPolicy? {
+        exchange.routeSettings?.retryPolicy ?? pool.settings.retryPolicy
     }
 
     /// Returns the total timeout for the response head, in nanoseconds.
-    static func responseTimeout(for exchange: Exchange, _ pool: LoopPool) -> UInt64 {
-        exchange.route?.responseTimeout ?? pool.settings.responseTimeout
+    static func responseTimeout(for exchange: Exchange, _ pool: PerLoopPoolState) -> UInt64 {
+        exchange.routeSettings?.responseTimeout ?? pool.settings.responseTimeout
     }
 
     /// How long a backend has before the request is retried or fails, in nanoseconds.
-    static func attemptTimeout(for exchange: Exchange, _ pool: LoopPool) -> UInt64 {
+    static func attemptTimeout(for exchange: Exchange, _ pool: PerLoopPoolState) -> UInt64 {
         let whole = self.responseTimeout(for: exchange, pool)
         guard exchange.stateMachine.retryRules.retriesOnStatusOrTimeout, exchange.stateMachine.canFailOver else {
             return whole
@@ -28,14 +28,14 @@ enum RetryHandler {
     /// Takes a retry from the pool's budget and concurrency limit, or returns false if either is exhausted.
     ///
     /// This applies to requests that a backend may already have processed.
-    static func acquireRetryPermit(for exchange: Exchange, pool: LoopPool, now: UInt64) -> Bool {
+    static func acquireRetryPermit(for exchange: Exchange, pool: PerLoopPoolState, now: UInt64) -> Bool {
         guard self.policy(for: exchange, pool) != nil else { return true }
-        let extras = exchange.ensureExtras()
+        let extras = exchange.ensureRarelyUsedState()
         let slots = pool.shared.retrySlots
         // A request holds a single slot in the retry concurrency limit for all of its retries.
-        let isHeld = extras.retrySlots.contains(slots)
+        let isHeld = extras.retryPermits.contains(slots)
         guard isHeld || slots.hasFreeSlot, pool.retryBudget.tryConsumeRetry(now: now),
-            isHeld || extras.retrySlots.acquire(from: slots)
+            isHeld || extras.retryPermits.acquire(from: slots)
         else {
             pool.metrics.retriesRefused &+= 1
             return false
@@ -43,44 +43,48 @@ enum RetryHandler {
         return true
     }
 
-    /// Releases the retry slot once the response starts, since the limit does not cover the body.
-    static func releaseRetryPermit(_ extras: ExchangeExtras, pool: LoopPool) {
-        extras.retrySlots.release(pool.shared.retrySlots)
+    /// Stops counting the request against the pool's limit on concurrent retries, which applies only until the response
+    /// starts.
+    static func releaseRetryPermit(_ exchangeState: RarelyUsedExchangeState, pool: PerLoopPoolState) {
+        exchangeState.retryPermits.release(pool.shared.retrySlots)
     }
 
     // MARK: Response status
 
-    /// Returns how to reach another backend if the just-parsed status is retriable.
+    /// Returns the retry step if the status of the just-parsed response is retriable.
     ///
     /// Returns nil if the response is to be forwarded.
-    static func step(forStatusRetryOf exchange: Exchange, pool: LoopPool, now: UInt64) -> Failover.Step? {
+    static func retryStepForStatus(of exchange: Exchange, pool: PerLoopPoolState, now: UInt64) -> BackendFailover.Step?
+    {
         guard self.policy(for: exchange, pool)?.isRetriable(status: exchange.parser.response.status) == true else {
             return nil
         }
-        guard let tried = self.permitRetry(of: exchange, pool: pool, now: now) else { return nil }
-        switch self.acquire(for: exchange, tried: tried, pool: pool, now: now) {
+        guard let tried = self.excludedBackendsIfRetryAllowed(of: exchange, pool: pool, now: now) else { return nil }
+        switch self.acquireUntriedBackend(for: exchange, tried: tried, pool: pool, now: now) {
         case .backend(let lease): return .send(lease, pool)
         case .awaitingGrant: break
         default:
-            // If only the pool-wide limit is reached, discarding the response frees the slot that the retry needs.
-            guard pool.slots.counter?.hasFreeSlot == false, !pool.hasQueuedRequests,
-                pool.currentSnapshot.table.hasFreeSlot(tried: tried.indices)
+            // Retry anyway if only the pool-wide concurrency limit is in the way, since discarding this response frees
+            // the capacity needed.
+            guard pool.inFlightCounter.requestSlots?.hasFreeSlot == false, !pool.hasQueuedRequests,
+                pool.currentSnapshot.selectionTable.hasFreeSlot(tried: tried.indices)
             else { return nil }
         }
-        exchange.selection.triedBackends = tried
+        exchange.pickContext.triedBackends = tried
         return .pick(pool, orFailWith: .noBackend)
     }
 
     /// Discards the just-parsed response before a retry.
     ///
-    /// `rest` is the part of its body received so far.
-    static func discardResponse(_ rest: ByteBuffer, of exchange: Exchange, pool: LoopPool, now: UInt64) {
+    /// `receivedBody` is the part of its body received so far.
+    static func discardResponse(_ receivedBody: ByteBuffer, of exchange: Exchange, pool: PerLoopPoolState, now: UInt64)
+    {
         let head = exchange.parser.response
         if let backend = exchange.backend {
             pool.recordOutcome(status: head.status, backend: backend, of: exchange)
-            Failover.recordRetry(of: exchange, after: .status(head.status), backend: backend)
+            BackendFailover.recordRetry(of: exchange, after: .status(head.status), backend: backend)
         }
-        if let attempt = exchange.attempt.take() { attempt.discardResponse(head, rest: rest, now: now) }
+        if let attempt = exchange.attempt.take() { attempt.discardResponse(head, rest: receivedBody, now: now) }
         exchange.stateMachine.upstreamDetached()
     }
 
@@ -89,27 +93,29 @@ enum RetryHandler {
     /// Handles a per-try timeout by retrying, hedging, or waiting out the response timeout.
     ///
     /// Returns nil if the response timeout has also expired.
-    static func attemptTimedOut(_ exchange: Exchange, now: UInt64) -> Failover.Step? {
+    static func attemptTimedOut(_ exchange: Exchange, now: UInt64) -> BackendFailover.Step? {
         guard exchange.stateMachine.retryRules.retriesOnStatusOrTimeout, exchange.stateMachine.canFailOver,
             let pool = exchange.pool
         else {
             return nil
         }
         let whole = self.responseTimeout(for: exchange, pool)
-        let waited = now &- exchange.record.requestSentAt
+        let waited = now &- exchange.timingsAndOutcome.requestSentAt
         guard waited < whole else { return nil }
         let hedges = self.policy(for: exchange, pool)?.isHedgingEnabled == true
-        // Another backend would lack the session or connection authentication, and might respond first.
+        // Do not hedge a request tied to its backend by a sticky session or connection-based authentication: a backend
+        // without that state might respond first.
         let hasSession =
-            exchange.selection.stickySession.map { $0.stickyBackend != nil && $0.stickyBackend === exchange.backend }
+            exchange.pickContext.stickySession.map { $0.stickyBackend != nil && $0.stickyBackend === exchange.backend }
             ?? false
-        let isPinned = hedges && (hasSession || exchange.upstream?.pinnedTo != nil)
-        if !exchange.hasPartialResponse, exchange.extras?.isHedged != true, !isPinned,
-            let tried = self.permitRetry(of: exchange, pool: pool, now: now)
+        let isPinned = hedges && (hasSession || exchange.upstream?.pinnedConnectionSet != nil)
+        if !exchange.hasPartialResponse, exchange.rarelyUsedState?.isHedged != true, !isPinned,
+            let tried = self.excludedBackendsIfRetryAllowed(of: exchange, pool: pool, now: now)
         {
-            switch self.acquire(for: exchange, tried: tried, pool: pool, now: now) {
+            switch self.acquireUntriedBackend(for: exchange, tried: tried, pool: pool, now: now) {
             case .backend(let lease): return self.startNextAttempt(of: exchange, lease, isHedge: hedges, pool: pool)
-            case .awaitingGrant: self.retryAfterGrant(exchange, tried: tried, isHedge: hedges, pool: pool, now: now)
+            case .awaitingGrant:
+                self.retryWhenClusterQuotaGranted(exchange, tried: tried, isHedge: hedges, pool: pool, now: now)
             default: break
             }
         }
@@ -117,30 +123,40 @@ enum RetryHandler {
         return .wait
     }
 
-    private static func startNextAttempt(of exchange: Exchange, _ lease: consuming Lease, isHedge: Bool, pool: LoopPool)
-        -> Failover.Step
+    private static func startNextAttempt(
+        of exchange: Exchange,
+        _ lease: consuming BackendLease,
+        isHedge: Bool,
+        pool: PerLoopPoolState
+    )
+        -> BackendFailover.Step
     {
-        if isHedge { Hedge.begin(exchange) } else { Failover.abandonBackend(exchange, pool, after: .timeout) }
+        if isHedge {
+            RequestHedging.begin(exchange)
+        } else {
+            BackendFailover.abandonBackend(exchange, pool, after: .timeout)
+        }
         exchange.stateMachine.upstreamDetached()
         return .send(lease, pool)
     }
 
-    /// Starts the next attempt when the limit coordinator grants a slot, unless the current attempt has progressed.
-    private static func retryAfterGrant(
+    /// Starts the retry once the cluster grants connection quota, unless the current attempt has progressed meanwhile.
+    private static func retryWhenClusterQuotaGranted(
         _ exchange: Exchange,
         tried: TriedBackends,
         isHedge: Bool,
-        pool: LoopPool,
+        pool: PerLoopPoolState,
         now: UInt64
     ) {
-        // Exchanges are reused, so the send time identifies the attempt.
-        let (sentAt, retries) = (exchange.record.requestSentAt, exchange.record.retries)
-        _ = GrantWaiter(in: pool, tried: tried, now: now) {
-            guard exchange.attempt != nil, exchange.record.requestSentAt == sentAt, exchange.record.retries == retries,
+        // Exchange objects are reused, so save the send time to recognize this attempt later.
+        let (sentAt, retries) = (exchange.timingsAndOutcome.requestSentAt, exchange.timingsAndOutcome.retries)
+        _ = ClusterConnectionQuotaWaiter(in: pool, tried: tried, now: now) {
+            guard exchange.attempt != nil, exchange.timingsAndOutcome.requestSentAt == sentAt,
+                exchange.timingsAndOutcome.retries == retries,
                 exchange.stateMachine.canFailOver, !exchange.hasPartialResponse
             else { return true }
             let now: UInt64 = pool.worker.now
-            switch self.acquire(for: exchange, tried: tried, pool: pool, now: now) {
+            switch self.acquireUntriedBackend(for: exchange, tried: tried, pool: pool, now: now) {
             case .backend(let lease):
                 exchange.perform(self.startNextAttempt(of: exchange, lease, isHedge: isHedge, pool: pool), now: now)
             case .awaitingGrant: return false
@@ -151,23 +167,32 @@ enum RetryHandler {
     }
 
     /// Returns the backends that a retry must avoid, or nil if the request is not retriable or the budget is exhausted.
-    private static func permitRetry(of exchange: Exchange, pool: LoopPool, now: UInt64) -> TriedBackends? {
-        var tried: TriedBackends = exchange.selection.triedBackends
+    private static func excludedBackendsIfRetryAllowed(of exchange: Exchange, pool: PerLoopPoolState, now: UInt64)
+        -> TriedBackends?
+    {
+        var tried: TriedBackends = exchange.pickContext.triedBackends
         guard exchange.stateMachine.canFailOver, let backend = exchange.backend, tried.insert(backend),
-            pool.currentSnapshot.table.hasUntriedBackend(than: tried.indices),
+            pool.currentSnapshot.selectionTable.hasUntriedBackend(excluding: tried.indices),
             self.acquireRetryPermit(for: exchange, pool: pool, now: now)
         else { return nil }
         return tried
     }
 
-    /// Picks a backend outside `tried`, which becomes the exchange's set only if that succeeds.
-    private static func acquire(for exchange: Exchange, tried: TriedBackends, pool: LoopPool, now: UInt64)
-        -> BackendPick
+    /// Picks a backend that is not in `tried`.
+    ///
+    /// On success, `tried` replaces the exchange's set of tried backends.
+    private static func acquireUntriedBackend(
+        for exchange: Exchange,
+        tried: TriedBackends,
+        pool: PerLoopPoolState,
+        now: UInt64
+    )
+        -> BackendPickResult
     {
-        var kept: TriedBackends = exchange.selection.triedBackends
-        exchange.selection.triedBackends = tried
-        defer { exchange.selection.triedBackends = kept }
-        switch exchange.selection.acquire(from: pool, for: exchange.connection, now: now) {
+        var kept: TriedBackends = exchange.pickContext.triedBackends
+        exchange.pickContext.triedBackends = tried
+        defer { exchange.pickContext.triedBackends = kept }
+        switch exchange.pickContext.acquireBackend(from: pool, for: exchange.connection, now: now) {
         case .backend(let lease):
             kept = tried
             return .backend(lease)

@@ -5,40 +5,49 @@ import NIOCore
 /// Sends PROXY headers to backends, so that each request uses a connection whose header names its client.
 enum UpstreamProxyProtocol {
     /// Sets the PROXY header of a connection that is opened for an exchange.
-    static func prepare(_ upstream: UpstreamHandler, _ version: ProxyProtocolHeader.Version, for exchange: Exchange) {
-        let route = self.addresses(of: exchange, at: upstream.pool)
-        upstream.proxyHeader = OutboundProxyHeader(addressPair: route, version: version)
+    static func prepareHeader(
+        _ upstream: UpstreamConnection,
+        _ version: ProxyProtocolHeader.Version,
+        for exchange: Exchange
+    ) {
+        let route = self.registerClientAddresses(of: exchange, with: upstream.pool)
+        upstream.proxyHeader = OutboundProxyProtocolHeader(addressPair: route, version: version)
     }
 
     /// Sends the PROXY header first, if it was not sent yet.
-    static func send(_ upstream: UpstreamHandler) {
+    static func sendHeaderIfNeeded(_ upstream: UpstreamConnection) {
         if let header = upstream.proxyHeader?.takeHeader() { upstream.enqueue(header) }
     }
 
-    /// Returns the PROXY header addresses for an exchange, and registers the pool with the client's connection.
-    static func addresses(of exchange: Exchange, at pool: LoopPool) -> ProxyProtocolHeader.AddressPair? {
+    /// Returns the source and destination addresses for the PROXY header that is sent to the backend.
+    ///
+    /// It also registers `pool` with the client connection, so that this client's backend connections close when it
+    /// disconnects.
+    static func registerClientAddresses(of exchange: Exchange, with pool: PerLoopPoolState) -> ProxyProtocolHeader
+        .AddressPair?
+    {
         let route = self.addresses(of: exchange.connection)
-        if let route { self.register(route, of: exchange.connection, at: pool) }
+        if let route { self.registerDedicatedConnections(route, of: exchange.connection, at: pool) }
         return route
     }
 
     /// Records that a pool may hold keep-alive connections dedicated to a client until that client disconnects.
-    private static func register(
-        _ route: ProxyProtocolHeader.AddressPair,
+    private static func registerDedicatedConnections(
+        _ addressPair: ProxyProtocolHeader.AddressPair,
         of client: ClientConnection,
-        at pool: LoopPool
+        at pool: PerLoopPoolState
     ) {
-        if let peer = client.stream?.peer {
-            peer.perClientUpstreams.register(route, at: pool)
+        if let peer = client.stream?.clientInfo {
+            peer.dedicatedUpstreams.trackDedicatedConnections(for: addressPair, in: pool)
         } else {
-            client.perClientUpstreams.register(route, at: pool)
+            client.dedicatedUpstreams.trackDedicatedConnections(for: addressPair, in: pool)
         }
     }
 
     /// Returns the real client's address (port 0 if unknown) and the destination that it or its proxy connected to.
     static func addresses(of client: ClientConnection) -> ProxyProtocolHeader.AddressPair? {
         let local = client.stream?.connection.localEndpoint ?? client.connection?.localEndpoint
-        let destination = client.origin?.proxyHeader?.endpoints?.destination ?? local
+        let destination = client.proxiedClient?.proxyHeader?.endpoints?.destination ?? local
         guard let address = client.client.address, let destination else { return nil }
         return ProxyProtocolHeader.AddressPair(
             source: ProxyProtocolHeader.AddressAndPort(address, port: client.client.port),

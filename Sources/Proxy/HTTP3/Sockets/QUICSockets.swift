@@ -8,22 +8,20 @@ import Systemd
 
 /// The UDP sockets of one HTTP/3 port and their ownership.
 ///
-/// A socket's index is its slot.
-///
-/// Each slot belongs to one event loop, and a node opens one per loop. If systemd holds the sockets for all instances
-/// of a host, an instance claims slots with fcntl(2) locks on the first socket. The kernel releases them whenever the
-/// process exits, so an unlocked slot has no live connections.
+/// Each socket belongs to one event loop, and a node opens one per loop. If systemd holds the sockets for all instances
+/// of a host, an instance claims socket indices with fcntl(2) locks on the first socket. The kernel releases them
+/// whenever the process exits, so an unlocked socket has no live connections.
 ///
 /// Closing any descriptor of a socket drops the process's locks, so inherited sockets are never duplicated or closed.
 final class QUICSockets: Sendable {
-    /// The number of slots that a connection ID can encode.
-    static let maxSlots = 256
-    /// The maximum number of UDP sockets (slots) that one instance claims.
-    private static let maxClaimedSlots = 16
+    /// The number of socket indices that a QUIC connection ID can encode.
+    static let maxSocketCount = 256
+    /// The maximum number of an HTTP/3 port's UDP sockets that one Apus instance claims.
+    private static let maxSocketsClaimedPerProcess = 16
 
-    /// The meaning of a lock.
+    /// The kinds of fcntl byte-range lock by which an Apus instance marks a shared UDP socket as owned or as accepting.
     ///
-    /// The raw value is the byte offset for slot 0.
+    /// The offset of the locked byte is the raw value plus the socket's index.
     private enum LockKind: Int {
         case owned = 0
         case accepting = 256
@@ -33,11 +31,11 @@ final class QUICSockets: Sendable {
         /// The byte offsets of this process's fcntl locks, tracked here because `F_GETLK` reports only those of other
         /// processes.
         var heldLockOffsets: Set<Int> = []
-        /// The slots that this process last steered new connections to.
-        var steeredSlots: [Int]?
+        /// The indices of the UDP sockets to which this process last directed new QUIC connections.
+        var lastSteeredSocketIndices: [Int]?
     }
 
-    /// The sockets, indexed by slot.
+    /// The file descriptors of the port's UDP sockets, by socket index.
     let descriptors: [CInt]
     let address: SocketAddress
     let isInherited: Bool
@@ -56,7 +54,7 @@ final class QUICSockets: Sendable {
         if !self.isInherited { for socket in self.descriptors { close(socket) } }
     }
 
-    /// Opens a port exclusively.
+    /// Binds `count` UDP sockets to an address that no other process uses.
     ///
     /// Throws ``ListeningSocket/Failure``.
     static func open(_ address: SocketAddress, count: Int) throws -> QUICSockets {
@@ -64,7 +62,7 @@ final class QUICSockets: Sendable {
         try DatagramSocket.checkAddressUnused(address)
         var sockets: [CInt] = []
         do {
-            for _ in 0..<min(count, Self.maxSlots) { sockets.append(try DatagramSocket.open(address)) }
+            for _ in 0..<min(count, Self.maxSocketCount) { sockets.append(try DatagramSocket.open(address)) }
         } catch {
             for socket in sockets { close(socket) }
             throw error
@@ -73,98 +71,107 @@ final class QUICSockets: Sendable {
     }
 
     /// Groups the datagram sockets inherited from systemd by name and address, in bind order.
-    static func all(of inherited: [InheritedSocket]) -> [String: [QUICSockets]] {
+    static func groupsByName(of inherited: [InheritedSocket]) -> [String: [QUICSockets]] {
         Dictionary(grouping: inherited.filter { $0.kind == .datagram }, by: \.name).mapValues { sockets in
             Dictionary(grouping: sockets.map(\.descriptor)) { ListeningSocket.boundAddress(of: $0) }
                 .compactMap { address, all in
-                    address.map { QUICSockets(Array(all.prefix(Self.maxSlots)), address: $0, isInherited: true) }
+                    address.map { QUICSockets(Array(all.prefix(Self.maxSocketCount)), address: $0, isInherited: true) }
                 }
         }
     }
 
-    // MARK: Slots
+    // MARK: Socket ownership
 
-    /// Claims up to `wanted` slots.
+    /// Takes ownership of up to `maxCount` UDP sockets.
     ///
-    /// With shared sockets it takes at most half the free ones, leaving some for others.
-    func claimSlots(_ wanted: Int) -> [Int] {
+    /// Of shared sockets, it takes at most half the free ones, leaving some for other instances.
+    func claimSocketIndices(maxCount: Int) -> [Int] {
         self.state.withLockedValue { state in
-            let freeSlots = self.descriptors.indices.filter { !self.isLocked(.owned, $0, state) }
-            let count = self.isInherited ? min(wanted, Self.maxClaimedSlots, (freeSlots.count + 1) / 2) : wanted
+            let unownedSocketIndices = self.descriptors.indices.filter { !self.isLocked(.owned, $0, state) }
+            let count =
+                self.isInherited
+                ? min(maxCount, Self.maxSocketsClaimedPerProcess, (unownedSocketIndices.count + 1) / 2) : maxCount
             var claimed: [Int] = []
-            for slot in freeSlots where claimed.count < count && self.setLock(.owned, slot, to: true, &state) {
-                claimed.append(slot)
+            for socketIndex in unownedSocketIndices
+            where claimed.count < count && self.trySetLock(.owned, socketIndex, to: true, &state) {
+                claimed.append(socketIndex)
             }
             return claimed
         }
     }
 
-    /// Releases a slot that has no more connections.
-    func release(_ slot: Int) { self.state.withLockedValue { _ = self.setLock(.owned, slot, to: false, &$0) } }
-
-    /// Whether no process currently owns the slot.
-    func isSlotUnowned(_ slot: Int) -> Bool {
-        self.descriptors.indices.contains(slot) && self.state.withLockedValue { !self.isLocked(.owned, slot, $0) }
+    /// Gives up ownership of a UDP socket that has no QUIC connections left.
+    func releaseSocket(_ socketIndex: Int) {
+        self.state.withLockedValue { _ = self.trySetLock(.owned, socketIndex, to: false, &$0) }
     }
 
-    /// A snapshot of slot ownership.
-    struct SlotStatus {
-        /// The lowest socket index that accepts new connections.
+    /// Whether no process currently owns the UDP socket at this index.
+    func isSocketOwnedByNoProcess(at socketIndex: Int) -> Bool {
+        self.descriptors.indices.contains(socketIndex)
+            && self.state.withLockedValue { !self.isLocked(.owned, socketIndex, $0) }
+    }
+
+    /// A snapshot of which of the port's UDP sockets are owned by a process and accept new connections.
+    struct OwnershipStatus {
+        /// The lowest index of a UDP socket that accepts new connections.
         ///
-        /// Its owner also reads the unowned sockets.
-        let firstAcceptingSlot: Int?
-        let freeSlots: [Int]
-        /// Whether the kernel rejected the steering program.
+        /// The process that owns it also reads the sockets that no process owns.
+        let firstAcceptingSocketIndex: Int?
+        let unownedSocketIndices: [Int]
+        /// Whether the kernel rejected the BPF program that steers QUIC packets to sockets.
         let steeringAttachFailed: Bool
     }
 
-    /// Marks this node's slots as accepting or not, and steers new connections to all instances' accepting slots.
-    func updateSteering(_ slots: [Int], accepting: Bool) -> SlotStatus {
+    /// Marks this node's UDP sockets as accepting or not, and steers new connections to all instances' accepting
+    /// sockets.
+    func updateConnectionSteering(forSockets socketIndices: [Int], accepting: Bool) -> OwnershipStatus {
         self.state.withLockedValue { state in
-            for slot in slots { _ = self.setLock(.accepting, slot, to: accepting, &state) }
-            let freeSlots = self.descriptors.indices.filter { !self.isLocked(.owned, $0, state) }
+            for socketIndex in socketIndices { _ = self.trySetLock(.accepting, socketIndex, to: accepting, &state) }
+            let unownedSocketIndices = self.descriptors.indices.filter { !self.isLocked(.owned, $0, state) }
             let taking = self.descriptors.indices.filter {
-                !freeSlots.contains($0) && self.isLocked(.accepting, $0, state)
+                !unownedSocketIndices.contains($0) && self.isLocked(.accepting, $0, state)
             }
-            // If no slot is accepting, new connections queue on a free socket for the next instance.
-            let steeredSlots = taking.isEmpty ? Array(freeSlots.prefix(1)) : taking
-            // Instances that share the sockets overwrite each other's BPF steering program, so one of them reattaches
-            // it at every check.
+            // If no UDP socket is accepting, steer new connections to an unowned one, where they wait for the next
+            // instance.
+            let lastSteeredSocketIndices = taking.isEmpty ? Array(unownedSocketIndices.prefix(1)) : taking
+            // Instances that share the sockets overwrite each other's BPF program, so the owner of the first accepting
+            // socket reattaches it every time.
             let isDue =
-                steeredSlots != state.steeredSlots || taking.first.map(slots.contains) == true && self.isInherited
-            state.steeredSlots = steeredSlots
+                lastSteeredSocketIndices != state.lastSteeredSocketIndices
+                || taking.first.map(socketIndices.contains) == true && self.isInherited
+            state.lastSteeredSocketIndices = lastSteeredSocketIndices
             let steeringAttachFailed =
                 isDue && self.descriptors.count > 1
-                && !SteeringProgram(newConnectionsTo: steeredSlots).attach(to: self.descriptors[0])
-            return SlotStatus(
-                firstAcceptingSlot: taking.first,
-                freeSlots: freeSlots,
+                && !ReusePortBPFProgram(newConnectionsTo: lastSteeredSocketIndices).attach(to: self.descriptors[0])
+            return OwnershipStatus(
+                firstAcceptingSocketIndex: taking.first,
+                unownedSocketIndices: unownedSocketIndices,
                 steeringAttachFailed: steeringAttachFailed
             )
         }
     }
 
-    private func isLocked(_ kind: LockKind, _ slot: Int, _ state: State) -> Bool {
-        if state.heldLockOffsets.contains(kind.rawValue + slot) { return true }
+    private func isLocked(_ kind: LockKind, _ socketIndex: Int, _ state: State) -> Bool {
+        if state.heldLockOffsets.contains(kind.rawValue + socketIndex) { return true }
         guard self.isInherited else { return false }
-        var lock = Self.lock(F_WRLCK, on: kind.rawValue + slot)
-        // Treat an error as locked.
+        var lock = Self.makeFileLock(F_WRLCK, atOffset: kind.rawValue + socketIndex)
+        // If `fcntl` fails, assume that another process holds the lock.
         return fcntl(self.descriptors[0], F_GETLK, &lock) != 0 || lock.l_type != Int16(F_UNLCK)
     }
 
-    /// Acquires or releases a slot's fcntl lock.
+    /// Acquires or releases the fcntl lock for one UDP socket.
     ///
     /// Returns false if another process holds it.
-    private func setLock(_ kind: LockKind, _ slot: Int, to isSet: Bool, _ state: inout State) -> Bool {
-        let byte = kind.rawValue + slot
-        guard state.heldLockOffsets.contains(byte) != isSet else { return true }
-        var lock = Self.lock(isSet ? F_WRLCK : F_UNLCK, on: byte)
+    private func trySetLock(_ kind: LockKind, _ socketIndex: Int, to isLockHeld: Bool, _ state: inout State) -> Bool {
+        let byte = kind.rawValue + socketIndex
+        guard state.heldLockOffsets.contains(byte) != isLockHeld else { return true }
+        var lock = Self.makeFileLock(isLockHeld ? F_WRLCK : F_UNLCK, atOffset: byte)
         guard !self.isInherited || fcntl(self.descriptors[0], F_SETLK, &lock) == 0 else { return false }
-        if isSet { state.heldLockOffsets.insert(byte) } else { state.heldLockOffsets.remove(byte) }
+        if isLockHeld { state.heldLockOffsets.insert(byte) } else { state.heldLockOffsets.remove(byte) }
         return true
     }
 
-    private static func lock(_ kind: CInt, on byte: Int) -> flock {
-        flock(l_type: Int16(kind), l_whence: Int16(SEEK_SET), l_start: byte, l_len: 1, l_pid: 0)
+    private static func makeFileLock(_ lockType: CInt, atOffset offset: Int) -> flock {
+        flock(l_type: Int16(lockType), l_whence: Int16(SEEK_SET), l_start: offset, l_len: 1, l_pid: 0)
     }
 }

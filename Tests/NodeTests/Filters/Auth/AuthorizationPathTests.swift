@@ -9,7 +9,7 @@ struct AuthorizationPathTests {
         _ targets: [String],
         method: String = "GET",
         listener: String = ""
-    ) async throws -> (statuses: [Int], told: [Message], got: [String]) {
+    ) async throws -> (statuses: [Int], authRequests: [Message], got: [String]) {
         let (backend, service) = (try Backend.responding(), try Backend.responding())
         let route = "{match: {host: a}, forward_auth: {pool: auth, path: /check}, pool: main}"
         let statuses = try await serve(
@@ -36,12 +36,12 @@ struct AuthorizationPathTests {
             ("/a//b", "/a//b"), ("/a%2Fb", "/a%2Fb"), ("/a%5cb\\c", "/a%5cb\\c"), ("/a;b=1/c;d", "/a;b=1/c;d"),
             ("/%252e%252e/a%20%zz", "/%252e%252e/a%20%zz"), ("/ü/%C3%BC", "/ü/%C3%BC"),
         ]
-        let (statuses, told, got) = try await self.exchange(targets.map(\.0))
+        let (statuses, authRequests, got) = try await self.exchange(targets.map(\.0))
         #expect(statuses == targets.map { _ in 200 })
         #expect(got == targets.map(\.1))
-        #expect(told.map { $0["x-forwarded-uri"] } == got)
-        #expect(told.map { $0["x-original-uri"] } == got)
-        #expect(told.map { $0["x-original-url"] } == got.map { "http://a" + $0 })
+        #expect(authRequests.map { $0["x-forwarded-uri"] } == got)
+        #expect(authRequests.map { $0["x-original-uri"] } == got)
+        #expect(authRequests.map { $0["x-original-url"] } == got.map { "http://a" + $0 })
     }
 
     @Test("an ambiguous path reaches neither the auth service nor the backend")
@@ -51,9 +51,9 @@ struct AuthorizationPathTests {
             "/public/..%3b/admin", "/public/%u002e%u002e/admin", "/admin%00/public", "/public/%c0%ae%C0%AE/admin",
             "/public/..%c0%afadmin", "/public/../%2f/admin", "/admin;%2fpublic",
         ]
-        let (statuses, told, got) = try await self.exchange(targets)
+        let (statuses, authRequests, got) = try await self.exchange(targets)
         #expect(statuses == targets.map { _ in 400 })
-        #expect(told.isEmpty && got.isEmpty)
+        #expect(authRequests.isEmpty && got.isEmpty)
     }
 
     @Test("a client cannot pass a different path to the backend in headers")
@@ -77,10 +77,10 @@ struct AuthorizationPathTests {
 
     @Test("OPTIONS * has no path")
     func server() async throws {
-        let (statuses, told, got) = try await self.exchange(["*", "http://a"], method: "OPTIONS")
+        let (statuses, authRequests, got) = try await self.exchange(["*", "http://a"], method: "OPTIONS")
         #expect(statuses == [200, 200] && got == ["*", "*"])
-        #expect(told.map { $0["x-forwarded-uri"] } == got)
-        #expect(told.map { $0["x-original-url"] } == ["http://a", "http://a"])
+        #expect(authRequests.map { $0["x-forwarded-uri"] } == got)
+        #expect(authRequests.map { $0["x-original-url"] } == ["http://a", "http://a"])
     }
 
     @Test(

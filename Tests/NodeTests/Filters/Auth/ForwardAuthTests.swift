@@ -20,7 +20,7 @@ struct ForwardAuthTests {
         _ service: Backend,
         _ requests: [String],
         listener: String = ""
-    ) async throws -> (answers: [Message], requests: [Message]) {
+    ) async throws -> (responses: [Message], requests: [Message]) {
         let backend = try Backend.responding()
         let route = "{forward_auth: {pool: auth, \(keys)}, pool: main}"
         let responses = try await serve(routes: [route], pools: ["main": backend, "auth": service], listener: listener)
@@ -60,14 +60,25 @@ struct ForwardAuthTests {
         #expect(
             requests[0]["remote-email"] == nil && requests[0]["remote_email"] == nil && requests[0]["x-other"] == nil
         )
-        let asked = service.requests
-        #expect(asked.map(\.startLine) == Array(repeating: "GET /api/authz/forward-auth HTTP/1.1", count: 2))
-        #expect(asked[0].values("x-forwarded-method") == ["POST"] && asked[1]["x-forwarded-method"] == "GET")
-        #expect(asked[0].values("x-forwarded-uri") == ["/orders?id=7"] && asked[0]["x-forwarded-proto"] == "http")
-        #expect(asked[0].values("x-forwarded-host") == ["shop.example.com"] && asked[0]["host"] == "shop.example.com")
-        #expect(asked[0].values("x-forwarded-for") == ["127.0.0.1"])
-        #expect(asked[0]["x-original-url"] == nil)
-        #expect(asked[0]["content-length"] == nil && asked[0]["if-none-match"] == nil && asked[0].body.isEmpty)
+        let authRequests = service.requests
+        #expect(authRequests.map(\.startLine) == Array(repeating: "GET /api/authz/forward-auth HTTP/1.1", count: 2))
+        #expect(
+            authRequests[0].values("x-forwarded-method") == ["POST"] && authRequests[1]["x-forwarded-method"] == "GET"
+        )
+        #expect(
+            authRequests[0].values("x-forwarded-uri") == ["/orders?id=7"]
+                && authRequests[0]["x-forwarded-proto"] == "http"
+        )
+        #expect(
+            authRequests[0].values("x-forwarded-host") == ["shop.example.com"]
+                && authRequests[0]["host"] == "shop.example.com"
+        )
+        #expect(authRequests[0].values("x-forwarded-for") == ["127.0.0.1"])
+        #expect(authRequests[0]["x-original-url"] == nil)
+        #expect(
+            authRequests[0]["content-length"] == nil && authRequests[0]["if-none-match"] == nil
+                && authRequests[0].body.isEmpty
+        )
     }
 
     @Test("oauth2-proxy's 401 redirects browsers to its login page, and its cookies are forwarded")
@@ -107,7 +118,7 @@ struct ForwardAuthTests {
             (RawResponse.status("401 Unauthorized", "no"), "sign_in: /oauth2/sign_in", "/oauth2/sign_in?rd=%2Fx"),
             (RawResponse.status("302 Found", "", "Location: /login\r\nSet-Cookie: state=1"), "path: /", "/login"),
         ]
-        for (response, keys, place) in responses {
+        for (response, keys, location) in responses {
             for (browsersAndScripts, people, programs) in [
                 ("browsers", 302, 401), ("all", 302, 302), ("none", 401, 401),
             ] {
@@ -118,7 +129,7 @@ struct ForwardAuthTests {
                     requests.map { Request.get("/x", $0.0) }
                 )
                 #expect(got.map(\.status) == requests.map { $0.1 ? people : programs }, "\(keys) \(browsersAndScripts)")
-                #expect(got.allSatisfy { $0["location"] == ($0.status == 302 ? place : nil) })
+                #expect(got.allSatisfy { $0["location"] == ($0.status == 302 ? location : nil) })
             }
         }
     }
@@ -141,15 +152,15 @@ struct ForwardAuthTests {
     func returnURL(keys: String, page: String) async throws {
         let service = try Backend.responding(RawResponse.status("401 Unauthorized", "no"))
         let (responses, _) = try await self.exchange(keys, service, [Request.get("/x?y", Self.person)])
-        let told = responses[0]["location"]?.split(separator: "rd=").last.map(String.init) ?? ""
-        #expect(told == page.replacing("/", with: "%2F").replacing(":", with: "%3A").replacing("?", with: "%3F"))
+        let encodedURL = responses[0]["location"]?.split(separator: "rd=").last.map(String.init) ?? ""
+        #expect(encodedURL == page.replacing("/", with: "%2F").replacing(":", with: "%3A").replacing("?", with: "%3F"))
     }
 
     @Test("the auth service gets all or only the listed headers, and a long URL no more often than needed")
     func sentHeaders() async throws {
         let url = "/" + String(repeating: "u", count: 1_250)
         let headers = "Cookie: a=b\r\nAuthorization: x\r\nX-Own: 1"
-        func asked(_ keys: String) async throws -> Message {
+        func authRequest(_ keys: String) async throws -> Message {
             let service = try Backend.responding()
             _ = try await self.exchange(keys, service, [Request.get(url, headers)])
             return service.requests[0]
@@ -157,11 +168,11 @@ struct ForwardAuthTests {
         for (path, count) in [
             ("/api/authz/forward-auth", 1), ("/api/authz/auth-request", 1), ("/oauth2/auth", 1), ("/check", 3),
         ] {
-            let request = try await asked("path: \(path)")
+            let request = try await authRequest("path: \(path)")
             #expect(request.headers.count { $0.value.hasSuffix(url) } == count, "\(path)")
             #expect(request["cookie"] == "a=b" && request["authorization"] == "x" && request["x-own"] == "1")
         }
-        let few = try await asked("path: /check, send_headers: [cookie, X-Original-URI]")
+        let few = try await authRequest("path: /check, send_headers: [cookie, X-Original-URI]")
         #expect(few["cookie"] == "a=b" && few["authorization"] == nil && few["x-own"] == nil)
         #expect(few["x-forwarded-uri"] == url && few["x-original-uri"] == url && few["x-original-url"] == nil)
         #expect(few["x-forwarded-for"] == "127.0.0.1" && few["x-forwarded-host"] == "a.example")

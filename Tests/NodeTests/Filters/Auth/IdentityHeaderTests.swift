@@ -86,12 +86,12 @@ struct IdentityHeaderTests {
     @Test("a per-user limit uses the authenticated user", arguments: ["{header: x-user}", "\"${header:x-user}\""])
     func limits(key: String) async throws {
         let limit = "{requests: 2, per: 1h, key: \(key)}"
-        let asked =
+        let requestHeaders =
             (0..<3).map { self.get("/a", "ann", "X-User: \($0)") }
             + (0..<3).map { self.get("/a", "bob", "X-User: \($0)") }
         for (listener, route) in [("", "rate_limit: \(limit), "), ("\n    rate_limit: \(limit)", "")] {
             let statuses = try await self.responses(
-                asked,
+                requestHeaders,
                 routes: ["{match: {path: /a}, \(route)pool: main}", "{basic_auth: off, pool: main}"],
                 pools: ["main": .responding()],
                 listener: Self.access + listener
@@ -123,13 +123,13 @@ struct IdentityHeaderTests {
             "Transfer-Encoding: chunked\r\nX-User: root\r\nConnection: X-User\r\n\r\n"
             + "1\r\na\r\n0\r\nX-User: root\r\nx_user: root\r\nX-Other: b\r\n\r\n"
         let post = self.get("/a", "ann").replacing("GET", with: "POST").dropLast() + chunked
-        let asked = [
+        let requestHeaders = [
             String(post), String(post), self.get("/set", "ann", "X-User: root"),
             self.get("/open", "ann", "X-USER: root"),
             self.get("/plain", "ann", "x_user: root"),
         ]
         let statuses = try await self.responses(
-            asked,
+            requestHeaders,
             routes: [
                 "{match: {path: /a}, \(Self.access), mirror: {pool: shadow}, pool: main}",
                 "{match: {path: /set}, \(Self.access), request_headers: {set: {X-User: \"<${header:x-user}>\"}}, pool: main}",
@@ -150,12 +150,13 @@ struct IdentityHeaderTests {
     func service() async throws {
         let service = try Backend.responding(RawResponse.ok("", "Authorization: Bearer inner\r\nRemote-User: ann"))
         let backend = try Backend.responding()
-        let asked = "Authorization: Bearer outer\r\nCookie: session=1\r\nRemote_User: root\r\nRemote-User: root"
+        let requestHeaders =
+            "Authorization: Bearer outer\r\nCookie: session=1\r\nRemote_User: root\r\nRemote-User: root"
         let keys = "copy_headers: [Authorization, Remote-User, Remote-Groups]"
         let statuses = try await self.responses(
             [
-                Request.get("/", asked + "\r\nremote-groups: admins"), Request.get("/api", asked),
-                Request.get("/", asked),
+                Request.get("/", requestHeaders + "\r\nremote-groups: admins"), Request.get("/api", requestHeaders),
+                Request.get("/", requestHeaders),
             ],
             routes: [
                 "{match: {path: /api, headers: {authorization: {prefix: \"Bearer \"}}}, pool: main}",

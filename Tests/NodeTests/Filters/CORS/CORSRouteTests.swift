@@ -27,8 +27,9 @@ struct CORSRouteTests {
             #expect(response.values("vary") == ["Accept", "Origin"])
             let other = try client.get("/", "Origin: https://example.com.evil.org")
             #expect(other.status == 200 && other["access-control-allow-origin"] == nil && other["vary"] != nil)
-            let asks = "OPTIONS /private HTTP/1.1\r\nHost: a\r\n\(origin)\r\nAccess-Control-Request-Method: PUT\r\n\r\n"
-            let preflight = try client.exchange(asks)
+            let preflightRequest =
+                "OPTIONS /private HTTP/1.1\r\nHost: a\r\n\(origin)\r\nAccess-Control-Request-Method: PUT\r\n\r\n"
+            let preflight = try client.exchange(preflightRequest)
             #expect(preflight.status == 204 && preflight["access-control-allow-methods"] == "PUT")
             #expect(preflight["access-control-max-age"] == "600")
             #expect(preflight.values("access-control-allow-origin") == ["https://app.example.com"])
@@ -44,8 +45,8 @@ struct CORSRouteTests {
     @Test("error responses carry CORS headers")
     func errors() async throws {
         let backend = try Backend.responding(RawResponse.ok("ok", Self.headers))
-        let gone = try Backend.responding()
-        gone.stop()
+        let gone = try Backend.refusing()
+        defer { gone.stop() }
         let listener = """
             cors: {origins: ["https://app.example"], credentials: true}
                 limits: {body_size: 1KiB}
@@ -84,10 +85,10 @@ struct CORSRouteTests {
     func forbidden() async throws {
         let backend = try Backend.responding()
         let routes = ["{match: {methods: DELETE}, cors: off, pool: main}"]
-        let asks = "Origin: https://a.example\r\nAccess-Control-Request-Method: DELETE\r\n"
+        let preflightHeaders = "Origin: https://a.example\r\nAccess-Control-Request-Method: DELETE\r\n"
         try await serve(routes: routes, pools: ["main": backend], listener: "cors: {origins: \"*\"}") {
             (node: RunningNode) async throws in
-            #expect(try node.exchange("OPTIONS / HTTP/1.1\r\nHost: a\r\n\(asks)\r\n").status == 404)
+            #expect(try node.exchange("OPTIONS / HTTP/1.1\r\nHost: a\r\n\(preflightHeaders)\r\n").status == 404)
         }
     }
 

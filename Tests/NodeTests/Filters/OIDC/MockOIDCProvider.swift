@@ -30,9 +30,9 @@ final class MockOIDCProvider: Sendable {
         var checksVerifier = true
         /// The status that rejects a client secret in the body, or nil to accept it.
         var rejectionOfBody: Int?
-        /// Per path, an error status to return and a gate that delays the response.
+        /// Per path, an error status to return and a latch that delays the response.
         var failures: [String: Int] = [:]
-        var gates: [String: ThreadLatch] = [:]
+        var latches: [String: ThreadLatch] = [:]
         /// The parameters of each login, by authorization code or refresh token.
         var grants: [String: [String: String]] = [:]
         /// All codes and tokens issued.
@@ -42,11 +42,11 @@ final class MockOIDCProvider: Sendable {
     static let secret = "s3cret +/:"
 
     let state = Monitor(State())
-    private let keys: [SigningKey]
+    private let keys: [P256SigningKey]
     private let running = Monitor<Backend?>(nil)
 
     init() throws {
-        self.keys = try (0..<2).map { _ in try #require(SigningKey.generate()) }
+        self.keys = try (0..<2).map { _ in try #require(P256SigningKey.generate()) }
         let server = try Backend { [weak self] connection in
             while let request = try connection.request(), let self { try connection.send(self.response(request)) }
         }
@@ -57,7 +57,7 @@ final class MockOIDCProvider: Sendable {
     var requests: [Message] { self.running.now?.requests ?? [] }
 
     func stop() {
-        for gate in self.state.now.gates.values { gate.open() }
+        for latch in self.state.now.latches.values { latch.open() }
         self.running.now?.stop()
     }
 
@@ -83,8 +83,8 @@ final class MockOIDCProvider: Sendable {
     /// Authorizes a login redirect and returns the callback parameters.
     func authorize(_ redirect: Message) throws -> [String: String] {
         try #require(redirect["location"]?.hasPrefix(self.issuer + "/authorize?") == true, "\(redirect.startLine)")
-        let asked = Self.pairs(redirect["location"])
-        return ["code": self.issue("code", for: asked), "state": asked["state"] ?? "", "iss": self.issuer]
+        let parameters = Self.pairs(redirect["location"])
+        return ["code": self.issue("code", for: parameters), "state": parameters["state"] ?? "", "iss": self.issuer]
     }
 
     private func issue(_ kind: String, for grant: [String: String]? = nil) -> String {
@@ -103,10 +103,12 @@ final class MockOIDCProvider: Sendable {
         return "{\(members.map { "\"\($0)\": \($1)" }.joined(separator: ", "))}"
     }
 
-    private static func encoded(_ bytes: some Sequence<UInt8>) -> String { Base64.text(of: Array(bytes), as: .url) }
+    private static func encoded(_ bytes: some Sequence<UInt8>) -> String {
+        Base64.encodedString(of: Array(bytes), as: .url)
+    }
 
     private func response(_ request: Message) throws -> String {
-        try self.state.now.gates[request.target]?.wait()
+        try self.state.now.latches[request.target]?.wait()
         let state = self.state.now
         if let status = state.failures[request.target] { return RawResponse.status("\(status) No") }
         switch request.target {
@@ -125,16 +127,16 @@ final class MockOIDCProvider: Sendable {
     }
 
     var keySet: String {
-        let keys = self.state.now.shownKeys.map { place in
-            let (x, y) = (Self.encoded(self.keys[place].x), Self.encoded(self.keys[place].y))
-            return #"{"kty": "EC", "crv": "P-256", "kid": "\#(place)", "x": "\#(x)", "y": "\#(y)"}"#
+        let keys = self.state.now.shownKeys.map { index in
+            let (x, y) = (Self.encoded(self.keys[index].x), Self.encoded(self.keys[index].y))
+            return #"{"kty": "EC", "crv": "P-256", "kid": "\#(index)", "x": "\#(x)", "y": "\#(y)"}"#
         }
         return #"{"keys": [\#(keys.joined(separator: ", "))]}"#
     }
 
     private func responseForm(_ request: Message, _ state: State) -> String {
         let form = Self.pairs(request.text)
-        let login = "Basic " + Base64.text(of: Array("site:s3cret%20%2B%2F%3A".utf8))
+        let login = "Basic " + Base64.encodedString(of: Array("site:s3cret%20%2B%2F%3A".utf8))
         guard request["authorization"] == login || form["client_secret"] == Self.secret && state.rejectionOfBody == nil
         else { return RawResponse.status("\(state.rejectionOfBody ?? 401) No", #"{"error": "invalid_client"}"#) }
         let name = form["code"] ?? form["refresh_token"] ?? form["token"] ?? ""
@@ -155,7 +157,7 @@ final class MockOIDCProvider: Sendable {
 
     /// A signed token for the user ann in the group ops.
     func token(nonce: String? = nil) -> String {
-        let (state, now) = (self.state.now, Int(WallClock.seconds))
+        let (state, now) = (self.state.now, Int(WallClock.unixSeconds))
         let claims = [
             "iss": "\"\(self.issuer)\"", "aud": #""site""#, "sub": #""ann""#, "iat": "\(now)", "exp": "\(now + 3_600)",
             "nonce": nonce.map { "\"\($0)\"" } ?? "", "email": #""ann@example.com""#, "email_verified": "true",

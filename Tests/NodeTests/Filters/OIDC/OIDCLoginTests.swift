@@ -8,14 +8,15 @@ struct OIDCLoginTests {
     func steps() async throws {
         try await OIDCTestSite.run { site, browser in
             let first = try await browser.open("/report?a=1&b=%26") { $0.status != 503 }
-            let asked = MockOIDCProvider.pairs(first["location"])
-            #expect(asked["response_type"] == "code" && asked["code_challenge_method"] == "S256")
+            let parameters = MockOIDCProvider.pairs(first["location"])
+            #expect(parameters["response_type"] == "code" && parameters["code_challenge_method"] == "S256")
             #expect(
-                asked["redirect_uri"] == "http://a.example/oauth2/callback" && asked["scope"] == "openid email profile"
+                parameters["redirect_uri"] == "http://a.example/oauth2/callback"
+                    && parameters["scope"] == "openid email profile"
             )
             let next = MockOIDCProvider.pairs(try browser.open("/report?a=1&b=%26")["location"])
             for name in ["state", "nonce", "code_challenge"] {
-                #expect(asked[name] != nil && asked[name] != next[name])
+                #expect(parameters[name] != nil && parameters[name] != next[name])
             }
             let second = try browser.callback(try site.provider.authorize(first))
             #expect(second["location"] == "http://a.example/report?a=1&b=%26")
@@ -177,14 +178,14 @@ struct OIDCLoginTests {
     func cookies() async throws {
         try await OIDCTestSite.run { _, browser in
             try await browser.logIn()
-            let place = try #require(browser.session)
-            let value = browser.cookies[place].value
+            let cookieIndex = try #require(browser.session)
+            let value = browser.cookies[cookieIndex].value
             let middle = value.index(value.startIndex, offsetBy: 60)
             let changed = value[..<middle] + (value[middle] == "A" ? "B" : "A") + value[middle...].dropFirst()
             #expect(try browser.isLoggedIn())
             for text in [String(changed), String(value.dropLast(4)), String(value.prefix(8)), ""] {
                 let other = browser.copy
-                other.cookies[place].value = text
+                other.cookies[cookieIndex].value = text
                 #expect(try !other.isLoggedIn())
             }
             for (host, isTaken) in [("b.example", false), ("a.example:8443", false), ("A.Example", true)] {

@@ -56,7 +56,7 @@ struct OIDCProviderTests {
             let log = try await site.log(of: browser.node)
             #expect(log.contains("/ ann access denied: user 'ann@example.com'"), "\(log)")
             #expect(log.contains("allow[0].domains: claim 'email_verified' is missing"))
-            #expect(log.contains("allow[1].groups: claim 'groups' has no allowed value"))
+            #expect(log.contains("allow[1].groups: claim 'groups' matches none of the allowed values"))
         }
     }
 
@@ -142,14 +142,14 @@ struct OIDCProviderTests {
     @Test("a logout during a refresh also revokes the new refresh token")
     func logoutDuringRefresh() async throws {
         try await OIDCTestSite.run { site, browser in
-            let gate = ThreadLatch()
+            let latch = ThreadLatch()
             site.provider.change { $0.lifetime = 2 }
             try await browser.logIn()
-            site.provider.change { $0.gates["/person"] = gate }
+            site.provider.change { $0.latches["/person"] = latch }
             // A request starts the refresh, which rotates the token and then waits for UserInfo.
             try await browser.open { _ in site.provider.forms(at: "/person").count > 1 }
             try browser.open("/oauth2/sign_out")
-            gate.open()
+            latch.open()
             try await browser.open { _ in site.provider.state.now.grants.isEmpty }
         }
     }
@@ -157,12 +157,16 @@ struct OIDCProviderTests {
     @Test("a CDN may not cache a response that renews the session cookie")
     func renewalCaching() async throws {
         try await OIDCTestSite.run { _ in
-            "{match: {path: /}, response_headers: {set: {cdn-cache-control: max-age=60}}, pool: main}"
+            """
+            {match: {path: /}, pool: main, response_headers: {set: {cdn-cache-control: max-age=60, \
+            cache-control: 'Public, s-maxage=9, max-age=5', surrogate-control: 'max-age=60, content="ESI/1.0"'}}}
+            """
         } _: { site, browser in
             site.provider.change { $0.lifetime = 2 }
             try await browser.logIn()
             let renewal = try await browser.open { $0["set-cookie"] != nil }
-            #expect(renewal["cache-control"] == "private" && renewal["cdn-cache-control"] == nil)
+            #expect(renewal["cache-control"] == "private, max-age=5" && renewal["cdn-cache-control"] == nil)
+            #expect(renewal["surrogate-control"] == #"no-store, content="ESI/1.0""#)
             #expect(try browser.open()["cdn-cache-control"] == "max-age=60")
         }
     }

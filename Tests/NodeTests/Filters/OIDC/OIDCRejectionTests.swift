@@ -35,7 +35,7 @@ struct OIDCRejectionTests {
         ProviderDefect("no audience", "audience does not match") { $0.claims["aud"] = "" },
         ProviderDefect("two audiences without azp", "to another client") { $0.claims["aud"] = #"["site", "other"]"# },
         ProviderDefect("another azp", "to another client") { $0.claims["azp"] = #""other""# },
-        ProviderDefect("expired", "has expired") { $0.claims["exp"] = "\(Int(WallClock.seconds) - 61)" },
+        ProviderDefect("expired", "has expired") { $0.claims["exp"] = "\(Int(WallClock.unixSeconds) - 61)" },
         ProviderDefect("no expiry", "lacks a sub, exp or iat claim") { $0.claims["exp"] = "" },
         ProviderDefect("no iat", "lacks a sub, exp or iat claim") { $0.claims["iat"] = "" },
         ProviderDefect("issued in the future", "not valid yet") { $0.claims["iat"] = "4102444800" },
@@ -49,8 +49,8 @@ struct OIDCRejectionTests {
         ProviderDefect("a wrong signature", "signature is invalid") { ($0.signer, $0.tokenHead["kid"]) = (1, #""0""#) },
         ProviderDefect("an unknown key", "key ID is unknown", status: 503) { $0.signer = 1 },
         ProviderDefect("an unknown extension", "not a valid JWT") { $0.tokenHead["crit"] = #"["x"]"# },
-        ProviderDefect("userinfo of another person", "UserInfo sub differs") { $0.userInfo["sub"] = #""bob""# },
-        ProviderDefect("userinfo of nobody", "UserInfo sub differs") { $0.userInfo["sub"] = "" },
+        ProviderDefect("userinfo of another person", "have different subjects") { $0.userInfo["sub"] = #""bob""# },
+        ProviderDefect("userinfo of nobody", "have different subjects") { $0.userInfo["sub"] = "" },
     ]
 
     @Test("an invalid ID token or userinfo response (Core 3.1.3.7, 5.3.2)", arguments: tokenDefects)
@@ -129,9 +129,9 @@ struct OIDCRejectionTests {
         try await OIDCTestSite.run { site, browser in
             var back = try await browser.begin()
             let client = Route.OIDC.Client(issuer: site.provider.issuer, id: "site")
-            let seal = OIDCSealer(secrets: [SymmetricKey(data: Array(0..<32))], client: client)
+            let seal = OIDCStateEncryptor(secrets: [SymmetricKey(data: Array(0..<32))], client: client)
             var random = SystemRandomNumberGenerator()
-            let began = WallClock.milliseconds - UInt64(seconds) * 1_000
+            let began = WallClock.unixMilliseconds - UInt64(seconds) * 1_000
             let attempt = OIDCLoginAttempt(originalRequestTarget: "/", now: began, using: &random)
             let context = "state a.example \(browser.cookies[0].name.suffix(22))"
             back["state"] = String(decoding: seal.seal(attempt, context: context, using: &random), as: UTF8.self)

@@ -55,16 +55,16 @@ struct OIDCSessionTests {
     @Test("one node refreshes a session for all, and old cookies stay valid")
     func refreshOnce() async throws {
         try await self.withThree { site, browser, nodes, _ in
-            let gate = ThreadLatch()
+            let latch = ThreadLatch()
             site.provider.change { $0.lifetime = 2 }
             try await browser.logIn()
-            site.provider.change { ($0.claims["groups"], $0.gates["/token"]) = (#"["dev"]"#, gate) }
+            site.provider.change { ($0.claims["groups"], $0.latches["/token"]) = (#"["dev"]"#, latch) }
             try await browser.open { _ in site.provider.refreshes > 0 }
             // All nodes see the refresh as due while the provider's response is pending.
             let clients = try nodes.map { try $0.client() }
             for client in clients { try client.send(Request.get("/", "Cookie: \(browser.cookieHeader)")) }
             #expect(try clients.map { try $0.response().status } == [200, 200, 200])
-            gate.open()
+            latch.open()
             for node in nodes {
                 let response = try await browser.copy.open(at: node) { $0.text != "ops" }
                 #expect(
@@ -136,15 +136,18 @@ struct OIDCSessionTests {
     func logout() async throws {
         try await OIDCTestSite.run("signed_out: \"https://a.example/bye\"") { site, browser in
             try await browser.logIn()
-            let question = try browser.open("/oauth2/sign_out", "Sec-Fetch-Site: cross-site")
-            #expect(try question.text.contains("Sign out?") && browser.isLoggedIn())
+            let confirmation = try browser.open("/oauth2/sign_out", "Sec-Fetch-Site: cross-site")
+            #expect(try confirmation.text.contains("Sign out?") && browser.isLoggedIn())
             let copy = browser.copy
-            let place = try browser.open("/oauth2/sign_out", "Sec-Fetch-Site: same-origin")["location"]
-            let (asked, given) = (MockOIDCProvider.pairs(place), site.provider.state.now.secrets)
+            let location = try browser.open("/oauth2/sign_out", "Sec-Fetch-Site: same-origin")["location"]
+            let (parameters, issued) = (MockOIDCProvider.pairs(location), site.provider.state.now.secrets)
             // The code, then the tokens: ID, access and refresh.
-            try #require(place?.hasPrefix(site.provider.issuer + "/leave?") == true && given.count == 4)
-            #expect(asked["id_token_hint"] == given[1] && asked["post_logout_redirect_uri"] == "https://a.example/bye")
-            #expect(site.provider.forms(at: "/revoke").map { $0["token"] } == [given[3]])
+            try #require(location?.hasPrefix(site.provider.issuer + "/leave?") == true && issued.count == 4)
+            #expect(
+                parameters["id_token_hint"] == issued[1]
+                    && parameters["post_logout_redirect_uri"] == "https://a.example/bye"
+            )
+            #expect(site.provider.forms(at: "/revoke").map { $0["token"] } == [issued[3]])
             #expect(try !copy.isLoggedIn() && browser.open("/oauth2/sign_out").text.contains("You are signed out"))
         }
     }
@@ -169,17 +172,17 @@ struct OIDCSessionTests {
     func providerOutage(trouble: String) async throws {
         try await OIDCTestSite.run { site, browser in
             site.provider.change { $0.lifetime = 2 }
-            let (stranger, halfway) = (browser.copy, browser.copy)
+            let (otherBrowser, halfway) = (browser.copy, browser.copy)
             let back = try await halfway.begin()
             try await browser.logIn()
             if trouble == "gone" { site.provider.stop() }
             site.provider.change { state in
                 for path in [Self.metadataPath, "/token"] {
-                    if trouble == "slow" { state.gates[path] = ThreadLatch() } else { state.failures[path] = 500 }
+                    if trouble == "slow" { state.latches[path] = ThreadLatch() } else { state.failures[path] = 500 }
                 }
             }
-            let page = try await stranger.open { $0.status != 303 }
-            #expect(page.status == 503 && page.text.contains("Signing in is not possible right now"))
+            let page = try await otherBrowser.open { $0.status != 303 }
+            #expect(page.status == 503 && page.text.contains("Login temporarily unavailable"))
             #expect(try browser.isLoggedIn() && halfway.callback(back).status == 503)
             #expect(try (0..<5).allSatisfy { _ in try browser.isLoggedIn() } && site.provider.refreshes <= 1)
             #expect(browser.node.warnings.now.contains { $0.hasPrefix("OIDC provider unavailable") })

@@ -77,14 +77,14 @@ struct RateLimitTests {
         try await serve(routes: [other, route], pools: ["main": .responding()], listener: isRoutes ? "" : limit) {
             (node: RunningNode) async throws in
             let client = try node.client()
-            func ask(_ method: String, _ path: String = "/") throws -> String {
+            func sendRequest(_ method: String, _ path: String = "/") throws -> String {
                 let response = try client.exchange("\(method) \(path) HTTP/1.1\r\nHost: a\r\nOrigin: b\r\n\r\n")
                 return "\(response.status) \(response["access-control-allow-origin"] ?? "-")"
             }
             let expected = ["200", "200", "429"].map { "\($0) \(value == "*" ? "*" : "b")" }
-            #expect(try (0..<3).map { _ in try ask("OPTIONS") } == expected)
-            #expect(try (0..<3).map { _ in try ask("GET") } == expected)
-            #expect(try ask("GET", "/other") == (isRoutes ? "200 -" : "429 -"))
+            #expect(try (0..<3).map { _ in try sendRequest("OPTIONS") } == expected)
+            #expect(try (0..<3).map { _ in try sendRequest("GET") } == expected)
+            #expect(try sendRequest("GET", "/other") == (isRoutes ? "200 -" : "429 -"))
         }
     }
 

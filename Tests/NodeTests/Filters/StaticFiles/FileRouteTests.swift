@@ -121,18 +121,23 @@ struct FileRouteTests {
         }
     }
 
-    @Test("a templated file path works together with a response for missing files")
-    func writtenPathBesideResponse() async throws {
+    @Test(
+        "a templated file path works together with a response for missing files",
+        arguments: [
+            ("respond: {status: 410}", 410), ("redirect: {path: /, status: 307}", 307),
+            ("redirect: {path: '/new/${1}', status: 307}", 307),
+        ]
+    )
+    func templatedPathWithFallback(response: String, status: Int) async throws {
         let directory = try PrivateDirectory()
         defer { directory.remove() }
         _ = try directory.write("site.css", "style")
         let match = #"{path_regex: "/(.*)[.][0-9]+[.]css"}"#
-        let response = "respond: {status: 410}"
         let route = #"{match: \#(match), rewrite: {path: "/${1}.css"}, files: \#(directory.path), \#(response)}"#
         try await Harness.serve(routes: [route, "{pool: app}"], pools: ["app": .responding()]) { node in
             let client = try node.client()
             #expect(try client.get("/site.1234.css").text == "style")
-            #expect(try client.get("/other.1234.css").status == 410)
+            #expect(try client.get("/other.1234.css").status == status)
         }
     }
 
@@ -165,6 +170,32 @@ struct FileRouteTests {
             let client = try node.client()
             #expect(try client.get("/long.txt", header).values("vary") == ["Accept-Encoding"])
             #expect(try client.get("/", header)["vary"] == nil)
+        }
+    }
+
+    @Test("a 304 for a date has the same ETag as 200", arguments: ["gzip", "identity"], ["/long.txt", "/"])
+    func notModifiedSince(coding: String, path: String) async throws {
+        try await serve(", compression: true") { node, _ in
+            let client = try node.client()
+            let whole = try client.get(path, "Accept-Encoding: \(coding)")
+            let date = try #require(whole["last-modified"])
+            let cached = try client.get(path, "Accept-Encoding: \(coding)", "If-Modified-Since: \(date)")
+            #expect(cached.status == 304 && cached["etag"] == whole["etag"])
+        }
+    }
+
+    @Test(
+        "authentication protects files, whatever handles missing files",
+        arguments: ["", ", redirect: {path: /}", ", respond: {status: 410}", ", pool: app"],
+        [true, false]
+    )
+    func authenticationWithFallback(fallback: String, isInherited: Bool) async throws {
+        let auth = "basic_auth: {users: {ann: '{PLAIN}x'}}"
+        try await serve(isInherited ? fallback : "\(fallback), \(auth)", listener: isInherited ? auth : "") { node, _ in
+            #expect(try node.get("/index.html").status == 401)
+            #expect(try node.get("/missing").status == 401)
+            let client = try node.client()
+            #expect(try client.get("/index.html", "Authorization: Basic YW5uOng=").text == "home")
         }
     }
 }

@@ -12,10 +12,10 @@ import Testing
 
 @Suite struct IssuedCertificatesTests {
     private func certificate(_ name: String) throws -> IssuedCertificate {
-        let key = try #require(SigningKey.generate())
-        let names = name.split(separator: " ").map { CertificateName.host(String($0)) }
+        let key = try #require(P256SigningKey.generate())
+        let names = name.split(separator: " ").map { X509SubjectAltName.host(String($0)) }
         let pem = try #require(
-            SelfSignedCertificate.pem(names: names, key: key, validity: 1_800_000_000...1_900_000_000)
+            SelfSignedCertificate.makePEM(names: names, key: key, validity: 1_800_000_000...1_900_000_000)
         )
         return try #require(IssuedCertificate(name: name, chain: pem, key: key, account: "a"))
     }
@@ -28,46 +28,46 @@ import Testing
             acmeNames: automatic,
             minimumVersion: .version12,
             ciphers: TLSCiphers.mozillaIntermediate,
-            handshakes: .defaults
+            handshakeLimits: .defaults
         )
-        return try ListenerTLS(configured, issued: issued)
+        return try ListenerTLS(configured, issuedCertificates: issued)
     }
 
     @Test func listener_serves_issued_certificates_and_placeholders_for_the_rest() throws {
         let issued = IssuedCertificates()
         let tls = try self.tls(["a.test", "b.test"], issued)
-        #expect(tls.identities.map(\.names) == [["a.test", "b.test"]])
-        #expect(tls.automaticNames == ["a.test", "b.test"])
+        #expect(tls.identities.map(\.coveredNames) == [["a.test", "b.test"]])
+        #expect(tls.namesNeedingACME == ["a.test", "b.test"])
         let before = tls.snapshot.context
         try tls.load()
         #expect(tls.snapshot.context === before, "sessions of clients stay valid")
-        var published = CertificateStateMachine.Published()
+        var published = CertificateIssuanceStateMachine.ServedCertificateState()
         published.certificates["b.test"] = try self.certificate("b.test")
         #expect(!tls.hasOutdatedACMECertificates)
-        #expect(issued.replace(published) == [])
+        #expect(issued.replaceCertificates(with: published) == [])
         #expect(tls.hasOutdatedACMECertificates)
         try tls.load()
-        #expect(tls.identities.map(\.names) == [["b.test"], ["a.test"]])
+        #expect(tls.identities.map(\.coveredNames) == [["b.test"], ["a.test"]])
         #expect(tls.snapshot.context !== before)
     }
 
     @Test func listener_without_names_uses_a_self_signed_certificate() throws {
-        #expect(try self.tls([], IssuedCertificates()).identities.map(\.names) == [["localhost"]])
+        #expect(try self.tls([], IssuedCertificates()).identities.map(\.coveredNames) == [["localhost"]])
     }
 
     @Test func old_certificate_is_served_until_one_for_the_new_names_is_issued() throws {
         let issued = IssuedCertificates()
         let tls = try self.tls(["a.test b.test c.test"], issued)
-        #expect(tls.automaticNames == ["a.test b.test c.test"])
-        var published = CertificateStateMachine.Published()
+        #expect(tls.namesNeedingACME == ["a.test b.test c.test"])
+        var published = CertificateIssuanceStateMachine.ServedCertificateState()
         published.certificates["a.test b.test"] = try self.certificate("a.test b.test")
-        _ = issued.replace(published)
+        _ = issued.replaceCertificates(with: published)
         try tls.load()
-        #expect(tls.identities.map(\.names) == [["a.test", "b.test"], ["c.test"]])
+        #expect(tls.identities.map(\.coveredNames) == [["a.test", "b.test"], ["c.test"]])
         published.certificates["a.test b.test c.test"] = try self.certificate("a.test b.test c.test")
-        _ = issued.replace(published)
+        _ = issued.replaceCertificates(with: published)
         try tls.load()
-        #expect(tls.identities.map(\.names) == [["a.test", "b.test", "c.test"]])
+        #expect(tls.identities.map(\.coveredNames) == [["a.test", "b.test", "c.test"]])
     }
 
     @Test func invalid_certificate_is_reported_and_the_previous_one_kept() throws {
@@ -75,29 +75,29 @@ import Testing
         let good = try self.certificate("a.test")
         var bad = good
         bad.key = try self.certificate("a.test").key
-        var published = CertificateStateMachine.Published()
+        var published = CertificateIssuanceStateMachine.ServedCertificateState()
         published.certificates["a.test"] = good
-        _ = issued.replace(published)
+        _ = issued.replaceCertificates(with: published)
         published.certificates["a.test"] = bad
-        #expect(issued.replace(published) == ["a.test"])
+        #expect(issued.replaceCertificates(with: published) == ["a.test"])
         #expect(issued.identities(for: ["a.test"]).map(\.notAfter) == [1_900_000_000])
     }
 
     @Test func tls_alpn_validation_gets_only_the_challenge_certificate() throws {
         let issued = IssuedCertificates()
-        var published = CertificateStateMachine.Published()
+        var published = CertificateIssuanceStateMachine.ServedCertificateState()
         published.keyAuthorizations["tls-alpn-01 a.test"] = "token.print"
-        _ = issued.replace(published)
-        let proof = try #require(try self.certificate(shownBy: issued, name: "a.test", protocol: "acme-tls/1"))
+        _ = issued.replaceCertificates(with: published)
+        let challenge = try #require(try self.certificate(shownBy: issued, name: "a.test", protocol: "acme-tls/1"))
         // The extension's OID, its critical flag, and the hash in nested octet strings.
         let identifier: [UInt8] = [6, 8, 0x2B, 6, 1, 5, 5, 7, 1, 31, 1, 1, 0xFF, 4, 34, 4, 32]
-        let text = proof.map { String(UnicodeScalar($0)) }.joined()
+        let text = challenge.map { String(UnicodeScalar($0)) }.joined()
         let wanted = (identifier + SHA256.hash(Array("token.print".utf8))).map { String(UnicodeScalar($0)) }.joined()
         #expect(text.contains(wanted))
         let usual = try self.certificate(shownBy: issued, name: "a.test", protocol: "http/1.1")
-        #expect(usual != nil && usual != proof)
-        _ = issued.replace(CertificateStateMachine.Published())
-        #expect(!issued.awaitsALPNChallenge && issued.challengeContext(of: "a.test") == nil)
+        #expect(usual != nil && usual != challenge)
+        _ = issued.replaceCertificates(with: CertificateIssuanceStateMachine.ServedCertificateState())
+        #expect(!issued.awaitsALPNChallenge && issued.alpnChallengeContext(for: "a.test") == nil)
     }
 
     /// Returns the DER certificate that a client receives.
@@ -109,7 +109,7 @@ import Testing
         settings.certificateVerification = .none
         let handler = try NIOSSLClientHandler(context: NIOSSLContext(configuration: settings), serverHostname: name)
         let (client, server) = (EmbeddedChannel(handler: handler), EmbeddedChannel())
-        _ = try self.tls(["a.test"], issued).begin(in: server.pipeline.syncOperations)
+        _ = try self.tls(["a.test"], issued).addTLSHandlers(in: server.pipeline.syncOperations)
         let address = try SocketAddress(ipAddress: "127.0.0.1", port: 443)
         for channel in [server, client] { channel.connect(to: address, promise: nil) }
         var isMoving = true
@@ -158,10 +158,10 @@ import Testing
         let (expected, other) = ("0123456789abcdef", "another-token_0123")
         let open = try self.responder(issued)
         #expect(self.response(open, path + expected) == nil)
-        var published = CertificateStateMachine.Published()
+        var published = CertificateIssuanceStateMachine.ServedCertificateState()
         published.keyAuthorizations[expected] = "an answer"
         published.thumbprint = "print"
-        _ = issued.replace(published)
+        _ = issued.replaceCertificates(with: published)
         #expect(self.response(open, path + expected) == "an answer")
         #expect(self.response(open, path + other) == "\(other).print")
         for wrong in [

@@ -15,7 +15,7 @@ import Testing
             let parts = line.split(separator: ": ", omittingEmptySubsequences: false).map { String($0) }
             return (name: parts[0], value: Array(parts[1].utf8))
         }
-        #expect(AuthenticatedClient(fields).user == user)
-        #expect(AuthenticatedClient(fields, fallback: "sub").user == (user.isEmpty ? "sub" : user))
+        #expect(AuthenticatedClient(fields).userName == user)
+        #expect(AuthenticatedClient(fields, fallback: "sub").userName == (user.isEmpty ? "sub" : user))
     }
 }

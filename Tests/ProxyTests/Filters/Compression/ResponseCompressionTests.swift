@@ -2,13 +2,14 @@ import Base
 import CZlib
 import HTTPWire
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import EventLoops
 @testable import Proxy
 
 /// Compression within exchanges, without sockets.
-@Suite struct ResponseCompressionTests {
+@Suite(DedicatedThreadsTrait.cpuBound) struct ResponseCompressionTests {
     private static let get = "GET /a HTTP/1.1\r\nHost: a\r\nAccept-Encoding: gzip\r\n\r\n"
     private static let head = "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\n"
     private static let keys = ", compression: {encodings: gzip}"
@@ -17,7 +18,7 @@ import Testing
         let harness = try ProxyHarness(", algorithm: ip_hash", listener: Self.keys)
         try script(harness)
         harness.end()
-        #expect(harness.inFlight == [0, 0, 0] && harness.worker.exchangeCount == 0)
+        #expect(harness.inFlight == [0, 0, 0] && harness.worker.inFlightCount == 0)
     }
 
     private func sendRequest(_ harness: ProxyHarness, _ request: String = Self.get) throws -> (
@@ -68,7 +69,7 @@ import Testing
             harness.settle()
             let payload = try self.payload(client)
             #expect(payload.text == text && payload.isWhole)
-            #expect(harness.worker.exchangeCount == 0 && !client.isClosed && !backend.isClosed)
+            #expect(harness.worker.inFlightCount == 0 && !client.isClosed && !backend.isClosed)
             client.send(Self.get)
             harness.settle()
             #expect(backend.text.components(of: "GET /a") == 2)
@@ -101,14 +102,14 @@ import Testing
             _ = backend.deliver()
             let part = try self.payload(client)
             #expect(
-                !part.isWhole && part.text.utf8.count <= CompressionScheduler.maxBytesPerIteration
+                !part.isWhole && part.text.utf8.count <= CompressionScheduler.maxBytesPerEventLoopIteration
                     && text.hasPrefix(part.text)
             )
             #expect(harness.inFlight.reduce(0, +) == 1)
             harness.settle()
             let payload = try self.payload(client)
             #expect(payload.text == text && payload.isWhole)
-            #expect(harness.worker.exchangeCount == 0 && !backend.isClosed)
+            #expect(harness.worker.inFlightCount == 0 && !backend.isClosed)
         }
     }
 
@@ -121,7 +122,7 @@ import Testing
                 _ = backend.deliver()
             }
             // More than fits in one round.
-            #expect(harness.worker.exchangeCount > 10)
+            #expect(harness.worker.inFlightCount > 10)
             pairs[12].client.close()
             harness.settle()
             for (index, text) in texts.enumerated() where index != 12 {
@@ -134,15 +135,15 @@ import Testing
         try self.runScript { harness in
             // The first response uses up the iteration's budget, so the others are queued. If each kept its
             // reservation, encoder memory would run out.
-            let sizes = [CompressionScheduler.maxBytesPerIteration] + Array(repeating: 3_000, count: 400)
+            let sizes = [CompressionScheduler.maxBytesPerEventLoopIteration] + Array(repeating: 3_000, count: 400)
             let pairs = try sizes.map { _ in try self.sendRequest(harness) }
             for ((_, backend), size) in zip(pairs, sizes) {
                 backend.send("\(Self.head)Content-Length: \(size)\r\n\r\n" + String(repeating: "x", count: size))
                 _ = backend.deliver()
             }
             #expect(
-                harness.worker.exchangeCount >= 400
-                    && harness.worker.filterResources.compressionScheduler.reservedBytes == 0
+                harness.worker.inFlightCount >= 400
+                    && harness.worker.filterResources.compressionScheduler.reservedEncoderBytes == 0
             )
             harness.settle()
             for ((client, _), size) in zip(pairs, sizes) {
@@ -151,7 +152,7 @@ import Testing
             // No response was split across iterations, which would need a second encoder.
             #expect(
                 harness.worker.filterResources.compressionScheduler.idleEncoders.count == 1
-                    && harness.worker.filterResources.compressionScheduler.reservedBytes == 0
+                    && harness.worker.filterResources.compressionScheduler.reservedEncoderBytes == 0
             )
         }
     }
@@ -166,7 +167,7 @@ import Testing
                 harness.settle()
                 let payload = try self.payload(client)
                 #expect(payload.text == text && payload.isWhole)
-                #expect(!client.isClosed && harness.worker.exchangeCount == 0)
+                #expect(!client.isClosed && harness.worker.inFlightCount == 0)
             }
         }
     }
@@ -203,15 +204,15 @@ import Testing
             let (client, backend) = try self.sendRequest(harness)
             backend.send("\(Self.head)Content-Length: 600000\r\n\r\n" + String(repeating: "a", count: 300_000))
             _ = backend.deliver()
-            let held = harness.worker.filterResources.compressionScheduler.reservedBytes
+            let held = harness.worker.filterResources.compressionScheduler.reservedEncoderBytes
             client.close()
             harness.settle()
-            #expect(harness.worker.exchangeCount == 0 && backend.isClosed && held > 0)
+            #expect(harness.worker.inFlightCount == 0 && backend.isClosed && held > 0)
             let (next, other) = try self.sendRequest(harness)
             other.send("\(Self.head)Content-Length: 1100\r\n\r\n" + String(repeating: "b", count: 1_100))
             harness.settle()
             #expect(try self.payload(next).text == String(repeating: "b", count: 1_100))
-            #expect(harness.worker.filterResources.compressionScheduler.reservedBytes == 0)
+            #expect(harness.worker.filterResources.compressionScheduler.reservedEncoderBytes == 0)
         }
     }
 
@@ -244,7 +245,7 @@ import Testing
             harness.settle()
             let lines = client.text.split(separator: "\r\n").map(String.init)
             #expect(lines.contains("Content-Encoding: gzip") && lines.contains("ETag: \"a~gzip\""))
-            #expect(!client.text.contains("Content-Length") && harness.worker.exchangeCount == 0)
+            #expect(!client.text.contains("Content-Length") && harness.worker.inFlightCount == 0)
         }
     }
 
@@ -270,7 +271,7 @@ import Testing
                 harness.settle()
                 if hasLength, round >= 2 {
                     #expect(try self.payload(client).text.isEmpty)
-                    harness.advanceTime(Duration(CompressedBody.maxCacheDelay))
+                    harness.advanceTime(Duration(CompressingBodyFilter.maxCacheComparisonTime))
                 }
                 #expect(try self.payload(client) == (half, false))
                 backend.send(half)
@@ -308,7 +309,7 @@ import Testing
 
     @Test func large_cached_body_is_sent_in_chunks() throws {
         try self.runScript { harness in
-            var random = FastGenerator(seed: 1)
+            var random = FastRandomGenerator(seed: 1)
             let text = (0..<30_000).map { _ in String(random.next(), radix: 36) }.joined()
             for _ in 0..<2 { _ = try self.fetch(text, harness) }
             let (client, backend) = try self.sendRequest(harness)
@@ -317,7 +318,9 @@ import Testing
             _ = backend.deliver()
             #expect(harness.worker.filterResources.compressionScheduler.cache.cachedBytes > 0)
             #expect(
-                (CompressedBody.maxCachedChunkSize..<2 * CompressedBody.maxCachedChunkSize).contains(client.bytes.count)
+                (CompressingBodyFilter.maxCachedChunkSize..<2 * CompressingBodyFilter.maxCachedChunkSize).contains(
+                    client.bytes.count
+                )
             )
             harness.settle()
             let payload = try self.payload(client)
@@ -341,17 +344,17 @@ import Testing
     @Test func cache_is_bounded_and_keyed_by_pool() {
         let store = CompressionCache()
         for key in 0..<40 {
-            #expect(!store.beginRecording(of: key) && store.beginRecording(of: key))
+            #expect(!store.tryBeginCacheFill(forKey: key) && store.tryBeginCacheFill(forKey: key))
             let body = CompressionCache.Body()
             body.uncompressed = ByteBuffer(repeating: 0, count: CompressionCache.maxBodySize)
-            store.endRecording(of: key, as: body)
-            #expect(store.cachedBytes <= CompressionCache.maxCachedBytes && store.body(at: 0) != nil)
+            store.endCacheFill(forKey: key, storing: body)
+            #expect(store.cachedBytes <= CompressionCache.maxCachedBytes && store.cachedBody(forKey: 0) != nil)
         }
-        #expect(store.body(at: 1) == nil && store.body(at: 39) != nil)
+        #expect(store.cachedBody(forKey: 1) == nil && store.cachedBody(forKey: 39) != nil)
         let kind = CompressionScheduler.EncoderKind(coding: .gzip, level: 1, isLowMemory: false)
         func key(_ fields: String, _ pool: String) -> Int? {
             Array("\(Self.head)\(fields)\r\n".utf8).withUnsafeBytes {
-                CompressionCache.key(of: $0, from: pool, kind: kind)
+                CompressionCache.cacheKey(responseHead: $0, poolName: pool, encoderKind: kind)
             }
         }
         #expect(key("", "a") == nil && key("ETag: \"a\"\r\n", "a") != key("ETag: \"a\"\r\n", "b"))

@@ -9,7 +9,7 @@ protocol DispatchPolicy {
     /// Picks a backend and increments its in-flight count.
     ///
     /// Returns nil if all weights are 0.
-    mutating func pick(random: inout FastGenerator, at now: Double) -> Int?
+    mutating func pick(random: inout FastRandomGenerator, at now: Double) -> Int?
 
     /// Completes a request that was in flight for `hold` seconds.
     mutating func complete(_ backend: Int, hold: Double, at now: Double)

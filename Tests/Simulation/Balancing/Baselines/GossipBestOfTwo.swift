@@ -9,22 +9,22 @@ struct GossipBestOfTwo: Sendable {
     private var board: KnownLoadCounts
     private var weights: [Int]
     /// Draws by weight among `usable`.
-    private var table: AliasTable
+    private var table: WeightedSamplingAliasTable
     private var usable: [Int]
 
     init(weights: [Int]) {
         board = KnownLoadCounts(backends: weights.count)
         self.weights = weights
         usable = weights.indices.filter { weights[$0] > 0 }
-        table = AliasTable(weights: usable.map { weights[$0] })
+        table = WeightedSamplingAliasTable(weights: usable.map { weights[$0] })
     }
 }
 
 extension GossipBestOfTwo: DispatchPolicy {
-    mutating func pick(random: inout FastGenerator, at now: Double) -> Int? {
+    mutating func pick(random: inout FastRandomGenerator, at now: Double) -> Int? {
         guard !table.isEmpty else { return nil }
-        let first = usable[table.draw(random.next())]
-        let second = usable[table.draw(random.next())]
+        let first = usable[table.drawIndex(randomBits: random.next())]
+        let second = usable[table.drawIndex(randomBits: random.next())]
         return board.assign(board.isLessLoaded(second, than: first, weights: weights) ? second : first)
     }
 
@@ -49,6 +49,6 @@ extension GossipBestOfTwo: DispatchPolicy {
     mutating func setWeights(_ weights: [Int], at now: Double) {
         self.weights = weights
         usable = weights.indices.filter { weights[$0] > 0 }
-        table = AliasTable(weights: usable.map { weights[$0] })
+        table = WeightedSamplingAliasTable(weights: usable.map { weights[$0] })
     }
 }

@@ -48,7 +48,7 @@ struct KnownLoadCounts: Sendable {
     /// The backend with the least `(in flight + 1) / weight`, by the sum of all known counts.
     ///
     /// Backends with equal values have equal chances.
-    func leastLoaded(weights: [Int], random: inout FastGenerator) -> Int? {
+    func leastLoaded(weights: [Int], random: inout FastRandomGenerator) -> Int? {
         var best: Int?
         var ties = 1
         for backend in weights.indices where weights[backend] > 0 {
@@ -59,7 +59,7 @@ struct KnownLoadCounts: Sendable {
             }
             guard !isLessLoaded(least, than: backend, weights: weights) else { continue }
             ties += 1
-            if random.below(ties) == 0 { best = backend }
+            if random.nextIntBelow(ties) == 0 { best = backend }
         }
         return best
     }

@@ -88,7 +88,7 @@ struct StochasticCoordination: Sendable {
 }
 
 extension StochasticCoordination: DispatchPolicy {
-    mutating func pick(random: inout FastGenerator, at now: Double) -> Int? {
+    mutating func pick(random: inout FastRandomGenerator, at now: Double) -> Int? {
         let draw = Double(random.next() &>> 11) * 0x1p-53 * (cumulative.last ?? 0)
         guard let backend = cumulative.firstIndex(where: { draw < $0 }) else { return nil }
         own[backend] += 1

@@ -19,7 +19,7 @@ struct SummedLeastConnections: Sendable {
 }
 
 extension SummedLeastConnections: DispatchPolicy {
-    mutating func pick(random: inout FastGenerator, at now: Double) -> Int? {
+    mutating func pick(random: inout FastRandomGenerator, at now: Double) -> Int? {
         board.assign(board.leastLoaded(weights: weights, random: &random))
     }
 

@@ -2,7 +2,7 @@
 
 extension ClusterSimulation {
     /// How long a request over TCP waits for its response, in microseconds.
-    private var timeout: Int64 { Int64(scenario.settings.exchangeTimeout.wholeMilliseconds) * 1_000 }
+    private var timeout: Int64 { Int64(scenario.settings.tcpRequestTimeout.wholeMilliseconds) * 1_000 }
 
     /// Performs the effects of a machine, as the cluster's runner does.
     func perform(_ effects: [GossipEffect], of process: SimulatedProcess) {
@@ -21,10 +21,10 @@ extension ClusterSimulation {
                 log { "\(process.identity) sees \(view.summary)" }
             case .load(let member, let report):
                 checker.hear(loadOf: member, report, by: process)
-                var heard = process.loads[member] ?? SimulatedProcess.ReceivedLoad()
-                heard.inFlight = report.inFlight
-                for count in report.counts { heard.counts[count.key] = count.inFlight }
-                process.loads[member] = heard
+                var receivedLoad = process.loads[member] ?? SimulatedProcess.ReceivedLoad()
+                receivedLoad.inFlight = report.inFlight
+                for count in report.backendCounts { receivedLoad.counts[count.key] = count.inFlight }
+                process.loads[member] = receivedLoad
             case .healthReports(let member, let healthReports):
                 checker.hear(healthReportsOf: member, by: process)
                 process.health?.hear(healthReports, from: member.name, now: .microseconds(now), using: &random)
@@ -131,7 +131,7 @@ extension ClusterSimulation {
             }
             (payload, sender, mark) = (opened, seal.sender, seal)
         }
-        checker.begin(process, heard: sender, junk: nil)
+        checker.begin(process, receivedFrom: sender, junk: nil)
         statistics.steps += 1
         let (response, effects) = process.machine.respond(now: moment(of: host), request: payload, sender: sender)
         var frame = response
@@ -160,7 +160,7 @@ extension ClusterSimulation {
                 (payload, sender) = (nil, nil)
             }
         }
-        step(process, .exchangeEnded(id: response.id, response: payload, sender: sender), heard: sender)
+        step(process, .exchangeEnded(id: response.id, response: payload, sender: sender), receivedFrom: sender)
     }
 }
 

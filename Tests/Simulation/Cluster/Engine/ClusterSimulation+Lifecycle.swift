@@ -20,8 +20,11 @@ extension ClusterSimulation {
             isReady: true
         )
         var settings = scenario.settings
-        settings.maxPayload = min(settings.maxPayload, PacketSealer.maxPayload(name: host.name))
-        let machine = GossipMachine(
+        settings.maxUDPPayloadBytes = min(
+            settings.maxUDPPayloadBytes,
+            GossipPacketEncryptor.maxUDPPayloadBytes(senderName: host.name)
+        )
+        let machine = GossipStateMachine(
             localIdentity: identity,
             address: host.address,
             metadata: metadata,
@@ -46,7 +49,7 @@ extension ClusterSimulation {
         if !host.savedOverrides.isEmpty { step(process, .restoreOverrides(host.savedOverrides)) }
         step(process, .start(seeds: scenario.seeds.map(SimulatedHost.address)))
         if let interval = scenario.interval {
-            queue.add(.tick(process), at: now + Int64(random.below(Int(interval))))
+            queue.add(.tick(process), at: now + Int64(random.nextIntBelow(Int(interval))))
         }
     }
 
@@ -84,7 +87,7 @@ extension ClusterSimulation {
         var waiting = host.backlog
         host.backlog = []
         // The event loop may process packets or timers first.
-        if random.below(2) == 0 {
+        if random.nextIntBelow(2) == 0 {
             waiting = waiting.filter(\.isTimer) + waiting.filter { !$0.isTimer }
         } else {
             waiting = waiting.filter { !$0.isTimer } + waiting.filter(\.isTimer)

@@ -42,8 +42,8 @@ extension ClusterSimulation {
         case .load(let index): changeLoad(index)
         case .loseBackends(let index): hosts[index].running?.loseBackends()
         case .junk(let kind, let count): injectJunk(kind, count)
-        case .seeds(let index, let places):
-            if let process = hosts[index].running { self.step(process, .seeds(places.map(SimulatedHost.address))) }
+        case .seeds(let index, let seedIndices):
+            if let process = hosts[index].running { self.step(process, .seeds(seedIndices.map(SimulatedHost.address))) }
         case .backends(let change):
             log { "\(change.name)" }
             backends?.change(change, at: .microseconds(now))
@@ -97,7 +97,8 @@ extension ClusterSimulation {
     /// Adds or removes a backend alongside some overrides, so that every scenario covers additions.
     private func setPresence(_ process: SimulatedProcess, _ subject: Int, isCleared: Bool) {
         let about = BackendOverride.Subject(pool: "p", backend: "10.0.0.\(subject):80", property: .presence)
-        let value = isCleared ? nil : lastValue.isMultiple(of: 3) ? BackendOverride.removed : lastValue % 257
+        let value =
+            isCleared ? nil : lastValue.isMultiple(of: 3) ? BackendOverride.removedFromPoolValue : lastValue % 257
         step(process, .setOverride(about, value: value, expiry: nil))
         if process.machine.overrides[about]?.value != value {
             checker.fail("\(process.identity) decided on \(about) and nothing changed")
@@ -114,9 +115,9 @@ extension ClusterSimulation {
 
     private func changeHealthReports(_ index: Int) {
         guard let process = hosts[index].running else { return }
-        for key in process.ownHealthReports.indices where random.below(2) == 0 {
+        for key in process.ownHealthReports.indices where random.nextIntBelow(2) == 0 {
             process.ownHealthReports[key].isUp.toggle()
-            process.ownHealthReports[key].streak = 1
+            process.ownHealthReports[key].consecutiveResults = 1
             process.ownHealthReports[key].ageMilliseconds = 0
         }
         process.areHealthReportsStale = true

@@ -16,7 +16,7 @@ final class ClusterSimulation {
     let checker: InvariantChecker
     var hosts: [SimulatedHost] = []
     var network = VirtualNetwork()
-    var random: SeededGenerator
+    var random: SeededRandomGenerator
     var queue = SimulationEventQueue()
     var now: Int64 = 0
     var statistics = SimulationStatistics()
@@ -37,7 +37,7 @@ final class ClusterSimulation {
     /// `isTraced` keeps a readable log of recent events.
     init(_ scenario: ClusterScenario, isTraced: Bool = false) {
         self.scenario = scenario
-        random = SeededGenerator(seed: scenario.seed)
+        random = SeededRandomGenerator(seed: scenario.seed)
         attack = SimulatedAttacker(seed: scenario.seed)
         checker = InvariantChecker(settings: scenario.settings)
         network.quality = scenario.quality
@@ -135,23 +135,25 @@ final class ClusterSimulation {
         guard let process = host.process else { return }
         guard host.stop == nil else { return hold(happening, at: host) }
         guard process.seals != nil else {
-            guard datagram.bytes.count <= PacketSealer.maxPacketSize else { return }
+            guard datagram.bytes.count <= GossipPacketEncryptor.maxPacketSize else { return }
             let event = GossipEvent.packet(payload: datagram.bytes, sender: datagram.sender, source: datagram.source)
-            return step(process, event, heard: datagram.sender, junk: datagram.isJunk ? datagram : nil)
+            return step(process, event, receivedFrom: datagram.sender, junk: datagram.isJunk ? datagram : nil)
         }
         guard let opening = process.seals?.opener.openPacket(datagram.bytes) else { return }
         switch opening {
         case .opened(let payload, _, let mark):
             let event = GossipEvent.packet(payload: payload, sender: mark.sender, source: datagram.source)
-            step(process, event, heard: mark.sender, junk: datagram.isJunk ? datagram : nil)
+            step(process, event, receivedFrom: mark.sender, junk: datagram.isJunk ? datagram : nil)
         case .superseded(let sender, let newest):
             // As the runner of the cluster does.
             let isKnown =
                 newest.name == process.identity.name
                 || process.view?.members.contains { $0.identity == newest } ?? false
-            let room = datagram.bytes.count - 100
-            guard isKnown, room > 0 else { return }
-            let payload = PaddingPayload.bytes(size: min(room, process.machine.settings.maxPayload))
+            let maxPayloadSize = datagram.bytes.count - 100
+            guard isKnown, maxPayloadSize > 0 else { return }
+            let payload = PaddingOnlyPayload.payload(
+                size: min(maxPayloadSize, process.machine.settings.maxUDPPayloadBytes)
+            )
             step(process, .packet(payload: payload, sender: sender, source: datagram.source))
         case .dropped: statistics.dropped += 1
         }
@@ -163,10 +165,10 @@ final class ClusterSimulation {
     func step(
         _ process: SimulatedProcess,
         _ event: GossipEvent,
-        heard sender: MemberIdentity? = nil,
+        receivedFrom sender: MemberIdentity? = nil,
         junk: Datagram? = nil
     ) {
-        checker.begin(process, heard: sender, junk: junk)
+        checker.begin(process, receivedFrom: sender, junk: junk)
         statistics.steps += 1
         let effects = process.machine.step(now: moment(of: hosts[process.host]), event: event)
         perform(effects, of: process)

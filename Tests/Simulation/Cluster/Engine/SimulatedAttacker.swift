@@ -23,10 +23,10 @@ struct SimulatedAttacker {
     var isWatching = false
     private var watched: [(datagram: Datagram, host: Int)] = []
     private var count = 0
-    private var random: SeededGenerator
+    private var random: SeededRandomGenerator
 
     init(seed: UInt64) {
-        random = SeededGenerator(seed: seed ^ 0xA77A_C4E4)
+        random = SeededRandomGenerator(seed: seed ^ 0xA77A_C4E4)
     }
 
     /// Records a packet that the attacker observes.
@@ -43,28 +43,33 @@ struct SimulatedAttacker {
     mutating func packet(_ kind: Kind, hosts: Int, isSealed: Bool, wall: UInt64) -> (datagram: Datagram, host: Int)? {
         var datagram = Datagram(
             bytes: [],
-            sender: MemberIdentity(name: "x\(random.below(40))", epoch: wall &- UInt64(random.below(10_000))),
+            sender: MemberIdentity(
+                name: "x\(random.nextIntBelow(40))",
+                epoch: wall &- UInt64(random.nextIntBelow(10_000))
+            ),
             source: Self.address,
             isJunk: true
         )
-        var host = random.below(hosts)
+        var host = random.nextIntBelow(hosts)
         switch kind {
         case .noise:
-            datagram.bytes = (0..<random.below(1_200)).map { _ in UInt8(truncatingIfNeeded: random.next()) }
-            if random.below(2) == 0 { datagram.bytes.replaceSubrange(..<0, with: isSealed ? Array("APUS".utf8) : [1]) }
+            datagram.bytes = (0..<random.nextIntBelow(1_200)).map { _ in UInt8(truncatingIfNeeded: random.next()) }
+            if random.nextIntBelow(2) == 0 {
+                datagram.bytes.replaceSubrange(..<0, with: isSealed ? Array("APUS".utf8) : [1])
+            }
         case .damaged:
             guard let seen = seen() else { return nil }
             (datagram.bytes, host) = (seen.datagram.bytes, seen.host)
-            if random.below(3) == 0 { datagram.source = seen.datagram.source }
-            for _ in 0...random.below(3) where !datagram.bytes.isEmpty {
-                datagram.bytes[random.below(datagram.bytes.count)] ^= UInt8(1 << random.below(8))
+            if random.nextIntBelow(3) == 0 { datagram.source = seen.datagram.source }
+            for _ in 0...random.nextIntBelow(3) where !datagram.bytes.isEmpty {
+                datagram.bytes[random.nextIntBelow(datagram.bytes.count)] ^= UInt8(1 << random.nextIntBelow(8))
             }
-            if random.below(3) == 0 { datagram.bytes.removeLast(random.below(datagram.bytes.count + 1)) }
+            if random.nextIntBelow(3) == 0 { datagram.bytes.removeLast(random.nextIntBelow(datagram.bytes.count + 1)) }
         case .replayed:
             guard let seen = seen() else { return nil }
             (datagram.bytes, host, datagram.sender) = (seen.datagram.bytes, seen.host, seen.datagram.sender)
         case .odd:
-            let size = [0, 1, 27, 1_201, 1_600][random.below(5)]
+            let size = [0, 1, 27, 1_201, 1_600][random.nextIntBelow(5)]
             datagram.bytes = [UInt8](repeating: 0xFF, count: size)
         case .forged: datagram.bytes = forgedPayload(of: datagram.sender)
         }
@@ -72,35 +77,47 @@ struct SimulatedAttacker {
     }
 
     private mutating func seen() -> (datagram: Datagram, host: Int)? {
-        watched.isEmpty ? nil : watched[random.below(watched.count)]
+        watched.isEmpty ? nil : watched[random.nextIntBelow(watched.count)]
     }
 
     /// Forges member records, overrides and load reports with random values.
     private mutating func forgedPayload(of sender: MemberIdentity) -> [UInt8] {
-        var writer = PayloadWriter(limit: 1_100)
-        for _ in 0...random.below(6) {
-            let stranger = MemberIdentity(name: "x\(random.below(3_000))", epoch: sender.epoch)
+        var writer = PayloadWriter(maxBytes: 1_100)
+        for _ in 0...random.nextIntBelow(6) {
+            let unknownMember = MemberIdentity(name: "x\(random.nextIntBelow(3_000))", epoch: sender.epoch)
             let record = MemberRecord(
-                identity: random.below(2) == 0 ? sender : stranger,
-                incarnation: random.next() >> UInt64(16 + random.below(48)),
-                state: MemberState.allCases[random.below(4)],
-                address: SimulatedHost.address(1_000 + random.below(5_000)),
+                identity: random.nextIntBelow(2) == 0 ? sender : unknownMember,
+                incarnation: random.next() >> UInt64(16 + random.nextIntBelow(48)),
+                state: MemberState.allCases[random.nextIntBelow(4)],
+                address: SimulatedHost.address(1_000 + random.nextIntBelow(5_000)),
                 metadata: MemberMetadata(host: "x"),
-                accuser: random.next(),
-                ageSeconds: UInt64(random.below(100_000))
+                accuserHash: random.next(),
+                ageSeconds: UInt64(random.nextIntBelow(100_000))
             )
-            writer.member(record)
-            let subject = BackendOverride.Subject(pool: "x\(random.below(5_000))", backend: "x", property: .weight)
+            writer.writeMember(record)
+            let subject = BackendOverride.Subject(
+                pool: "x\(random.nextIntBelow(5_000))",
+                backend: "x",
+                property: .weight
+            )
             let time = HybridTime(milliseconds: random.next() >> 17, counter: 0)
-            writer.backendOverride(BackendOverride(subject: subject, value: nil, time: time, origin: "x"))
-            writer.ping(Ping(sequence: random.next(), target: .anyNode, wantsRecord: true))
-            var part = LoadMessage(sequence: random.next(), wantsRelay: random.below(2) == 0)
-            part.report.counts = [.init(key: BackendKey(rawValue: random.next()), inFlight: 1)]
+            writer.writeBackendOverride(BackendOverride(subject: subject, value: nil, time: time, originNodeName: "x"))
+            writer.writePing(Ping(sequence: random.next(), target: .anyNode, wantsMemberRecord: true))
+            var part = LoadReportMessage(sequence: random.next(), wantsRelay: random.nextIntBelow(2) == 0)
+            part.report.backendCounts = [.init(key: BackendKey(rawValue: random.next()), inFlight: 1)]
             part.healthReports = [
-                HealthReport(key: BackendKey(rawValue: random.next()), isUp: true, streak: 1, ageMilliseconds: 0)
+                HealthReport(
+                    key: BackendKey(rawValue: random.next()),
+                    isUp: true,
+                    consecutiveResults: 1,
+                    ageMilliseconds: 0
+                )
             ]
-            writer.load(part)
-            writer.digest(Digest(members: random.next(), overrides: random.next()), isResponse: false)
+            writer.writeLoadReport(part)
+            writer.writeDigest(
+                GossipStateDigest(membersHash: random.next(), overridesHash: random.next()),
+                isResponse: false
+            )
         }
         return writer.bytes
     }

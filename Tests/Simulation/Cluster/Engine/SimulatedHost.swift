@@ -65,7 +65,7 @@ final class SimulatedProcess {
     let host: Int
     let identity: MemberIdentity
     let begunAt: Int64
-    var machine: GossipMachine
+    var machine: GossipStateMachine
     var seals: SimulatedSealing?
     var lifecycle = Lifecycle.running
     var wakeNumber = 0
@@ -99,7 +99,7 @@ final class SimulatedProcess {
     var incarnations: [MemberIdentity: UInt64] = [:]
     var savedOverrides: [BackendOverride.Subject: BackendOverride] = [:]
 
-    init(host: Int, identity: MemberIdentity, metadata: MemberMetadata, machine: GossipMachine, begunAt: Int64) {
+    init(host: Int, identity: MemberIdentity, metadata: MemberMetadata, machine: GossipStateMachine, begunAt: Int64) {
         self.host = host
         self.identity = identity
         self.metadata = metadata
@@ -115,14 +115,24 @@ final class SimulatedProcess {
 struct SimulatedSealing {
     static let cluster = "simulation"
 
-    var sealer: PacketSealer
-    var opener: PacketOpener
+    var sealer: GossipPacketEncryptor
+    var opener: GossipPacketDecryptor
 
     init(own: MemberIdentity, ring: KeyRing, settings: GossipSettings) {
-        let security = ClusterSecurity.sealed(ring)
-        let size = settings.maxTransferBytes
-        sealer = PacketSealer(localIdentity: own, cluster: Self.cluster, security: security, maxTransfer: size)
-        opener = PacketOpener(localIdentity: own, cluster: Self.cluster, security: security, maxTransfer: size)
+        let security = GossipEncryptionMode.sealed(ring)
+        let size = settings.maxTCPPayloadBytes
+        sealer = GossipPacketEncryptor(
+            localIdentity: own,
+            cluster: Self.cluster,
+            security: security,
+            maxTransferBytes: size
+        )
+        opener = GossipPacketDecryptor(
+            localIdentity: own,
+            cluster: Self.cluster,
+            security: security,
+            maxTransferBytes: size
+        )
     }
 
     /// The test key derived from a number.

@@ -7,17 +7,17 @@ extension SimulatedProcess {
     static let ratchet = BackendKey(rawValue: 1)
 
     /// Gives a process its first load and health reports.
-    func fillLoad(_ scenario: ClusterScenario, using random: inout SeededGenerator) {
-        report.counts = [.init(key: Self.ratchet, inFlight: 1)]
+    func fillLoad(_ scenario: ClusterScenario, using random: inout SeededRandomGenerator) {
+        report.backendCounts = [.init(key: Self.ratchet, inFlight: 1)]
         for key in 0..<scenario.backends {
-            report.counts.append(.init(key: BackendKey(rawValue: UInt64(key + 2)), inFlight: 0))
+            report.backendCounts.append(.init(key: BackendKey(rawValue: UInt64(key + 2)), inFlight: 0))
         }
-        report.rates = [.init(key: PoolKey(rawValue: 7), milliPerSecond: 1_000)]
+        report.poolRates = [.init(key: PoolKey(rawValue: 7), milliPicksPerSecond: 1_000)]
         ownHealthReports = (0..<scenario.backends).map { key in
             HealthReport(
                 key: BackendKey(rawValue: UInt64(key + 2)),
-                isUp: random.below(4) > 0,
-                streak: 3,
+                isUp: random.nextIntBelow(4) > 0,
+                consecutiveResults: 3,
                 ageMilliseconds: 100
             )
         }
@@ -25,20 +25,20 @@ extension SimulatedProcess {
     }
 
     /// Lets some requests begin and end.
-    func moveLoad(using random: inout SeededGenerator) {
-        report.counts[0].inFlight += 1
-        for _ in 0..<min(3, report.counts.count - 1) {
-            let index = 1 + random.below(report.counts.count - 1)
-            report.counts[index].inFlight = random.below(3) == 0 ? 0 : UInt32(random.below(200))
+    func moveLoad(using random: inout SeededRandomGenerator) {
+        report.backendCounts[0].inFlight += 1
+        for _ in 0..<min(3, report.backendCounts.count - 1) {
+            let index = 1 + random.nextIntBelow(report.backendCounts.count - 1)
+            report.backendCounts[index].inFlight = random.nextIntBelow(3) == 0 ? 0 : UInt32(random.nextIntBelow(200))
         }
-        report.inFlight = report.counts.dropFirst().reduce(0) { $0 &+ $1.inFlight }
+        report.inFlight = report.backendCounts.dropFirst().reduce(0) { $0 &+ $1.inFlight }
     }
 
     /// Removes half of the backends from the configuration.
     func loseBackends() {
-        let rest = report.counts.count / 2
-        report.counts.removeLast(report.counts.count - max(2, rest))
-        ownHealthReports.removeAll { healthReport in !report.counts.contains { $0.key == healthReport.key } }
-        report.inFlight = report.counts.dropFirst().reduce(0) { $0 &+ $1.inFlight }
+        let rest = report.backendCounts.count / 2
+        report.backendCounts.removeLast(report.backendCounts.count - max(2, rest))
+        ownHealthReports.removeAll { healthReport in !report.backendCounts.contains { $0.key == healthReport.key } }
+        report.inFlight = report.backendCounts.dropFirst().reduce(0) { $0 &+ $1.inFlight }
     }
 }

@@ -61,25 +61,27 @@ struct VirtualNetwork {
     /// The delay in microseconds of each delivered copy of a packet.
     ///
     /// Empty if it is lost.
-    func arrivals(from source: Int, to target: Int, using random: inout SeededGenerator) -> [Int64] {
+    func arrivals(from source: Int, to target: Int, using random: inout SeededRandomGenerator) -> [Int64] {
         guard isOpen(.udp, from: source, to: target) else { return [] }
-        if quality.loss > 0, random.fraction() < quality.loss { return [] }
+        if quality.loss > 0, random.nextFraction() < quality.loss { return [] }
         var arrivals = [delay(using: &random)]
-        if quality.duplication > 0, random.fraction() < quality.duplication {
+        if quality.duplication > 0, random.nextFraction() < quality.duplication {
             arrivals.append(delay(using: &random) * 3)
         }
         return arrivals
     }
 
-    func connectionOutcome(from source: Int, to target: Int, using random: inout SeededGenerator) -> ConnectionOutcome {
+    func connectionOutcome(from source: Int, to target: Int, using random: inout SeededRandomGenerator)
+        -> ConnectionOutcome
+    {
         guard isStreamOpen(source, target) else { return .blocked }
         // Connecting takes a round trip before the request begins.
         let request = pick(quality.delay, using: &random) * 3
         let response = pick(quality.delay, using: &random)
-        guard quality.streamFailures > 0, random.fraction() < quality.streamFailures else {
+        guard quality.streamFailures > 0, random.nextFraction() < quality.streamFailures else {
             return .delivered(request: request, response: response)
         }
-        switch random.below(4) {
+        switch random.nextIntBelow(4) {
         case 0: return .refused(after: request)
         case 1: return .delivered(request: request, response: nil)
         case 2: return .delivered(request: request + 900_000, response: response + 500_000)
@@ -87,12 +89,12 @@ struct VirtualNetwork {
         }
     }
 
-    private func delay(using random: inout SeededGenerator) -> Int64 {
-        let isStraggler = quality.straggling > 0 && random.fraction() < quality.straggling
+    private func delay(using random: inout SeededRandomGenerator) -> Int64 {
+        let isStraggler = quality.straggling > 0 && random.nextFraction() < quality.straggling
         return pick(isStraggler ? quality.stragglerDelay : quality.delay, using: &random)
     }
 
-    private func pick(_ range: ClosedRange<Int64>, using random: inout SeededGenerator) -> Int64 {
-        range.lowerBound + Int64(random.below(Int(range.upperBound - range.lowerBound) + 1))
+    private func pick(_ range: ClosedRange<Int64>, using random: inout SeededRandomGenerator) -> Int64 {
+        range.lowerBound + Int64(random.nextIntBelow(Int(range.upperBound - range.lowerBound) + 1))
     }
 }

@@ -20,7 +20,7 @@ struct ConvergenceCheck {
         if simulation.checker.isHostile { return nil }
         if let difference = differenceOfOverrides { return difference }
         guard simulation.scenario.interval != nil else { return nil }
-        let truth = members.map { Self.nonZero($0.report.counts.map { ($0.key, $0.inFlight) }) }
+        let truth = members.map { Self.nonZero($0.report.backendCounts.map { ($0.key, $0.inFlight) }) }
         for process in members {
             if let difference = differenceOfLoads(process, truth) { return difference }
         }
@@ -56,11 +56,11 @@ struct ConvergenceCheck {
         }
         for process in members where process.machine.digest != first.machine.digest {
             return "digests of \(first.identity) and \(process.identity) differ: "
-                + "\(first.machine.table.summary) and \(process.machine.table.summary)"
+                + "\(first.machine.memberTable.summary) and \(process.machine.memberTable.summary)"
         }
         for (subject, backendOverride) in simulation.checker.established {
             guard let held = first.machine.overrides[subject],
-                held == backendOverride || held.supersedes(over: backendOverride)
+                held == backendOverride || held.supersedes(backendOverride)
             else {
                 return "\(backendOverride) was lost"
             }
@@ -71,10 +71,10 @@ struct ConvergenceCheck {
     private func differenceOfLoads(_ process: SimulatedProcess, _ truth: [[BackendKey: UInt32]]) -> String? {
         for (subject, counts) in zip(members, truth) where subject !== process {
             guard simulation.network.isOpen(.udp, from: subject.host, to: process.host) else { continue }
-            let heard = process.loads[subject.identity]
-            let heardCounts = Self.nonZero((heard?.counts ?? [:]).map { ($0.key, $0.value) })
-            if heardCounts != counts || heard?.inFlight != subject.report.inFlight {
-                return "\(process.identity) counts \(heardCounts) of \(subject.identity) and not \(counts)"
+            let receivedLoad = process.loads[subject.identity]
+            let receivedCounts = Self.nonZero((receivedLoad?.counts ?? [:]).map { ($0.key, $0.value) })
+            if receivedCounts != counts || receivedLoad?.inFlight != subject.report.inFlight {
+                return "\(process.identity) counts \(receivedCounts) of \(subject.identity) and not \(counts)"
             }
             let healthReports = process.healthReports[subject.identity] ?? [:]
             for healthReport in subject.ownHealthReports
@@ -104,7 +104,7 @@ extension ClusterView {
 extension MemberTable {
     /// The records in one line.
     var summary: String {
-        sortedSlots.map { slot in
+        slotsSortedByMemberName.map { slot in
             let entry = entries[slot]
             return "\(entry.identity.name)@\(entry.identity.epoch % 1_000_000)/\(entry.incarnation)\(entry.state.name)"
         }.joined(separator: " ")

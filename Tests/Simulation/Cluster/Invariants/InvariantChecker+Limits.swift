@@ -12,31 +12,31 @@ extension InvariantChecker {
     private func inspect(_ process: SimulatedProcess) {
         let machine = process.machine
         var limits = SimulationStatistics.PeakUsage()
-        limits.members = machine.table.entries.count
-        limits.updates = machine.updates.count
+        limits.members = machine.memberTable.entries.count
+        limits.updates = machine.updateQueue.count
         limits.overrides = machine.overrides.all.count { $0.kind == .override }
         limits.waiting =
             machine.probes.count + machine.relayedProbes.count + machine.suspicions.count
-            + machine.livenessChecks.count + machine.exchanges.count + machine.rebroadcasts.count
+            + machine.deadMemberRechecks.count + machine.pendingTCPRequests.count + machine.rebroadcasts.count
         limits.relayedBytes = machine.relayBatch.byteCount
-        if limits.members > settings.maxMembers || machine.table.count > settings.maxMembers {
+        if limits.members > settings.maxMembers || machine.memberTable.count > settings.maxMembers {
             fail("\(process.identity) holds \(limits.members) members")
         }
         if limits.overrides > settings.maxOverrides {
             fail("\(process.identity) holds \(limits.overrides) decisions")
         }
         if limits.updates > 512 { fail("\(process.identity) has \(limits.updates) queued updates") }
-        if machine.probes.count > 16 || machine.relayedProbes.count > 64 || machine.livenessChecks.count > 128
-            || machine.exchanges.count > 18 || machine.rebroadcasts.count > 8
-            || machine.suspicions.count > machine.table.live.count
+        if machine.probes.count > 16 || machine.relayedProbes.count > 64 || machine.deadMemberRechecks.count > 128
+            || machine.pendingTCPRequests.count > 18 || machine.rebroadcasts.count > 8
+            || machine.suspicions.count > machine.memberTable.liveMemberSlots.count
         {
             fail("\(process.identity) has \(limits.waiting) pending operations")
         }
         if limits.relayedBytes > 256 << 10 { fail("\(process.identity) relays \(limits.relayedBytes) bytes") }
         measures.limits.merge(limits)
         guard !isHostile else { return }
-        for slot in machine.table.sortedSlots {
-            let entry = machine.table.entries[slot]
+        for slot in machine.memberTable.slotsSortedByMemberName {
+            let entry = machine.memberTable.entries[slot]
             let last = process.incarnations[entry.identity] ?? 0
             if entry.incarnation < last {
                 fail("\(process.identity) goes back from \(last) to \(entry.incarnation) of \(entry.identity)")

@@ -8,7 +8,7 @@ extension InvariantChecker {
         by process: SimulatedProcess,
         of simulation: ClusterSimulation
     ) {
-        if let earlier, !backendOverride.supersedes(over: earlier) {
+        if let earlier, !backendOverride.supersedes(earlier) {
             fail("\(backendOverride) does not win over \(earlier)")
         }
         guard disturbance == nil, !isHostile, simulation.network.cuts.isEmpty else { return }
@@ -29,7 +29,7 @@ extension InvariantChecker {
     func hearOverrides(_ process: SimulatedProcess) {
         for backendOverride in Array(overrides.keys) {
             guard let held = process.machine.overrides[backendOverride.subject] else { continue }
-            if held == backendOverride || held.supersedes(over: backendOverride) {
+            if held == backendOverride || held.supersedes(backendOverride) {
                 hear(backendOverride, by: process.identity, isMeasured: true)
             }
         }
@@ -53,8 +53,7 @@ extension InvariantChecker {
         }
         guard !isHostile, overrides.count <= 64 else { return }
         for backendOverride in overrides {
-            if let earlier = process.savedOverrides[backendOverride.subject], earlier.supersedes(over: backendOverride)
-            {
+            if let earlier = process.savedOverrides[backendOverride.subject], earlier.supersedes(backendOverride) {
                 fail("\(process.identity) goes back from \(earlier) to \(backendOverride)")
             }
             process.savedOverrides[backendOverride.subject] = backendOverride

@@ -58,8 +58,8 @@ extension InvariantChecker {
         if isSame, belief.state == .left {
             return fail("\(identity) has left, and comes back at \(process.identity)")
         }
-        if heard != identity {
-            return fail("\(identity) comes back at \(process.identity) through \(heard?.name ?? "nobody")")
+        if receivedFrom != identity {
+            return fail("\(identity) comes back at \(process.identity) through \(receivedFrom?.name ?? "nobody")")
         }
         if let endedAt = life?.endedAt, now - endedAt > Self.maxPacketLifetime {
             fail("\(identity) comes back at \(process.identity) long after its end")
@@ -71,12 +71,12 @@ extension InvariantChecker {
     func hear(loadOf member: MemberIdentity, _ report: LoadReport, by process: SimulatedProcess) {
         reporters.append(member)
         guard !isHostile else { return }
-        for count in report.counts where count.key == SimulatedProcess.ratchet {
+        for count in report.backendCounts where count.key == SimulatedProcess.ratchet {
             let last = process.ratchets[member] ?? 0
             if count.inFlight < last {
                 fail("\(process.identity) goes back from \(last) to \(count.inFlight) of \(member)")
             }
-            let most = lives[member]?.process.report.counts[0].inFlight ?? 0
+            let most = lives[member]?.process.report.backendCounts[0].inFlight ?? 0
             if count.inFlight > most {
                 fail("\(process.identity) hears \(count.inFlight) of \(member), who counts \(most)")
             }

@@ -38,7 +38,7 @@ final class InvariantChecker {
     private var stopsUntil: [Int64] = []
 
     // State of the step being checked.
-    var heard: MemberIdentity?
+    var receivedFrom: MemberIdentity?
     var junk: Datagram?
     var reporters: [MemberIdentity] = []
     var bytesFromAttacker = 0
@@ -136,8 +136,8 @@ final class InvariantChecker {
     // MARK: Steps
 
     /// A step of a process begins.
-    func begin(_ process: SimulatedProcess, heard sender: MemberIdentity?, junk: Datagram?) {
-        heard = sender
+    func begin(_ process: SimulatedProcess, receivedFrom sender: MemberIdentity?, junk: Datagram?) {
+        receivedFrom = sender
         self.junk = junk
         if let junk, junk.source == SimulatedAttacker.address { bytesFromAttacker += junk.bytes.count }
     }
@@ -154,7 +154,7 @@ final class InvariantChecker {
 
     /// A packet is sent.
     func send(_ payload: [UInt8], sealed: Int, to address: PeerAddress, by process: SimulatedProcess) {
-        if payload.count > settings.maxPayload || sealed > PacketSealer.maxPacketSize {
+        if payload.count > settings.maxUDPPayloadBytes || sealed > GossipPacketEncryptor.maxPacketSize {
             fail("\(process.identity) sends \(payload.count) bytes, \(sealed) with the seal")
         }
         guard address == SimulatedAttacker.address else { return }
@@ -177,8 +177,8 @@ final class InvariantChecker {
 extension SimulatedProcess {
     /// Whether this process's machine considers a member live.
     func isLive(_ member: MemberIdentity) -> Bool {
-        guard let slot = machine.table.slot(of: member.name) else { return false }
-        return machine.table.entries[slot].isLive && machine.table.entries[slot].identity == member
+        guard let slot = machine.memberTable.slot(ofMemberNamed: member.name) else { return false }
+        return machine.memberTable.entries[slot].isLive && machine.memberTable.entries[slot].identity == member
     }
 }
 

@@ -33,9 +33,9 @@ struct ClusterScenario: Sendable {
     }
 
     /// Starts all processes in random order within about `duration`.
-    mutating func start(within duration: Int64, using random: inout SeededGenerator) {
+    mutating func start(within duration: Int64, using random: inout SeededRandomGenerator) {
         for index in (0..<hostCount).shuffled(using: &random) {
-            let pause = Int64(random.below(Int(2 * duration) / hostCount + 1))
+            let pause = Int64(random.nextIntBelow(Int(2 * duration) / hostCount + 1))
             steps.append(.startLate(index, .microseconds(pause)))
         }
     }

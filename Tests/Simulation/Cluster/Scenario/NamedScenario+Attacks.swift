@@ -18,7 +18,7 @@ extension NamedScenario {
                 .settle(.attack, within: .seconds(5)),
                 .check("nobody died") { $0.statistics.deaths == 0 },
                 .check("nobody invented is a member") { simulation in
-                    simulation.members.allSatisfy { $0.machine.table.count == 5 }
+                    simulation.members.allSatisfy { $0.machine.memberTable.count == 5 }
                 }
             )
         },

@@ -28,7 +28,7 @@ extension NamedScenario {
             for turn in 0..<4 {
                 scenario.add(
                     .crash(2),
-                    .pass(.milliseconds(Int64(turn * 1_600 + random.below(400)))),
+                    .pass(.milliseconds(Int64(turn * 1_600 + random.nextIntBelow(400)))),
                     .restart(2, keepsOverrides: turn % 2 == 0),
                     .settle(.restart, within: .seconds(5))
                 )
@@ -40,7 +40,7 @@ extension NamedScenario {
                 .setOverride(2, subject: 0, isCleared: false),
                 .settle(.change, within: .seconds(5)),
                 .crash(2),
-                .pass(.milliseconds(Int64(random.below(6_000)))),
+                .pass(.milliseconds(Int64(random.nextIntBelow(6_000)))),
                 .setClock(2, -3_600_000),
                 .restart(2, keepsOverrides: true),
                 .settle(.restart, within: .seconds(5)),
@@ -79,7 +79,7 @@ extension NamedScenario {
         },
         NamedScenario(name: "all nodes stop for ten seconds and nobody dies") { scenario, random in
             scenario.begin(&random)
-            for host in 0..<5 { scenario.add(.stop(host, .milliseconds(Int64(10_000 + random.below(200))))) }
+            for host in 0..<5 { scenario.add(.stop(host, .milliseconds(Int64(10_000 + random.nextIntBelow(200))))) }
             scenario.add(
                 .pass(.milliseconds(10_300)),
                 .settle(.stop, within: .seconds(5)),
@@ -90,8 +90,8 @@ extension NamedScenario {
             scenario.begin(&random)
             for _ in 0..<15 {
                 scenario.add(
-                    .stop(2, .milliseconds(Int64(300 + random.below(900)))),
-                    .pass(.milliseconds(Int64(1_200 + random.below(200))))
+                    .stop(2, .milliseconds(Int64(300 + random.nextIntBelow(900)))),
+                    .pass(.milliseconds(Int64(1_200 + random.nextIntBelow(200))))
                 )
             }
             scenario.add(.settle(.stop, within: .seconds(5)), .check("nobody died") { $0.statistics.deaths == 0 })
@@ -106,7 +106,7 @@ extension NamedScenario {
             for host in 0..<5 {
                 scenario.add(
                     .leave(host),
-                    .pass(.milliseconds(Int64(700 + random.below(1_000)))),
+                    .pass(.milliseconds(Int64(700 + random.nextIntBelow(1_000)))),
                     .restart(host, keepsOverrides: host % 2 == 0),
                     .settle(.restart, within: .seconds(5))
                 )
@@ -126,18 +126,20 @@ extension NamedScenario {
             for host in 0..<4 { scenario.add(.crash(host)) }
             scenario.add(.pass(.seconds(3)))
             // The one that missed the last override begins first.
-            for host in [4, 2, 0, 3, 1] { scenario.add(.startLate(host, .milliseconds(Int64(random.below(800))))) }
+            for host in [4, 2, 0, 3, 1] {
+                scenario.add(.startLate(host, .milliseconds(Int64(random.nextIntBelow(800)))))
+            }
             scenario.add(.settle(.restart, within: .seconds(8)))
         },
         NamedScenario(name: "wall clocks jump while operators decide") { scenario, random in
             scenario.begin(&random)
             for turn in 0..<6 {
-                let host = random.below(5)
+                let host = random.nextIntBelow(5)
                 scenario.add(
-                    .setClock(host, Int64(random.below(14_400_000)) - 7_200_000),
+                    .setClock(host, Int64(random.nextIntBelow(14_400_000)) - 7_200_000),
                     .setOverride(host, subject: 0, isCleared: turn % 3 == 2),
                     .settle(.change, within: .seconds(5)),
-                    .setOverride(random.below(5), subject: 0, isCleared: false),
+                    .setOverride(random.nextIntBelow(5), subject: 0, isCleared: false),
                     .settle(.change, within: .seconds(5)),
                     .check("the last decision holds everywhere") { simulation in
                         simulation.members.allSatisfy {
@@ -149,7 +151,7 @@ extension NamedScenario {
         },
         NamedScenario(name: "the younger of two nodes of one name wins, and nothing flaps") { scenario, random in
             scenario.duplicateNames = [4: 2]
-            for host in 0..<4 { scenario.add(.startLate(host, .milliseconds(Int64(random.below(300))))) }
+            for host in 0..<4 { scenario.add(.startLate(host, .milliseconds(Int64(random.nextIntBelow(300))))) }
             scenario.add(
                 .settle(.start, within: .seconds(8)),
                 .pass(.seconds(1)),
@@ -168,17 +170,19 @@ extension NamedScenario {
         NamedScenario(name: "no seed is up at first, and nodes begin in any order") { scenario, random in
             scenario.hostCount = 6
             scenario.seeds = [0, 1]
-            for host in [4, 3, 5, 2] { scenario.add(.startLate(host, .milliseconds(Int64(random.below(2_000))))) }
+            for host in [4, 3, 5, 2] {
+                scenario.add(.startLate(host, .milliseconds(Int64(random.nextIntBelow(2_000)))))
+            }
             scenario.add(
                 .pass(.seconds(5)),
-                .startLate(random.below(2), .zero),
+                .startLate(random.nextIntBelow(2), .zero),
                 .settle(.start, within: .seconds(8))
             )
         },
         NamedScenario(name: "seeds that lead nowhere are looked up anew") { scenario, random in
             // No host has this address.
             scenario.seeds = [40]
-            for host in 0..<5 { scenario.add(.startLate(host, .milliseconds(Int64(random.below(500))))) }
+            for host in 0..<5 { scenario.add(.startLate(host, .milliseconds(Int64(random.nextIntBelow(500))))) }
             scenario.add(
                 .pass(.seconds(4)),
                 .check("everybody is alone") { $0.sizesOfViews == [1, 1, 1, 1, 1] }
@@ -189,11 +193,11 @@ extension NamedScenario {
         NamedScenario(name: "a node moves to another address") { scenario, random in
             scenario.duplicateNames = [5: 2]
             scenario.hostCount = 6
-            for host in 0..<5 { scenario.add(.startLate(host, .milliseconds(Int64(random.below(300))))) }
+            for host in 0..<5 { scenario.add(.startLate(host, .milliseconds(Int64(random.nextIntBelow(300))))) }
             scenario.add(
                 .settle(.start, within: .seconds(8)),
                 .crash(2),
-                .pass(.milliseconds(Int64(random.below(6_000)))),
+                .pass(.milliseconds(Int64(random.nextIntBelow(6_000)))),
                 .start(5),
                 .settle(.restart, within: .seconds(5)),
                 .crash(5),
@@ -202,20 +206,20 @@ extension NamedScenario {
             )
         },
         NamedScenario(name: "the dead are forgotten in the end, and stay so") { scenario, random in
-            scenario.settings.deadRetention = .seconds(15)
+            scenario.settings.deadMemberRetention = .seconds(15)
             scenario.begin(&random)
             scenario.add(
                 .crash(3),
                 .settle(.crash, within: .seconds(5)),
                 .leave(4),
-                .pass(.milliseconds(Int64(18_000 + random.below(2_000)))),
+                .pass(.milliseconds(Int64(18_000 + random.nextIntBelow(2_000)))),
                 .settle(.leave, within: .seconds(5)),
                 .check("nobody remembers them") { simulation in
-                    simulation.members.allSatisfy { $0.machine.table.count == 3 }
+                    simulation.members.allSatisfy { $0.machine.memberTable.count == 3 }
                 },
                 .pass(.seconds(10)),
                 .check("they stay forgotten") { simulation in
-                    simulation.members.allSatisfy { $0.machine.table.count == 3 }
+                    simulation.members.allSatisfy { $0.machine.memberTable.count == 3 }
                 }
             )
         },
@@ -236,13 +240,13 @@ extension NamedScenario {
                     simulation.members.allSatisfy { $0.view?.members.count == 5 }
                 },
                 // Avoid the last ten seconds before the purge, when a new node ignores the records and digests differ.
-                .pass(.milliseconds(Int64(random.below(40_000)))),
+                .pass(.milliseconds(Int64(random.nextIntBelow(40_000)))),
                 .start(5),
                 .settle(.restart, within: .seconds(5)),
                 .pass(.seconds(62)),
                 .settle(.change, within: .seconds(5)),
                 .check("nobody remembers the other one") { simulation in
-                    simulation.members.allSatisfy { $0.machine.table.count == 6 }
+                    simulation.members.allSatisfy { $0.machine.memberTable.count == 6 }
                 }
             )
         },

@@ -26,9 +26,9 @@ extension NamedScenario {
             scenario.hostCount = 9
             scenario.settings.maxFullMeshMembers = 6
             scenario.interval = 200_000
-            for host in 0..<6 { scenario.add(.startLate(host, .milliseconds(Int64(random.below(200))))) }
+            for host in 0..<6 { scenario.add(.startLate(host, .milliseconds(Int64(random.nextIntBelow(200))))) }
             scenario.add(.settle(.start, within: .seconds(8)))
-            for host in 6..<9 { scenario.add(.startLate(host, .milliseconds(Int64(random.below(600))))) }
+            for host in 6..<9 { scenario.add(.startLate(host, .milliseconds(Int64(random.nextIntBelow(600))))) }
             scenario.add(.settle(.start, within: .seconds(8)), .load(2), .pass(.milliseconds(700)))
             scenario.add(
                 .settle(.change, within: .seconds(5)),
@@ -57,7 +57,7 @@ extension NamedScenario {
             scenario.hostCount = 6
             scenario.backends = 300
             scenario.quality.loss = 0.05
-            for host in 0..<5 { scenario.add(.startLate(host, .milliseconds(Int64(random.below(300))))) }
+            for host in 0..<5 { scenario.add(.startLate(host, .milliseconds(Int64(random.nextIntBelow(300))))) }
             scenario.add(.settle(.start, within: .seconds(8)))
             for subject in 0..<100 { scenario.add(.setOverride(subject % 5, subject: subject, isCleared: false)) }
             scenario.add(.pass(.milliseconds(100)), .start(5), .settle(.start, within: .seconds(5)))

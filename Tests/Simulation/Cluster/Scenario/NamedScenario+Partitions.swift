@@ -86,7 +86,7 @@ extension NamedScenario {
                 .cut(NetworkPartition(from: [3, 4], to: [0, 1, 2])),
                 .pass(.seconds(9)),
                 .crash(4),
-                .pass(.milliseconds(Int64(random.below(1_500)))),
+                .pass(.milliseconds(Int64(random.nextIntBelow(1_500)))),
                 .heal,
                 .settle(.heal, within: .seconds(8))
             )
@@ -105,12 +105,12 @@ extension NamedScenario {
         NamedScenario(name: "many short cuts, one after the other") { scenario, random in
             scenario.begin(&random)
             for _ in 0..<12 {
-                let host = random.below(5)
+                let host = random.nextIntBelow(5)
                 scenario.add(
                     .cut(NetworkPartition(from: [host], to: Set(0..<5).subtracting([host]))),
-                    .pass(.milliseconds(Int64(300 + random.below(2_700)))),
+                    .pass(.milliseconds(Int64(300 + random.nextIntBelow(2_700)))),
                     .heal,
-                    .pass(.milliseconds(Int64(random.below(1_500))))
+                    .pass(.milliseconds(Int64(random.nextIntBelow(1_500))))
                 )
             }
             scenario.add(.settle(.heal, within: .seconds(5)))

@@ -55,7 +55,7 @@ extension NamedScenario {
             scenario.begin(&random)
             for numbers: [UInt8] in [[1, 2], [2, 1], [2]] {
                 for host in (0..<5).shuffled(using: &random) {
-                    scenario.add(.keys(host, numbers), .pass(.milliseconds(Int64(random.below(1_000)))))
+                    scenario.add(.keys(host, numbers), .pass(.milliseconds(Int64(random.nextIntBelow(1_000)))))
                 }
                 scenario.add(.newKeys(numbers), .setOverride(0, subject: 0, isCleared: false))
                 scenario.add(.restart(3, keepsOverrides: false), .settle(.restart, within: .seconds(5)))
@@ -63,7 +63,7 @@ extension NamedScenario {
         },
         NamedScenario(name: "a node with another key is no member") { scenario, random in
             scenario.isSealed = true
-            for host in 0..<4 { scenario.add(.startLate(host, .milliseconds(Int64(random.below(300))))) }
+            for host in 0..<4 { scenario.add(.startLate(host, .milliseconds(Int64(random.nextIntBelow(300))))) }
             scenario.add(
                 .settle(.start, within: .seconds(8)),
                 .newKeys([9]),

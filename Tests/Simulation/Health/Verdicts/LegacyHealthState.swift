@@ -3,7 +3,7 @@ import Health
 /// The first release's rule, which coexists with the current one during upgrades: the majority of checkers decides,
 /// regardless of local results.
 struct LegacyHealthState: SimulatedHealthState {
-    static let candidateCount = CheckerAssignment.checkerCount
+    static let candidateCount = HealthCheckerAssignment.checkersPerBackend
 
     private struct Record {
         var member: String
@@ -12,15 +12,15 @@ struct LegacyHealthState: SimulatedHealthState {
         var checkedAt: Duration
     }
 
-    private(set) var state = CheckHistory.State.unchecked
+    private(set) var state = HealthCheckHistory.State.unchecked
     private(set) var isCheckingLocally = false
     private let own: String
-    private let timing: ClusterHealthState.Timing
+    private let timing: BackendHealthConsensus.Timing
     private var records: [Record] = []
     private var checkers: [String] = []
     private var silentSince: Duration?
 
-    init(own: String, timing: ClusterHealthState.Timing, now: Duration) {
+    init(own: String, timing: BackendHealthConsensus.Timing, now: Duration) {
         self.own = own
         self.timing = timing
         silentSince = now
@@ -28,61 +28,69 @@ struct LegacyHealthState: SimulatedHealthState {
 
     var nextEvaluationAt: Duration? {
         let stale = records.map { $0.checkedAt + timing.reportTTL }.min()
-        let silence = isCheckingLocally ? nil : silentSince.map { $0 + timing.reportTimeout }
+        let silence = isCheckingLocally ? nil : silentSince.map { $0 + timing.peerReportTimeout }
         return [stale, silence].compactMap { $0 }.min()
     }
 
-    func localObservation(now: Duration) -> ClusterHealthState.Observation? {
+    func localObservation(now: Duration) -> BackendHealthConsensus.Observation? {
         records.first { $0.member == own }.map {
-            .init(isUp: $0.isUp, streak: $0.streak, age: now - $0.checkedAt)
+            .init(isUp: $0.isUp, consecutiveResults: $0.streak, age: now - $0.checkedAt)
         }
     }
 
-    mutating func setCandidates(to checkers: [String], without: Set<String>, now: Duration) -> ClusterHealthState.Change
+    mutating func setCheckerCandidates(to candidates: [String], excludingFaulty faulty: Set<String>, now: Duration)
+        -> BackendHealthConsensus.Change
     {
-        self.checkers = checkers
+        self.checkers = candidates
         return settle(now: now)
     }
 
     mutating func receiveReport(
         from member: String,
-        _ observation: ClusterHealthState.Observation,
+        _ observation: BackendHealthConsensus.Observation,
         now: Duration
-    ) -> ClusterHealthState.Change {
+    ) -> BackendHealthConsensus.Change {
         store(
             Record(
                 member: member,
                 isUp: observation.isUp,
-                streak: observation.streak,
+                streak: observation.consecutiveResults,
                 checkedAt: now - observation.age
             )
         )
         return settle(now: now)
     }
 
-    mutating func recordCheck(_ history: CheckHistory, now: Duration) -> ClusterHealthState.Change {
+    mutating func recordCheck(_ history: HealthCheckHistory, now: Duration) -> BackendHealthConsensus.Change {
         guard isCheckingLocally else { return .none }
-        store(Record(member: own, isUp: history.state == .up, streak: history.confirmingResultCount, checkedAt: now))
+        store(
+            Record(
+                member: own,
+                isUp: history.state == .up,
+                streak: history.consecutiveResultsMatchingState,
+                checkedAt: now
+            )
+        )
         return settle(now: now)
     }
 
-    mutating func removeMember(_ member: String, now: Duration) -> ClusterHealthState.Change {
+    mutating func removeMember(_ member: String, now: Duration) -> BackendHealthConsensus.Change {
         records.removeAll { $0.member == member }
         return settle(now: now)
     }
 
-    mutating func tick(now: Duration) -> ClusterHealthState.Change { settle(now: now) }
+    mutating func expireReportsAndReevaluate(now: Duration) -> BackendHealthConsensus.Change { settle(now: now) }
 
     private mutating func store(_ record: Record) {
         records.removeAll { $0.member == record.member }
         records.append(record)
     }
 
-    private mutating func settle(now: Duration) -> ClusterHealthState.Change {
+    private mutating func settle(now: Duration) -> BackendHealthConsensus.Change {
         records.removeAll { now - $0.checkedAt >= timing.reportTTL }
         silentSince = records.contains { $0.member != own } ? nil : silentSince ?? now
         let wasChecking = isCheckingLocally
-        isCheckingLocally = checkers.contains(own) || silentSince.map { now - $0 >= timing.reportTimeout } ?? false
+        isCheckingLocally = checkers.contains(own) || silentSince.map { now - $0 >= timing.peerReportTimeout } ?? false
         if wasChecking, !isCheckingLocally { records.removeAll { $0.member == own } }
         let before = state
         state = majorityState()
@@ -93,7 +101,7 @@ struct LegacyHealthState: SimulatedHealthState {
         )
     }
 
-    private func majorityState() -> CheckHistory.State {
+    private func majorityState() -> HealthCheckHistory.State {
         let ownSays = records.first { $0.member == own }?.isUp
         if ownSays == false { return .down }
         let assigned = records.filter { checkers.contains($0.member) }
@@ -105,9 +113,9 @@ struct LegacyHealthState: SimulatedHealthState {
     }
 
     // Features that the first release lacked.
-    var isDownOnlyByPeers: Bool { false }
+    var isDownOnlyByPeerReports: Bool { false }
     mutating func recordRequestSuccess(now: Duration) {}
-    mutating func recordRequestFailures(now: Duration) -> ClusterHealthState.Change { .none }
-    mutating func setPoolDown(_ isPoolDown: Bool, now: Duration) -> ClusterHealthState.Change { .none }
+    mutating func recordFailureThresholdReached(now: Duration) -> BackendHealthConsensus.Change { .none }
+    mutating func setPoolDown(_ isPoolDown: Bool, now: Duration) -> BackendHealthConsensus.Change { .none }
     func report(_ members: inout FaultyMemberDetector) {}
 }

@@ -5,26 +5,27 @@ protocol SimulatedHealthState {
     /// The number of checker candidates that a node needs per backend.
     static var candidateCount: Int { get }
 
-    var state: CheckHistory.State { get }
+    var state: HealthCheckHistory.State { get }
     var isCheckingLocally: Bool { get }
-    var isDownOnlyByPeers: Bool { get }
+    var isDownOnlyByPeerReports: Bool { get }
     var nextEvaluationAt: Duration? { get }
-    func localObservation(now: Duration) -> ClusterHealthState.Observation?
+    func localObservation(now: Duration) -> BackendHealthConsensus.Observation?
 
-    mutating func setCandidates(to: [String], without: Set<String>, now: Duration) -> ClusterHealthState.Change
-    mutating func receiveReport(from: String, _: ClusterHealthState.Observation, now: Duration)
-        -> ClusterHealthState.Change
-    mutating func recordCheck(_: CheckHistory, now: Duration) -> ClusterHealthState.Change
+    mutating func setCheckerCandidates(to candidates: [String], excludingFaulty faulty: Set<String>, now: Duration)
+        -> BackendHealthConsensus.Change
+    mutating func receiveReport(from: String, _: BackendHealthConsensus.Observation, now: Duration)
+        -> BackendHealthConsensus.Change
+    mutating func recordCheck(_: HealthCheckHistory, now: Duration) -> BackendHealthConsensus.Change
     mutating func recordRequestSuccess(now: Duration)
-    mutating func recordRequestFailures(now: Duration) -> ClusterHealthState.Change
-    mutating func setPoolDown(_: Bool, now: Duration) -> ClusterHealthState.Change
-    mutating func removeMember(_: String, now: Duration) -> ClusterHealthState.Change
-    mutating func tick(now: Duration) -> ClusterHealthState.Change
+    mutating func recordFailureThresholdReached(now: Duration) -> BackendHealthConsensus.Change
+    mutating func setPoolDown(_: Bool, now: Duration) -> BackendHealthConsensus.Change
+    mutating func removeMember(_: String, now: Duration) -> BackendHealthConsensus.Change
+    mutating func expireReportsAndReevaluate(now: Duration) -> BackendHealthConsensus.Change
     func report(_ members: inout FaultyMemberDetector)
 }
 
-extension ClusterHealthState: SimulatedHealthState {
-    static var candidateCount: Int { CheckerAssignment.candidateCount }
+extension BackendHealthConsensus: SimulatedHealthState {
+    static var candidateCount: Int { HealthCheckerAssignment.candidatesPerBackend }
 
     func report(_ members: inout FaultyMemberDetector) { members.countReports(self) }
 }

@@ -1,0 +1,395 @@
+package import ApusConfiguration
+import Balancing
+package import ClientLimits
+import ClusterLimits
+package import Gossip
+import Health
+package import Logging
+import NIOConcurrencyHelpers
+package import NIOCore
+
+/// Connects the data plane to the cluster: routes members' reports to the pools and collects this node's reports.
+///
+/// Confined to the control event loop, on which the cluster runs too.
+package final class DataPlaneClusterBridge: @unchecked Sendable {
+    /// The interval between updates of the backends' traffic shares.
+    ///
+    /// In simulations, 20 ms balances as well as 5 ms at a quarter of the cost.
+    private static let trafficShareRefreshInterval = TimeAmount.milliseconds(20)
+    /// The interval between updates of the backends' traffic shares while there is no traffic.
+    ///
+    /// Wakeups are most of an idle node's CPU cost.
+    private static let idleRefreshInterval = TimeAmount.milliseconds(100)
+    /// The time a cluster member needs to report the load of all its pools, allowing for one lost packet.
+    private static let loadReportCycleDuration = Duration.seconds(2)
+    /// The interval between updates of the backends' success rates.
+    private static let successRateUpdateInterval = Duration.milliseconds(250)
+    /// The maximum number of rate limit buckets per report, which fills most of a packet.
+    private static let maxReportedRateLimitBuckets = 64
+    /// The maximum number of per-client connection counts reported to members.
+    private static let maxReportedClients = 16_384
+
+    private let sameHostInstanceTable: NIOLockedValueBox<SameHostInstanceTable>
+    /// Whether this instance accepts from the listening sockets that it shares with other instances on the host.
+    package let acceptState: SharedSocketAcceptState
+    private let rateLimitBuckets: TokenBucketTable
+    private let clientConnectionCounts: ClientConnectionCounts
+    private let logger: Logger
+    private var supervisors: [PoolSupervisor] = []
+    private var poolIndexByBackend: [BackendKey: Int] = [:]
+    private var poolIndexByGossipID: [PoolKey: Int] = [:]
+    /// The load that this node reports for each pool, in the order of ``supervisors``.
+    private var loadTable = PoolLoadTable()
+    private var healthCheckedPools: [PoolSupervisor] = []
+    private var liveMembers: [ClusterView.Member] = []
+    /// Operator overrides of backends, by pool name.
+    private var overridesByPoolName: [String: [BackendOverride]] = [:]
+    /// Members whose own health checks or network appear to be broken.
+    private var faultyMembers: Set<String> = []
+    /// When each member began its current cycle of load reports, which together cover all of its pools.
+    private var loadReportCycleStartByMember: [MemberIdentity: Duration] = [:]
+    private var nextSuccessRateUpdateAt = Duration.zero
+    private let transport = DataPlanePeerMessageSender()
+    private let connectionLimitEnforcer: ClusterConnectionLimitEnforcer
+    private let inFlightCountBroadcaster: InFlightCountBroadcaster
+    private var silentMemberDetector: SilentMemberDetector
+    private var timer: Scheduled<Void>?
+
+    package init(
+        gossipInterval: Duration,
+        rateLimitBuckets: TokenBucketTable,
+        clientConnectionCounts: ClientConnectionCounts = ClientConnectionCounts(),
+        logger: Logger
+    ) {
+        self.rateLimitBuckets = rateLimitBuckets
+        self.clientConnectionCounts = clientConnectionCounts
+        self.logger = logger
+        self.connectionLimitEnforcer = ClusterConnectionLimitEnforcer(transport: self.transport, logger: logger)
+        self.inFlightCountBroadcaster = InFlightCountBroadcaster(transport: self.transport)
+        self.silentMemberDetector = SilentMemberDetector(gossipInterval: gossipInterval)
+        let table = SameHostInstanceTable(reportInterval: gossipInterval)
+        self.acceptState = SharedSocketAcceptState(reportLifetime: table.reportLifetime)
+        self.sameHostInstanceTable = NIOLockedValueBox(table)
+    }
+
+    /// The other Apus instances on this host; thread-safe.
+    package var sameHostInstances: [SameHostInstance] {
+        let now = PoolSupervisor.now
+        return self.sameHostInstanceTable.withLockedValue { $0.otherInstances(at: now) }
+    }
+
+    /// Sets how balancing messages are sent; called once, before the cluster starts on `eventLoop`.
+    package func configureTransport(
+        on eventLoop: any EventLoop,
+        send: @escaping (DataPlanePeerMessage, [PeerAddress]) -> Void
+    ) {
+        (self.transport.eventLoop, self.transport.sendPacket) = (eventLoop, send)
+    }
+
+    /// Returns why a pool's `max_connections` limits are approximate, or nil if they are exact.
+    package func approximateLimitReason(ofPool name: String) -> String? {
+        self.connectionLimitEnforcer.approximateLimitReason(of: PoolAndBackendKeyHasher.poolKey(name))?.rawValue
+    }
+
+    /// Starts refreshing the traffic shares periodically.
+    package func start(on eventLoop: any EventLoop) {
+        self.scheduleRefresh(on: eventLoop, after: Self.trafficShareRefreshInterval)
+    }
+
+    private func scheduleRefresh(on eventLoop: any EventLoop, after delay: TimeAmount) {
+        let bridge = NIOLoopBound(self, eventLoop: eventLoop)
+        self.timer = eventLoop.scheduleTask(in: delay) {
+            let isBusy = bridge.value.refreshTrafficShares()
+            bridge.value.scheduleRefresh(
+                on: eventLoop,
+                after: isBusy ? Self.trafficShareRefreshInterval : Self.idleRefreshInterval
+            )
+        }
+    }
+
+    /// Stops refreshing the traffic shares.
+    package func stop() {
+        self.timer?.cancel()
+        self.timer = nil
+    }
+
+    /// Sets the pools at startup or after a reload, and applies the current cluster state to them.
+    package func setPools(_ patch: ListPatch<PoolSupervisor>) {
+        let (displaced, coming) = (patch.replacedElements(in: self.supervisors), patch.changes.map(\.element))
+        let before = Dictionary(displaced.map { ($0.sharedPool.settings.name, $0) }) { first, _ in first }
+        patch.apply(to: &self.supervisors)
+        self.loadTable.updatePools(patch)
+        if (displaced + coming).contains(where: { $0.sharedPool.configuration.healthCheck != nil }) {
+            self.healthCheckedPools = self.supervisors.filter { $0.sharedPool.configuration.healthCheck != nil }
+        }
+        for supervisor in displaced {
+            self.connectionLimitEnforcer.unregisterPool(
+                PoolAndBackendKeyHasher.poolKey(supervisor.sharedPool.settings.name)
+            )
+            self.inFlightCountBroadcaster.removePool(supervisor)
+            self.poolIndexByGossipID[PoolAndBackendKeyHasher.poolKey(supervisor.sharedPool.settings.name)] = nil
+            for key in supervisor.backendList.gossipIDs { self.poolIndexByBackend[key] = nil }
+        }
+        for (pool, supervisor) in patch.changes {
+            self.poolIndexByGossipID[self.loadTable.samplers[pool].poolGossipID] = pool
+            for key in supervisor.backendList.gossipIDs { self.poolIndexByBackend[key] = pool }
+        }
+        for supervisor in coming {
+            self.connectionLimitEnforcer.register(supervisor, backendList: supervisor.backendList)
+            let old = before[supervisor.sharedPool.settings.name]
+            // A pool supervisor that survived the reload already knows the cluster members and backend overrides.
+            guard old !== supervisor else { continue }
+            if !self.liveMembers.isEmpty { supervisor.apply(self.liveMembers) }
+            supervisor.setFaultyMembers(self.faultyMembers)
+            if let old { supervisor.copyLoadReports(from: old) }
+            self.applyOverrides(to: supervisor)
+        }
+    }
+
+    /// Replaces a pool's backends and applies the cluster state to them.
+    ///
+    /// The cost is proportional to the size of this pool alone.
+    package func replaceBackends(of supervisor: PoolSupervisor, with backends: [ApusConfiguration.Pool.Backend]) {
+        let before = supervisor.backendList
+        // The index is nil for a pool that a reload has added but ``setPools(_:)`` has not registered yet.
+        let pool: Int? = self.poolIndexByGossipID[PoolAndBackendKeyHasher.poolKey(supervisor.sharedPool.settings.name)]
+            .flatMap {
+                self.supervisors[$0] === supervisor ? $0 : nil
+            }
+        supervisor.replaceBackends(with: backends) { backendList in
+            if pool != nil { self.connectionLimitEnforcer.register(supervisor, backendList: backendList) }
+            return backendList.overridesByBackend(self.overridesByPoolName[supervisor.sharedPool.settings.name])
+        }
+        guard let pool else { return }
+        let backendList = supervisor.backendList
+        for index in backendList.removedIndices(from: before) { self.poolIndexByBackend[before.gossipIDs[index]] = nil }
+        for (key, former) in zip(backendList.gossipIDs, backendList.indicesInPreviousList) where former == nil {
+            self.poolIndexByBackend[key] = pool
+        }
+    }
+
+    /// Returns the local pool and backend indices for a backend's gossip ID, or nil if this node has no such backend.
+    private func indices(of key: BackendKey) -> (pool: Int, backend: Int)? {
+        guard let pool = self.poolIndexByBackend[key] else { return nil }
+        return self.supervisors[pool].backendList.index(of: key).map { (pool, $0) }
+    }
+
+    // MARK: Reports from members
+
+    package func apply(_ view: ClusterView) {
+        let liveMembers = view.liveMembers
+        if liveMembers != self.liveMembers {
+            self.liveMembers = liveMembers
+            self.transport.apply(view)
+            self.connectionLimitEnforcer.apply(view)
+            self.clientConnectionCounts.setClusterSize(max(1, liveMembers.count))
+            for supervisor in self.supervisors { supervisor.apply(liveMembers) }
+        }
+        self.updateSameHostInstanceTable { $0.apply(view, at: $1) }
+        self.apply(view.overrides)
+    }
+
+    package func apply(_ overrides: [BackendOverride]) {
+        let before = self.overridesByPoolName
+        self.overridesByPoolName = Dictionary(grouping: overrides, by: \.subject.pool)
+        for supervisor in self.supervisors {
+            let name = supervisor.sharedPool.settings.name
+            if before[name] != self.overridesByPoolName[name] { self.applyOverrides(to: supervisor) }
+        }
+    }
+
+    private func applyOverrides(to supervisor: PoolSupervisor) {
+        supervisor.apply(
+            supervisor.backendList.overridesByBackend(self.overridesByPoolName[supervisor.sharedPool.settings.name])
+        )
+    }
+
+    package func receive(_ report: LoadReport, from member: MemberIdentity, at time: Duration) {
+        self.updateSameHostInstanceTable { table, _ in
+            table.receive(acceptCount: report.acceptCounter, from: member, at: time)
+        }
+        self.silentMemberDetector.recordReport(fromMember: member.name, at: time)
+        for use in report.rateLimitUsage { self.rateLimitBuckets.charge(use) }
+        self.clientConnectionCounts.receive(
+            report.clientCounts.map { ClientConnectionCounts.Report($0) },
+            from: member.name
+        )
+        var counts: [Int: [ClusterLoadEstimator.Report.BackendInFlight]] = [:]
+        // Skip zero in-flight counts for idle pools to save work. The loop over pools below still updates them periodically.
+        for count in report.backendCounts {
+            guard let pool = self.poolIndexByBackend[count.key],
+                count.inFlight > 0 || !self.loadTable.isIdle(poolAt: pool),
+                let backend = self.supervisors[pool].backendList.index(of: count.key)
+            else { continue }
+            counts[pool, default: []].append(.init(backendIndex: backend, inFlight: Int(count.inFlight)))
+        }
+        var rates: [Int: Double] = [:]
+        for rate in report.poolRates {
+            guard let pool = self.poolIndexByGossipID[rate.key],
+                rate.milliPicksPerSecond > 0 || !self.loadTable.isIdle(poolAt: pool)
+            else {
+                continue
+            }
+            rates[pool] = Double(rate.milliPicksPerSecond) / 1_000
+        }
+        let since = self.loadReportCycleStartByMember[member] ?? time
+        self.loadReportCycleStartByMember[member] = since
+        // One load report may cover only some pools. Once the member has had time to report them all, update every
+        // pool, including those that it omits because they have no load or are not configured there.
+        let isFullReportCycle = time - since >= Self.loadReportCycleDuration
+        if isFullReportCycle { self.loadReportCycleStartByMember[member] = time }
+        for pool in isFullReportCycle ? Array(self.supervisors.indices) : Array(Set(counts.keys).union(rates.keys)) {
+            let report = ClusterLoadEstimator.Report(counts: counts[pool] ?? [], picksPerSecond: rates[pool])
+            if report.hasLoad { self.loadTable.markActive(poolAt: pool) }
+            self.supervisors[pool].receive(report, from: member.name, at: time)
+        }
+    }
+
+    package func receive(_ message: DataPlanePeerMessage, from member: MemberIdentity) {
+        guard self.transport.peers[member] != nil else { return }
+        switch message {
+        case .claims(let claims): self.connectionLimitEnforcer.receive(claims, from: member)
+        case .grants(let grants): self.connectionLimitEnforcer.receive(grants, from: member)
+        case .countUpdate(let sequence, let counts):
+            guard self.silentMemberDetector.acceptInFlightUpdate(sequence: sequence, fromMember: member.name),
+                let pool = counts.lazy.compactMap({ self.poolIndexByBackend[$0.key] }).first
+            else { return }
+            let supervisor: PoolSupervisor = self.supervisors[pool]
+            var report = ClusterLoadEstimator.Report(
+                counts: counts.compactMap { count in
+                    supervisor.backendList.index(of: count.key).map {
+                        .init(backendIndex: $0, inFlight: Int(count.inFlight))
+                    }
+                }
+            )
+            report.isCountUpdate = true
+            self.loadTable.markActive(poolAt: pool)
+            supervisor.receive(report, from: member.name, at: PoolSupervisor.now)
+        case .outcomes(let backends):
+            for outcomes in backends {
+                guard let (pool, backend) = self.indices(of: outcomes.key) else { continue }
+                self.supervisors[pool].backends[backend].recordRemoteOutcomes(outcomes)
+            }
+        }
+    }
+
+    /// Applies a member's health check results.
+    package func receive(_ healthReports: [HealthReport], from member: MemberIdentity) {
+        var changed: Set<Int> = []
+        var concerned: Set<Int> = []
+        for healthReport in healthReports {
+            guard let (pool, backend) = self.indices(of: healthReport.key) else { continue }
+            concerned.insert(pool)
+            let observation = BackendHealthConsensus.Observation(
+                isUp: healthReport.isUp,
+                consecutiveResults: Int(healthReport.consecutiveResults),
+                age: .milliseconds(Int64(healthReport.ageMilliseconds)),
+                upFor: healthReport.upForMilliseconds.map { .milliseconds(Int64($0)) }
+            )
+            if self.supervisors[pool].receive(observation, aboutBackend: backend, from: member.name) {
+                changed.insert(pool)
+            }
+        }
+        for pool in concerned where changed.contains(pool) || self.supervisors[pool].hasSlowStartChanged {
+            self.supervisors[pool].scheduleSnapshotUpdate(isUrgent: true)
+        }
+    }
+
+    /// Discards the state of a member that died, left or restarted.
+    package func removeMemberState(_ member: MemberIdentity) {
+        self.loadReportCycleStartByMember[member] = nil
+        self.silentMemberDetector.forgetMember(member.name)
+        self.clientConnectionCounts.removeCounts(reportedByNode: member.name)
+        for supervisor in self.supervisors { supervisor.removeMemberReports(member.name) }
+    }
+
+    // MARK: Reports to members
+
+    package func makeLoadReport(at time: Duration) -> LoadReport {
+        var load = LoadReport(
+            sharedSocketConnections: self.acceptState.openConnectionCount,
+            acceptCounter: self.acceptState.reportedAcceptCount
+        )
+        self.updateSameHostInstanceTable { table, _ in table.recordLocalAcceptCount(load.acceptCounter, at: time) }
+        for pool in self.supervisors.indices where !self.loadTable.isIdle(poolAt: pool) {
+            self.inFlightCountBroadcaster.enableOrDisableUpdates(
+                for: self.supervisors[pool],
+                roundTripTime: self.connectionLimitEnforcer.roundTripTime
+            )
+        }
+        self.loadTable.sampleDuePools(self.supervisors, at: time)
+        (load.backendCounts, load.poolRates) = (self.loadTable.backendInFlightCounts, self.loadTable.poolRequestRates)
+        for count in load.backendCounts { load.inFlight &+= count.inFlight }
+        load.rateLimitUsage = self.rateLimitBuckets.takeUsageReport(maxBuckets: Self.maxReportedRateLimitBuckets)
+        load.clientCounts = self.clientConnectionCounts.reportsForPeers(maxClients: Self.maxReportedClients).map {
+            LoadReport.ClientCount($0)
+        }
+        return load
+    }
+
+    package func healthReports(at time: Duration) -> [HealthReport] {
+        self.healthCheckedPools.flatMap { supervisor in
+            supervisor.backends.compactMap { backend in
+                guard let observation = backend.healthState?.localObservation(now: time) else { return nil }
+                return HealthReport(
+                    key: backend.sharedState.gossipID,
+                    isUp: observation.isUp,
+                    consecutiveResults: UInt16(clamping: observation.consecutiveResults),
+                    ageMilliseconds: UInt32(clamping: observation.age.nanoseconds / 1_000_000),
+                    upForMilliseconds: observation.upFor.map { UInt32(clamping: $0.nanoseconds / 1_000_000) }
+                )
+            }
+        }
+    }
+
+    private func updateSameHostInstanceTable(_ change: (inout SameHostInstanceTable, Duration) -> Void) {
+        let now = PoolSupervisor.now
+        let part = self.sameHostInstanceTable.withLockedValue { table in
+            change(&table, now)
+            return table.acceptRole(at: now)
+        }
+        self.acceptState.publishAcceptRole(part, at: NIODeadline.now().uptimeNanoseconds)
+    }
+
+    /// Finds the members whose health reports should be ignored: they report most backends down that are up for this node.
+    private func detectFaultyMembers() {
+        var members = FaultyMemberDetector()
+        for supervisor in self.healthCheckedPools {
+            for case let verdict? in supervisor.backends.lazy.map(\.healthState) { members.countReports(verdict) }
+        }
+        let faultyMembers = members.faultyMembers
+        guard faultyMembers != self.faultyMembers else { return }
+        for name in faultyMembers.subtracting(self.faultyMembers).sorted() {
+            self.logger.warning(
+                "member reports most healthy backends as down; check its health checks and network",
+                metadata: ["member": "\(name)"]
+            )
+        }
+        self.faultyMembers = faultyMembers
+        for supervisor in self.supervisors { supervisor.setFaultyMembers(faultyMembers) }
+    }
+
+    /// Updates the traffic shares and returns whether any pool has load.
+    private func refreshTrafficShares() -> Bool {
+        let now = PoolSupervisor.now
+        var isBusy = false
+        let active = self.supervisors.indices.filter { !self.loadTable.isIdle(poolAt: $0) }.map { self.supervisors[$0] }
+        // Traffic shares need updating only if the cluster has other live members.
+        if self.liveMembers.count > 1 {
+            let silent: Set<String> = self.silentMemberDetector.silentMembers(at: now)
+            let expired: Set<String> = self.silentMemberDetector.expiredMembers(at: now)
+            for supervisor in active {
+                supervisor.loadCoordinator?.setOverdueMembers(silent)
+                supervisor.setExpiredMembers(expired)
+                isBusy = supervisor.refreshTrafficShares(at: now) || isBusy
+            }
+        }
+        if now >= self.nextSuccessRateUpdateAt {
+            self.nextSuccessRateUpdateAt = max(self.nextSuccessRateUpdateAt + Self.successRateUpdateInterval, now)
+            self.inFlightCountBroadcaster.send(active.flatMap { $0.updateSuccessRates() })
+            // Without other members, skip the scan of every backend's health reports.
+            if self.liveMembers.count > 1 || !self.faultyMembers.isEmpty { self.detectFaultyMembers() }
+        }
+        return isBusy
+    }
+}

@@ -1,0 +1,74 @@
+package import Balancing
+import Gossip
+import Synchronization
+
+/// The backends that a pool's queued requests could use, written by the event loops and read by the control plane.
+package final class QueuedRequestBackendDemand: Sendable {
+    /// The oldest of a group of queued requests that can all use the same backends.
+    package struct Waiter: Sendable, Equatable {
+        /// The queued request's arrival time in monotonic nanoseconds.
+        package let arrivedAt: UInt64
+        package let triedBackends: TriedBackendIndices
+        /// The index of the backend that the request's sticky session is bound to, if any.
+        package let stickyBackendIndex: Int?
+
+        package init(arrivedAt: UInt64, triedBackends: TriedBackendIndices, stickyBackendIndex: Int?) {
+            (self.arrivedAt, self.triedBackends, self.stickyBackendIndex) = (
+                arrivedAt, triedBackends, stickyBackendIndex
+            )
+        }
+    }
+
+    private struct LoopDemand {
+        let waiters: [Waiter]
+        let table: BackendSelectionTable
+        let backendList: PoolBackendList
+    }
+
+    /// The number of requests that may queue in excess of `queue.limit` while this node asks the cluster for connection
+    /// slots.
+    static let maxExtraWaitersForClusterSlots: Int = 16_384
+
+    /// Signaled when the request queue changes, or when a connection slot that another node may need is released.
+    package let changeSignal = ControlPlaneWakeSignal()
+    /// The number of queued requests whose sticky backend accepts no new sessions.
+    ///
+    /// They may skip ahead in the queue, since requests without such a session cannot use that backend.
+    package let stickyRequestsAllowedToSkipQueue = NonBlockingSemaphore()
+    private let demandByEventLoop = Mutex<[Int: LoopDemand]>([:])
+    private let awaitsClusterConnectionSlot = Atomic<Bool>(false)
+
+    /// Whether the last request without a connection slot was only waiting for the cluster to assign one to this node.
+    ///
+    /// False if the pool was full.
+    package var isAwaitingClusterConnectionSlot: Bool {
+        get { self.awaitsClusterConnectionSlot.load(ordering: .relaxed) }
+        set { self.awaitsClusterConnectionSlot.store(newValue, ordering: .relaxed) }
+    }
+
+    /// Replaces the list of requests queued on one event loop, whose backend indices refer to `snapshot`.
+    package func publish(_ waiters: [Waiter], loop: Int, snapshot: borrowing PoolSnapshot) {
+        let demand: LoopDemand? =
+            waiters.isEmpty
+            ? nil : LoopDemand(waiters: waiters, table: snapshot.selectionTable, backendList: snapshot.backendList)
+        self.demandByEventLoop.withLock { $0[loop] = demand }
+        self.changeSignal.raise()
+    }
+
+    /// Returns the arrival time of the oldest queued request that could use each backend, keyed by ``BackendKey`` raw
+    /// value.
+    func oldestQueuedArrivalByBackend() -> [UInt64: UInt64] {
+        var arrivals: [UInt64: UInt64] = [:]
+        for demand in self.demandByEventLoop.withLock({ Array($0.values) }) {
+            for waiter in demand.waiters {
+                for index in demand.table.candidateBackends(excluding: waiter.triedBackends)
+                    + (waiter.stickyBackendIndex.map { [$0] } ?? [])
+                {
+                    let key: UInt64 = demand.backendList.gossipIDs[index].rawValue
+                    arrivals[key] = min(arrivals[key] ?? .max, waiter.arrivedAt)
+                }
+            }
+        }
+        return arrivals
+    }
+}

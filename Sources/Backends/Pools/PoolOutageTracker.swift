@@ -1,0 +1,45 @@
+import Synchronization
+
+/// Tracks a period in which no backend of a pool is reachable.
+///
+/// Shared by all event loops.
+///
+/// Times are monotonic nanoseconds.
+package final class PoolOutageTracker: Sendable {
+    /// The time allowed for a backend restart, in nanoseconds.
+    ///
+    /// Once the pool has been down for longer, new requests do not wait for it to recover.
+    private static let backendRestartGracePeriod: UInt64 = 10_000_000_000
+
+    /// When the outage began, or 0 if there is none.
+    private let startedAt = Atomic<UInt64>(0)
+    private let waiterCounter = Atomic<Int>(0)
+
+    /// The number of requests waiting for the outage to end.
+    package var waitingRequestCount: Int { self.waiterCounter.load(ordering: .relaxed) }
+
+    /// Starts an outage unless one is in progress.
+    package func beginOutage(now: UInt64) {
+        _ = self.startedAt.compareExchange(expected: 0, desired: max(1, now), ordering: .relaxed)
+    }
+
+    /// Ends the outage because a backend is reachable.
+    package func endOutage() {
+        if self.startedAt.load(ordering: .relaxed) != 0 { self.startedAt.store(0, ordering: .relaxed) }
+    }
+
+    /// Whether the outage is recent enough to be a backend restart.
+    package func isWithinRestartGracePeriod(now: UInt64) -> Bool {
+        now < self.startedAt.load(ordering: .relaxed) &+ Self.backendRestartGracePeriod
+    }
+
+    /// Counts a waiting request; returns false if that would exceed `limit`.
+    package func tryAddWaiter(limit: Int) -> Bool {
+        guard self.waiterCounter.wrappingAdd(1, ordering: .relaxed).newValue > limit else { return true }
+        self.removeWaiter()
+        return false
+    }
+
+    /// Records that a request has stopped waiting.
+    package func removeWaiter() { self.waiterCounter.wrappingSubtract(1, ordering: .relaxed) }
+}

@@ -1,0 +1,237 @@
+package import ApusConfiguration
+package import Balancing
+package import Gossip
+package import Health
+package import NIOConcurrencyHelpers
+import Synchronization
+package import TLS
+
+/// The state of one pool that all event loops share, even when its backends change.
+package final class SharedPoolState: Sendable {
+    /// The pool's configuration without its backends, which are in ``backendList``.
+    package let configuration: Pool
+    /// The configuration as event loops read it.
+    package let settings: PoolSettings
+    package let stickyCookieKeys: KeyRing?
+    /// The TLS settings of connections to backends; nil without TLS.
+    package let tls: BackendTLS?
+    /// The content required in a health check's response body, if any.
+    let expectedBody: HealthCheckBodyMatcher?
+    /// The state of each backend; written by the pool's supervisor, read by endpoints of the admin API.
+    package let backendStates: NIOLockedValueBox<[BackendState]>
+    /// Whether this node has itself reached a usable backend.
+    ///
+    /// Written by the pool's supervisor and read by the admin API.
+    package let hasReachedUsableBackend: NIOLockedValueBox<Bool>
+    /// The number of backends without a local health check result.
+    ///
+    /// Written by the pool's supervisor and read by the admin API.
+    package let uncheckedBackendCount = NIOLockedValueBox(0)
+    /// Whether a backend is up or every backend has been checked.
+    package var isAnyBackendUpOrAllChecked: Bool {
+        self.backendStates.withLockedValue { $0.contains(.up) || !$0.contains(.unchecked) }
+    }
+    /// The limit on requests in flight; nil without a pool-level `max_connections`.
+    package let requestSlots: NonBlockingSemaphore?
+    /// This node's part of the pool-level `max_connections` in a cluster.
+    package let connectionQuota: ConnectionSlotQuota?
+    /// The backends that queued requests are waiting for, so that this node can ask the cluster for their connection slots.
+    package let queuedDemand = QueuedRequestBackendDemand()
+    /// Signaled when a request starts or ends, so that the new in-flight count can be sent to other members
+    /// immediately.
+    package let inFlightChangeSignal = ControlPlaneWakeSignal()
+    /// The limit on concurrent retries.
+    package let retrySlots: NonBlockingSemaphore
+    /// The per-backend load cap for hash balancing, set by `hash_balance_factor`, or nil if there is none.
+    package let hashLoadBound: ConsistentHashLoadBound?
+    package let outageTracker: PoolOutageTracker
+    package let idleFlag = PoolIdleFlag()
+    package let isClustered: Bool
+    private let onConnectFailure: ConnectFailureHandler
+    private let currentBackendList: NIOLockedValueBox<PoolBackendList>
+    /// The number of queued requests on all event loops.
+    private let queuedRequestTotal = Atomic<Int>(0)
+    /// The arrival time of the oldest queued request on each event loop.
+    private let oldestWaiterByLoop: [OldestWaiter]
+    /// The earliest time at which DNS resolution may be requested again, in monotonic nanoseconds.
+    private let nextDNSLookupAt = Atomic<UInt64>(0)
+    private let failureThresholdHandler = NIOLockedValueBox<(@Sendable (SharedBackendState, BackendFailure) -> Void)?>(
+        nil
+    )
+
+    /// Boxes an atomic timestamp so that it can be stored in an array.
+    ///
+    /// Only its event loop writes it.
+    private final class OldestWaiter: Sendable {
+        /// When the event loop's oldest queued request arrived, in monotonic nanoseconds; `UInt64.max` if none is
+        /// queued.
+        let arrivedAt = Atomic<UInt64>(.max)
+    }
+
+    /// Creates a pool.
+    ///
+    /// Backends that have the same name and address in `previous` keep their counters.
+    ///
+    /// If `isClustered`, other nodes balance over the same backends, so request durations and failures matter.
+    /// `onConnectFailure` is called when a backend is unreachable.
+    package init(
+        configuration: Pool,
+        loops: Int,
+        isClustered: Bool = false,
+        stickyCookieKeys: KeyRing? = nil,
+        tls: BackendTLS? = nil,
+        previous: SharedPoolState? = nil,
+        onConnectFailure: @escaping ConnectFailureHandler = { _, _ in }
+    ) {
+        var settled = configuration
+        settled.backends = []
+        self.configuration = settled
+        self.tls = tls
+        self.isClustered = isClustered
+        self.onConnectFailure = onConnectFailure
+        self.settings = PoolSettings(configuration)
+        // Validation has already rejected invalid regexes.
+        self.expectedBody = try? HealthCheckBodyMatcher(configuration.healthCheck)
+        self.retrySlots = NonBlockingSemaphore(limit: configuration.retries?.maxConcurrentRetries)
+        self.hashLoadBound = configuration.hashBalanceFactor.map {
+            ConsistentHashLoadBound(percent: $0, previous: previous?.hashLoadBound)
+        }
+        self.outageTracker = previous?.outageTracker ?? PoolOutageTracker()
+        self.requestSlots = configuration.maxConnections.map { limit in
+            let requestSlots = previous?.requestSlots ?? NonBlockingSemaphore()
+            requestSlots.setLimit(limit)
+            return requestSlots
+        }
+        self.connectionQuota =
+            isClustered && configuration.maxConnections != nil
+            ? previous?.connectionQuota ?? ConnectionSlotQuota() : nil
+        self.stickyCookieKeys = stickyCookieKeys
+        let backendList = PoolBackendList(
+            configuration.backends,
+            of: settled,
+            previous: previous?.backendList,
+            isClustered: isClustered,
+            stickyKeys: stickyCookieKeys,
+            connectFailures: onConnectFailure
+        )
+        self.currentBackendList = NIOLockedValueBox(backendList)
+        let state = configuration.healthCheck == nil ? BackendState.up : .unchecked
+        self.backendStates = NIOLockedValueBox(configuration.backends.map { _ in state })
+        self.hasReachedUsableBackend = NIOLockedValueBox(state == .up)
+        self.oldestWaiterByLoop = (0..<loops).map { _ in OldestWaiter() }
+    }
+
+    /// The latest backend list.
+    ///
+    /// Event loops use the one in their snapshot, which lags slightly.
+    package var backendList: PoolBackendList { self.currentBackendList.withLockedValue { $0 } }
+
+    var backends: [SharedBackendState] { self.backendList.backends }
+
+    /// Replaces the backend list and returns it.
+    ///
+    /// Current backends and those in `leaving` keep their counters.
+    ///
+    /// Only the pool's supervisor calls this.
+    func replaceBackends(with backends: [Pool.Backend], removedBackends leaving: [SharedBackendState])
+        -> PoolBackendList
+    {
+        let backendList = PoolBackendList(
+            backends,
+            of: self.configuration,
+            previous: self.backendList,
+            leaving: leaving,
+            isClustered: self.isClustered,
+            stickyKeys: self.stickyCookieKeys,
+            connectFailures: self.onConnectFailure
+        )
+        self.currentBackendList.withLockedValue { $0 = backendList }
+        return backendList
+    }
+
+    /// Sets the handler for backends that reach the failure threshold.
+    ///
+    /// Called once, by the pool's supervisor.
+    package func setFailureThresholdHandler(
+        _ handler: @escaping @Sendable (_ backend: SharedBackendState, _ last: BackendFailure) -> Void
+    ) {
+        self.failureThresholdHandler.withLockedValue { $0 = handler }
+    }
+
+    /// Reports that a backend has reached the threshold of consecutive failures.
+    ///
+    /// Does not block.
+    package func failureThresholdReached(backend: SharedBackendState, lastFailure: BackendFailure) {
+        self.failureThresholdHandler.withLockedValue { $0 }?(backend, lastFailure)
+    }
+
+    /// Requests DNS lookups for unresolved backends after a request found no backend, at most once a second.
+    package func requestDNSLookup(now: UInt64) {
+        let next = self.nextDNSLookupAt.load(ordering: .relaxed)
+        guard now >= next,
+            self.nextDNSLookupAt.compareExchange(expected: next, desired: now &+ 1_000_000_000, ordering: .relaxed)
+                .exchanged
+        else { return }
+        self.onConnectFailure(self.settings.name, nil)
+    }
+
+    /// Whether any request is queued.
+    ///
+    /// Call this after releasing a slot.
+    ///
+    /// The fence pairs with the one in ``tryEnterQueue(loopIndex:arrivedAt:)``: either the request being queued sees the free slot when
+    /// it checks again, or this call sees the request.
+    package func hasWaitersAfterSlotRelease() -> Bool {
+        atomicMemoryFence(ordering: .sequentiallyConsistent)
+        return self.queuedRequestCount > 0
+    }
+
+    /// The number of queued requests on this node.
+    package var queuedRequestCount: Int { self.queuedRequestTotal.load(ordering: .sequentiallyConsistent) }
+
+    /// Reserves a queue slot for a request that arrived at `arrivalTime`; returns false if the queue is full.
+    ///
+    /// On success, the caller must check once more for a free backend.
+    package func tryEnterQueue(loopIndex: Int, arrivedAt arrivalTime: UInt64) -> Bool {
+        let limit: Int =
+            self.settings.maxQueuedRequests
+            + (self.queuedDemand.isAwaitingClusterConnectionSlot
+                ? QueuedRequestBackendDemand.maxExtraWaitersForClusterSlots : 0)
+        guard self.queuedRequestTotal.tryIncrement(max: limit) else { return false }
+        let oldest = self.oldestWaiterByLoop[loopIndex]
+        if arrivalTime < oldest.arrivedAt.load(ordering: .relaxed) {
+            oldest.arrivedAt.store(arrivalTime, ordering: .sequentiallyConsistent)
+        }
+        atomicMemoryFence(ordering: .sequentiallyConsistent)
+        return true
+    }
+
+    /// Releases a queue slot.
+    ///
+    /// `oldestRemainingArrival` is the arrival time of the oldest request still queued on the loop.
+    package func leaveQueue(loop: Int, oldestRemainingArrival: UInt64) {
+        self.oldestWaiterByLoop[loop].arrivedAt.store(oldestRemainingArrival, ordering: .sequentiallyConsistent)
+        self.queuedRequestTotal.wrappingSubtract(1, ordering: .sequentiallyConsistent)
+    }
+
+    /// The event loop with the oldest waiting request, which gets the next free slot; nil when none waits.
+    package func loopWithOldestWaiter(preferring localLoopIndex: Int) -> Int? {
+        var best = localLoopIndex
+        var oldest = self.oldestWaiterByLoop[localLoopIndex].arrivedAt.load(ordering: .sequentiallyConsistent)
+        for (loop, waiting) in self.oldestWaiterByLoop.enumerated() {
+            let time = waiting.arrivedAt.load(ordering: .sequentiallyConsistent)
+            if time < oldest { (best, oldest) = (loop, time) }
+        }
+        return oldest < .max ? best : nil
+    }
+
+    /// The next event loop to wake if no request queued on loop `localLoopIndex` can use the free connection slots; nil after
+    /// the last one.
+    package func nextLoopWithWaiters(after localLoopIndex: Int) -> Int? {
+        let times = self.oldestWaiterByLoop.map { $0.arrivedAt.load(ordering: .sequentiallyConsistent) }
+        // Event loops are woken in order of their oldest queued request. If this loop has none, sort it first, so that
+        // every other loop is tried.
+        let own = times[localLoopIndex] == .max ? (0, -1) : (times[localLoopIndex], localLoopIndex)
+        return times.indices.filter { times[$0] < .max && (times[$0], $0) > own }.min { times[$0] < times[$1] }
+    }
+}

@@ -1,0 +1,265 @@
+import ApusConfiguration
+import Balancing
+import Base
+import Gossip
+package import HTTPWire
+package import Routing
+
+/// Maps a pool's sticky cookies to backends, identically on all nodes with the same keys and backends.
+package final class StickyCookieTable: Sendable {
+    /// The maximum number of same-named cookies examined.
+    ///
+    /// Other hosts of the domain may have set some too.
+    private static let maxCookiesExamined = 4
+    /// The maximum number of cookie hashes that are remembered for backends removed from the pool.
+    private static let maxRemovedBackendTags = 1_024
+    /// The time within which all nodes of a cluster learn of a new backend.
+    private static let newBackendPropagationSeconds: UInt32 = 60
+
+    let kind: StickySettings.Kind
+    package let cookieName: [UInt8]
+    /// Hashes of the backend names, used to choose a fallback backend.
+    package let backendNameHashes: [UInt64]
+    private let signingKeys: [StickyCookieSigner]
+    /// For each cookie signing key, a map from the hash that identifies a backend in cookies to the backend's index.
+    private let backendIndexByTag: [[StickyCookieSigner.BackendTag: Int]]
+    /// For each signing key, maps a backend's hash in sticky cookies to the backends that it was split into, one per address.
+    private let perAddressBackendsByTag: [[StickyCookieSigner.BackendTag: [Int]]]
+    /// For each backend, the hashes that identify it in sticky cookies, one per signing key.
+    private let cookieTagsByBackend: [[StickyCookieSigner.BackendTag]]
+    /// The hashes that identify each backend in sticky cookies, by backend name.
+    private let cookieTagsByBackendName: [String: [StickyCookieSigner.BackendTag]]
+    /// The hashes by which sticky cookies identify backends that have been removed from the pool.
+    private let removedBackendTags: Set<StickyCookieSigner.BackendTag>
+    private let keyRing: KeyRing
+    /// Whether the pool is shared with other cluster nodes, which may issue cookies for a new backend before this node
+    /// knows it.
+    private let isClustered: Bool
+    /// The cookie's lifetime in seconds, or nil for a session cookie.
+    private let cookieLifetimeSeconds: UInt32?
+    private let cookieAttributes: Attributes
+    /// The cookie's domain, where it depends on the request; nil otherwise.
+    private let cookieDomainTemplate: CompiledTemplate?
+
+    /// The Set-Cookie attributes, with and without `Secure`.
+    private struct Attributes: Sendable {
+        var secure: [UInt8]
+        var plain: [UInt8]
+    }
+
+    /// Builds the table for a backend list.
+    ///
+    /// Tags are reused from `previous`, so only those of new backends are computed.
+    init(
+        _ sticky: StickySettings,
+        pool: String,
+        backendIndexByTag: [Pool.Backend],
+        keyRing: KeyRing,
+        isClustered: Bool = false,
+        previous: StickyCookieTable? = nil
+    ) {
+        self.kind = sticky.kind
+        let name: String
+        switch sticky.kind {
+        case .cookie(let cookie):
+            name = cookie.name
+            self.cookieLifetimeSeconds = cookie.ttl.map { UInt32(clamping: $0.nanoseconds / 1_000_000_000) }
+            self.cookieDomainTemplate = cookie.domain.flatMap { CompiledTemplate($0, for: .text) }
+            self.cookieAttributes = Self.attributes(cookie)
+        case .appCookie(let application):
+            name = application
+            self.cookieLifetimeSeconds = nil
+            self.cookieAttributes = Attributes(secure: [], plain: [])
+            self.cookieDomainTemplate = nil
+        }
+        self.cookieName = Array(name.utf8)
+        let keys = keyRing.keys.map { StickyCookieSigner(secret: $0.secret, pool: pool, cookie: name) }
+        self.signingKeys = keys
+        self.keyRing = keyRing
+        self.isClustered = isClustered
+        let before = previous?.keyRing == keyRing && previous?.cookieName == self.cookieName ? previous : nil
+        let tags = backendIndexByTag.map { backend in
+            before?.cookieTagsByBackendName[backend.name] ?? keys.map { $0.backendTag(forName: backend.name) }
+        }
+        self.cookieTagsByBackend = tags
+        let cookieTagsByBackendName = Dictionary(
+            zip(backendIndexByTag.map(\.name), tags),
+            uniquingKeysWith: { first, _ in first }
+        )
+        self.cookieTagsByBackendName = cookieTagsByBackendName
+        self.backendIndexByTag = keys.indices.map { key in
+            Dictionary(tags.enumerated().map { ($1[key], $0) }, uniquingKeysWith: { first, _ in first })
+        }
+        let entries = Dictionary(
+            grouping: backendIndexByTag.indices.filter { backendIndexByTag[$0].parentEntryName != nil }
+        ) {
+            index in
+            backendIndexByTag[index].parentEntryName ?? ""
+        }
+        self.perAddressBackendsByTag = keys.map { key in
+            Dictionary(entries.map { (key.backendTag(forName: $0), $1) }, uniquingKeysWith: { first, _ in first })
+        }
+        let left =
+            before?.cookieTagsByBackendName.filter { cookieTagsByBackendName[$0.key] == nil }.flatMap(\.value) ?? []
+        let removedBackendTags = (before?.removedBackendTags ?? []).union(left).subtracting(tags.joined())
+        self.removedBackendTags =
+            removedBackendTags.count <= Self.maxRemovedBackendTags
+            ? removedBackendTags : Set(left.prefix(Self.maxRemovedBackendTags))
+        self.backendNameHashes = backendIndexByTag.map { backend in
+            Array(backend.name.utf8).withUnsafeBytes { XXH64.hash($0) }
+        }
+    }
+
+    private static func attributes(_ cookie: StickySettings.Cookie) -> Attributes {
+        var text = "; Path=\(cookie.path)"
+        if let ttl = cookie.ttl { text += "; Max-Age=\(ttl.components.seconds)" }
+        if let domain = cookie.domain, !domain.contains("${") { text += "; Domain=\(domain)" }
+        let sameSite = cookie.sameSite.rawValue
+        text += "; HttpOnly; SameSite=\(sameSite.prefix(1).uppercased())\(sameSite.dropFirst())"
+        let secure = Array("\(text); Secure\r\n".utf8)
+        let mustBeSecure = cookie.secure == .always || cookie.sameSite == .none
+        let plain = mustBeSecure ? secure : Array("\(text)\r\n".utf8)
+        return Attributes(secure: cookie.secure == .never ? plain : secure, plain: plain)
+    }
+
+    /// Whether Apus issues the cookie rather than the application.
+    package var isCookieIssuedByProxy: Bool { if case .cookie = self.kind { true } else { false } }
+
+    // MARK: Requests
+
+    /// Reads the session from a request's cookies.
+    ///
+    /// `now` is in Unix seconds.
+    package func readSession(_ parser: HeadParser, _ bytes: UnsafeRawBufferPointer, now: UInt32) -> StickySession {
+        var session = StickySession()
+        var candidates = 0
+        for index in 0..<parser.headerCount where parser.header(index).knownHeader == .cookie {
+            var pairs = CookiePairs(parser.header(index).value.slice(of: bytes))
+            while let pair = pairs.next() {
+                guard self.cookieName.withUnsafeBytes({ pair.hasName($0) }) else { continue }
+                session.hasCookie = true
+                candidates += 1
+                guard candidates <= Self.maxCookiesExamined, session.backendIndex == nil else { continue }
+                self.readCookie(pair.value, now: now, into: &session)
+            }
+        }
+        return session
+    }
+
+    /// Parses one sticky cookie into `session`, unless an earlier cookie of the request gave a better match.
+    private func readCookie(_ value: UnsafeRawBufferPointer, now: UInt32, into session: inout StickySession) {
+        if self.isCookieIssuedByProxy {
+            self.readProxyCookie(value, now: now, into: &session)
+        } else {
+            if session.routingResult == .new, !value.isEmpty {
+                session.fallbackHashKey = StickyCookieBackendTag.withUntaggedCookieValue(value) { XXH64.hash($0) }
+            }
+            guard let token = StickyCookieBackendTag.backendToken(inCookieValue: value),
+                let bytes = Base64.decode(token, as: .url)
+            else {
+                return
+            }
+            self.resolveBackend(StickyCookieSigner.BackendTag(bytes: bytes), into: &session)
+        }
+    }
+
+    private func readProxyCookie(_ value: UnsafeRawBufferPointer, now: UInt32, into session: inout StickySession) {
+        if session.routingResult == .new { session.routingResult = .invalid }
+        guard value.count == StickyCookieSigner.encodedLength, let sealed = Base64.decode(value, as: .url) else {
+            return
+        }
+        for (index, key) in self.signingKeys.enumerated() {
+            guard let content = key.verify(sealed) else { continue }
+            // Clamp the cookie's age to zero, since the node that issued it may have a clock that runs ahead.
+            let age = now > content.issuedAt ? now - content.issuedAt : 0
+            session.issuedAt = content.issuedAt
+            if let lifetime = self.cookieLifetimeSeconds {
+                guard age <= lifetime else { return }
+                session.needsRenewal = age >= lifetime / 2
+            }
+            if index > 0 { session.needsRenewal = true }
+            self.resolveBackend(content.backendTag, into: &session, signingKeyIndices: index...index)
+            let mayBeNewBackend =
+                self.isClustered && age < Self.newBackendPropagationSeconds
+                && !self.removedBackendTags.contains(content.backendTag)
+            if session.routingResult == .removed, mayBeNewBackend {
+                session.mayNameBackendNotYetKnown = true
+                // Derive the hash key from the sticky cookie, so that all nodes that do not know the cookie's backend
+                // yet pick the same fallback backend.
+                session.fallbackHashKey = content.backendTag.bytes.withUnsafeBytes { XXH64.hash($0) }
+            }
+            return
+        }
+    }
+
+    /// Looks up the backend identified by a sticky cookie's hash, and records the result in `session`.
+    private func resolveBackend(
+        _ tag: StickyCookieSigner.BackendTag,
+        into session: inout StickySession,
+        signingKeyIndices signingKeys: ClosedRange<Int>? = nil
+    ) {
+        for index in signingKeys ?? 0...(self.signingKeys.count - 1) {
+            guard let backend = self.backendIndexByTag[index][tag] else { continue }
+            session.backendIndex = backend
+            session.routingResult = .kept
+            return
+        }
+        for index in signingKeys ?? 0...(self.signingKeys.count - 1) {
+            guard let entry = self.perAddressBackendsByTag[index][tag] else { continue }
+            session.perAddressBackendIndices = entry
+            session.routingResult = .kept
+            return
+        }
+        // Only cookies issued by Apus are signed. In an application's cookie, an unknown backend ID may be forged, so
+        // it counts as invalid rather than removed.
+        session.routingResult = self.isCookieIssuedByProxy ? .removed : .invalid
+    }
+
+    /// Chooses one of the per-address backends of a configured backend that has several addresses.
+    ///
+    /// Rendezvous hashing keeps a sticky session on the same backend for as long as that backend exists.
+    package func chooseBackend(among backendIndices: [Int], hashKey: UInt64) -> Int? {
+        backendIndices.max { one, other in
+            (hashKey ^ self.backendNameHashes[one]) &* Self.hashMultiplier < (hashKey ^ self.backendNameHashes[other])
+                &* Self.hashMultiplier
+        }
+    }
+
+    /// 2^64 divided by the golden ratio, for Fibonacci hashing.
+    private static let hashMultiplier: UInt64 = 0x9E37_79B9_7F4A_7C15
+
+    // MARK: Responses
+
+    /// Whether the cookie's domain depends on the request.
+    package var hasDynamicDomain: Bool { self.cookieDomainTemplate != nil }
+
+    /// Returns the request-dependent `Domain` attribute.
+    ///
+    /// Empty if the domain is static or the template yields an invalid one.
+    package func domain(for request: RequestView) -> [UInt8] {
+        guard let domain = self.cookieDomainTemplate?.render(using: TemplateVariableResolver(request: request)),
+            NameSyntax.isDomain(domain)
+        else {
+            return []
+        }
+        return Array("; Domain=\(domain)".utf8)
+    }
+
+    /// Returns the `Set-Cookie` header that binds a client to a backend, and `Cache-Control: private`.
+    ///
+    /// `domain` comes from ``domain(for:)``.
+    package func responseHeaders(backend: Int, now: UInt32, isSecure: Bool, domain: [UInt8] = []) -> [UInt8] {
+        let sealed = self.signingKeys[0].sign(
+            StickyCookieSigner.CookiePayload(backendTag: self.cookieTagsByBackend[backend][0], issuedAt: now)
+        )
+        let attributes = isSecure ? self.cookieAttributes.secure : self.cookieAttributes.plain
+        return Array("Set-Cookie: ".utf8) + self.cookieName + [UInt8(ascii: "=")] + Base64.encode(sealed, as: .url)
+            + domain
+            + attributes + Array("Cache-Control: private\r\n".utf8)
+    }
+
+    /// Returns the prefix added to the application's cookie value when this backend sets it.
+    package func applicationCookiePrefix(backend: Int) -> [UInt8] {
+        StickyCookieBackendTag.makeTag(token: Base64.encode(self.cookieTagsByBackend[backend][0].bytes, as: .url))
+    }
+}

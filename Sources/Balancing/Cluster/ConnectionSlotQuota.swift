@@ -1,0 +1,110 @@
+import Synchronization
+
+/// The part of a cluster-wide `max_connections` that this node may use, and how much of it is in use.
+///
+/// Event loops take and release slots, and the control plane sets the quota. Both numbers share one atomic word, so a
+/// slot that the control plane returns to the cluster cannot be taken at the same time.
+package struct ConnectionSlotQuota: Sendable, Equatable {
+    /// The sentinel quota value that means no connection limit.
+    package static let unlimited: Int = Int(Int32.max)
+    private static let inUseMask: Int = 0xFFFF_FFFF
+
+    /// The cache line whose upper half holds this quota's atomics; ``BackendLoad`` uses the lower half.
+    private let storage: PaddedCounter
+    private var quotaAndInUse: UnsafeMutablePointer<Atomic<Int>> { storage.address + 4 }
+    private var requestArrivalCutoff: UnsafeMutablePointer<Atomic<Int>> { storage.address + 5 }
+    private var minInFlightLimit: UnsafeMutablePointer<Atomic<Int>> { storage.address + 6 }
+    private var maxInFlightLimit: UnsafeMutablePointer<Atomic<Int>> { storage.address + 7 }
+
+    /// Creates a quota that admits every request.
+    package init() { self.init(in: PaddedCounter(repeating: 0)) }
+
+    init(in storage: PaddedCounter) {
+        self.storage = storage
+        stopEnforcingQuota()
+    }
+
+    package static func == (one: ConnectionSlotQuota, other: ConnectionSlotQuota) -> Bool {
+        one.storage === other.storage
+    }
+
+    package var inUse: Int { quotaAndInUse.pointee.load(ordering: .sequentiallyConsistent) & Self.inUseMask }
+
+    // MARK: Event loops
+
+    /// Whether ``acquire(requestArrivedAt:)`` would succeed now.
+    package func admits(requestArrivedAt arrival: UInt64) -> Bool {
+        admits(requestArrivedAt: arrival, quotaAndInUse: quotaAndInUse.pointee.load(ordering: .sequentiallyConsistent))
+    }
+
+    /// Tries to take a connection slot for a request that arrived at `arrival`, in monotonic nanoseconds.
+    package func acquire(requestArrivedAt arrival: UInt64) -> Bool {
+        var state: Int = quotaAndInUse.pointee.load(ordering: .sequentiallyConsistent)
+        while admits(requestArrivedAt: arrival, quotaAndInUse: state) {
+            let result = quotaAndInUse.pointee.compareExchange(
+                expected: state,
+                desired: state &+ 1,
+                ordering: .sequentiallyConsistent
+            )
+            if result.exchanged { return true }
+            state = result.original
+        }
+        return false
+    }
+
+    /// Takes a connection slot for a request that is already running, even if that exceeds this node's quota.
+    package func forceAcquire() { quotaAndInUse.pointee.wrappingAdd(1, ordering: .sequentiallyConsistent) }
+
+    /// Releases a connection slot, and returns whether another node may be waiting for it.
+    @discardableResult
+    package func release() -> Bool {
+        let state: Int = quotaAndInUse.pointee.wrappingSubtract(1, ordering: .sequentiallyConsistent).oldValue
+        assert(state & Self.inUseMask > 0, "more slots were released than acquired")
+        return state & Self.inUseMask > state >> 32 || requestArrivalCutoff.pointee.load(ordering: .relaxed) != .max
+    }
+
+    private func admits(requestArrivedAt arrival: UInt64, quotaAndInUse state: Int) -> Bool {
+        state & Self.inUseMask < state >> 32 && arrival / 1_000 <= requestArrivalCutoff.pointee.load(ordering: .relaxed)
+    }
+
+    // MARK: Control plane
+
+    /// Sets how many connection slots this node may use, and returns the number in use at that moment.
+    ///
+    /// Requests that arrive after `requestArrivalCutoff`, in monotonic microseconds, must wait for older ones on other nodes.
+    @discardableResult
+    package func enforce(
+        quota: Int,
+        requestArrivalCutoff arrivalCutoff: Int,
+        inFlightLimits selectionLimits: ClosedRange<Int>
+    ) -> Int {
+        minInFlightLimit.pointee.store(selectionLimits.lowerBound, ordering: .relaxed)
+        maxInFlightLimit.pointee.store(selectionLimits.upperBound, ordering: .relaxed)
+        self.requestArrivalCutoff.pointee.store(arrivalCutoff, ordering: .relaxed)
+        while true {
+            let state: Int = quotaAndInUse.pointee.load(ordering: .relaxed)
+            let desired: Int = min(quota, Self.unlimited) << 32 | state & Self.inUseMask
+            if quotaAndInUse.pointee.compareExchange(
+                expected: state,
+                desired: desired,
+                ordering: .sequentiallyConsistent
+            ).exchanged {
+                return state & Self.inUseMask
+            }
+        }
+    }
+
+    /// Stops enforcing the exact quota and falls back to this node's approximate share of the limit, but at least
+    /// `minLocalLimit`.
+    package func stopEnforcingQuota(minLocalLimit: Int = 0) {
+        enforce(quota: Self.unlimited, requestArrivalCutoff: .max, inFlightLimits: minLocalLimit...Int.max)
+    }
+
+    /// Returns the local in-flight count at which backend selection treats the backend or pool as full.
+    package func inFlightLimit(approximateShare: Int) -> Int {
+        min(
+            max(approximateShare, minInFlightLimit.pointee.load(ordering: .relaxed)),
+            maxInFlightLimit.pointee.load(ordering: .relaxed)
+        )
+    }
+}

@@ -1,0 +1,76 @@
+import Synchronization
+
+/// An object that is loaded from files and reloaded when they change.
+package protocol ReloadableFromFiles: Sendable {
+    /// The files, and their state when they were last read.
+    var changeTracker: FileChangeTracker { get }
+
+    /// Reloads the files, blocking the thread.
+    ///
+    /// If one is invalid, throws and keeps the current state.
+    func load() throws
+}
+
+/// The metadata of watched files at their last read, used to detect changes.
+package final class FileChangeTracker: Sendable {
+    fileprivate struct State {
+        var pollers: [FilePoller]
+        /// Whether the last reload of changed files failed and the error has not been reported yet.
+        var hasUnreportedError = false
+        /// Whether the files on disk have changed since they were last loaded successfully.
+        var isStale = false
+
+        /// Polls all watched files and returns whether any has changed.
+        mutating func poll() -> Bool {
+            self.pollers.indices.map { self.pollers[$0].poll() }.contains(.changed)
+        }
+    }
+
+    fileprivate let state: Mutex<State>
+
+    /// Records the current metadata of the files, which the caller reads next.
+    package init(_ files: [String]) {
+        var state = State(pollers: Set(files).map { FilePoller(path: $0) })
+        _ = state.poll()
+        self.state = Mutex(state)
+    }
+}
+
+/// The result of checking watched files for changes and reloading them.
+package enum FileReloadResult: Equatable {
+    case none
+    /// The files were reloaded.
+    case reloaded
+    /// The files are invalid and the previous state stays in use.
+    ///
+    /// Reported once per change.
+    case rejected(String)
+}
+
+extension ReloadableFromFiles {
+    /// Reloads the files if they have changed; blocks.
+    ///
+    /// A certificate and its key are rarely replaced atomically, so an error is reported only if it persists until the
+    /// next check. Every check retries after an error, since its cause may go away without the files changing.
+    package func reloadIfChanged() -> FileReloadResult {
+        let (isChanged, isStale) = self.changeTracker.state.withLock { changeTracker in
+            (changeTracker.poll(), changeTracker.isStale)
+        }
+        guard isChanged || isStale else { return .none }
+        do {
+            try self.load()
+            self.changeTracker.state.withLock { changeTracker in
+                changeTracker.isStale = false
+                changeTracker.hasUnreportedError = false
+            }
+            return .reloaded
+        } catch {
+            return self.changeTracker.state.withLock { changeTracker in
+                let shouldReport = !isChanged && changeTracker.hasUnreportedError
+                changeTracker.isStale = true
+                changeTracker.hasUnreportedError = isChanged
+                return shouldReport ? .rejected("\(error)") : .none
+            }
+        }
+    }
+}

@@ -1,0 +1,219 @@
+extension CertificateIssuanceStateMachine {
+    mutating func handle(_ event: Event) {
+        switch event {
+        case .restored(let records):
+            for record in records { _ = applyIfNewer(record) }
+        case .configured(let desired):
+            if desired != self.desired { (needsListenerUpdate, jobsByDomain) = (true, nil) }
+            if desired?.email != self.desired?.email { needsContactUpdate = true }
+            let before = self.desired?.settingsHash
+            self.desired = desired
+            if let before, let settings = desired?.settingsHash, before != settings {
+                clearBackoff(revertingToSettingsHash: settings)
+            }
+        case .members(let members, let own):
+            self.localMemberName = own
+            updateMembers(members)
+        case .joined:
+            guard !hasJoinedCluster else { return }
+            hasJoinedCluster = true
+            clusterJoinedAt = now
+            if otherMembers.isEmpty { markInitialSyncComplete() } else { pullFromAllMembers() }
+        case .announced(let digest, let member): compareDigest(digest, of: member)
+        case .pulled(let records, let member): receive(records, from: member)
+        case .timer: break
+        case .clock(let time): updateACMEClockOffset(serverTime: time)
+        case .progress(let job, let progress): apply(progress, of: job)
+        case .ended(let job, let outcome): finishJob(job, outcome)
+        case .account(let account, let directoryURL):
+            // Ignore the update if another member has replaced the ACME account in the meantime.
+            if accountsByDirectoryURL[directoryURL]?.key == account.key { write(account, at: directoryURL) }
+        case .renewalInfoReceived(let job, let renewalWindow, let pause):
+            apply(renewalWindow, to: job, pollAgainAfter: pause)
+        case .renewalRequested(let name): requestRenewal(of: name)
+        }
+    }
+
+    private mutating func updateACMEClockOffset(serverTime time: Int) {
+        let offset = time - (wallClockSeconds - acmeServerClockOffset)
+        let new = abs(offset) > Self.maxClockSkewSeconds ? offset : 0
+        // Ignore small changes in the offset to the ACME server's clock, which come from varying response latency.
+        guard abs(new - acmeServerClockOffset) > Self.maxClockSkewSeconds || new == 0 && acmeServerClockOffset != 0
+        else { return }
+        wallClockSeconds += new - acmeServerClockOffset
+        acmeServerClockOffset = new
+        effects.append(.clockSkew(new))
+    }
+
+    private mutating func apply(_ progress: Progress, of job: ACMEOrderOrAccountJob) {
+        guard settingsHashByRunningJob[job] != nil else { return }
+        let own = localMemberName
+        updateOrderState(job) { orderState in
+            orderState.owner = own
+            orderState.key = progress.key
+            orderState.order = progress.order
+            orderState.keyAuthorizations = progress.keyAuthorizations.isEmpty ? nil : progress.keyAuthorizations
+        }
+        if !progress.keyAuthorizations.isEmpty { challengeReplicationStartByJob[job] = now }
+    }
+
+    private mutating func finishJob(_ job: ACMEOrderOrAccountJob, _ outcome: Outcome) {
+        let settings = settingsHashByRunningJob.removeValue(forKey: job) ?? ""
+        challengeReplicationStartByJob[job] = nil
+        dueSinceByJob[job] = nil
+        switch outcome {
+        case .account(let account):
+            write(account, at: job.acmeDirectoryURL)
+            updateOrderState(job) { $0 = ACMEOrderState() }
+        case .issued(let certificate):
+            writeRecord(certificate, key: job.certificateRecordKey, tieBreaker: UInt64(max(0, certificate.notAfter)))
+            updateOrderState(job) { $0 = ACMEOrderState() }
+            renewalInfoDueAt[job] = now
+        case .failed(let failure):
+            let (wall, certificate) = (wallClockSeconds, certificateInUse(for: job))
+            if let url = failure.closedAccountURL, accountsByDirectoryURL[job.acmeDirectoryURL]?.url == url {
+                writeRecord(ClusterACMEAccount.tombstone, key: ClusterACMEAccount.recordKey(job.acmeDirectoryURL))
+            }
+            updateOrderState(job) { orderState in
+                orderState.owner = nil
+                orderState.keyAuthorizations = nil
+                orderState.failures += 1
+                let isOrderOver = !failure.isTemporary || orderState.failures.isMultiple(of: Self.maxFailuresPerOrder)
+                if isOrderOver { (orderState.order, orderState.key) = (nil, nil) }
+                orderState.error = failure.text
+                let retryAfterSeconds = failure.retryAfter.map { Int($0.components.seconds) + 1 } ?? 0
+                let pause = Self.retryDelaySeconds(
+                    failureCount: orderState.failures,
+                    currentCertificate: certificate,
+                    at: wall
+                )
+                orderState.retryAt =
+                    wall
+                    + max(failure.isTemporary ? min(pause, Self.maxTemporaryBackoffSeconds) : pause, retryAfterSeconds)
+                orderState.failedSettingsHashes =
+                    (orderState.failedSettingsHashes ?? []).filter { $0 != settings }.suffix(
+                        Self.maxFailedSettingsHashes - 1
+                    )
+                    + [
+                        settings
+                    ]
+            }
+        case .dropped:
+            updateOrderState(job) { $0.owner = nil }
+        }
+    }
+
+    /// Returns the backoff in seconds: one minute, quadrupling with each failure up to 12 hours.
+    ///
+    /// This stays within public CAs' hourly failure limits. The cap shrinks as the current certificate nears expiry,
+    /// and grows again afterwards.
+    static func retryDelaySeconds(failureCount: Int, currentCertificate certificate: IssuedCertificate?, at time: Int)
+        -> Int
+    {
+        let pause = min(43_200, 60 << (2 * min(max(0, failureCount - 1), 5)))
+        guard let certificate else { return pause }
+        // Poll ACME renewal information more often for short-lived certificates, as their CAs expect.
+        let shortest = min(max((certificate.notAfter - certificate.notBefore) / 96, 60), 900)
+        return min(pause, max(abs(certificate.notAfter - time) / 8, shortest))
+    }
+
+    /// Returns the current certificate that a job is renewing.
+    ///
+    /// For an account registration, returns the certificate that expires first.
+    private func certificateInUse(for job: ACMEOrderOrAccountJob) -> IssuedCertificate? {
+        job.isAccountJob
+            ? publishedCertificateState?.certificates.values.min { $0.notAfter < $1.notAfter }
+            : publishedCertificateState?.certificates[job.name]
+    }
+
+    /// Allows an immediate retry of failed orders when the configuration reverts to ACME settings that failed earlier.
+    ///
+    /// An order keeps its backoff if its latest failure was with these settings, since another member may have been
+    /// reconfigured first and just tried them.
+    private mutating func clearBackoff(revertingToSettingsHash settingsHash: String) {
+        for (job, orderState) in orderStates
+        where orderState.failedSettingsHashes?.dropLast().contains(settingsHash) ?? false {
+            updateOrderState(job) { $0.failedSettingsHashes?.removeAll { $0 == settingsHash } }
+        }
+    }
+
+    private mutating func apply(
+        _ renewalWindow: ACMERenewalWindow?,
+        to job: ACMEOrderOrAccountJob,
+        pollAgainAfter delay: Duration
+    ) {
+        renewalInfoDueAt[job] = now + min(max(delay, .seconds(60)), .seconds(86_400))
+        guard let window = renewalWindow?.window, let certificate = certificates[job] else { return }
+        let length = UInt64(window.upperBound - window.lowerBound) + 1
+        let moment = window.lowerBound + Int(StableHash.hash(job.name, salt: certificate.notAfter) % length)
+        if orderStates[job]?.renewAt != moment { updateOrderState(job) { $0.renewAt = moment } }
+    }
+
+    private mutating func requestRenewal(of certificateName: String) {
+        guard let desired,
+            let certificateName = desired.names.first(where: {
+                $0 == certificateName || ACMEOrderOrAccountJob.splitNames($0).contains(certificateName)
+            })
+        else { return }
+        updateOrderState(ACMEOrderOrAccountJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: certificateName)) {
+            orderState in
+            orderState.isRenewalRequested = true
+            orderState.retryAt = nil
+        }
+        // The certificate may be missing because account registration failed, so retry the registration too.
+        let account = ACMEOrderOrAccountJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: "")
+        if orderStates[account]?.retryAt != nil { updateOrderState(account) { $0.retryAt = nil } }
+    }
+
+    // MARK: Records
+
+    private mutating func write(_ account: ClusterACMEAccount, at directoryURL: String) {
+        guard accountsByDirectoryURL[directoryURL] != account else { return }
+        writeRecord(account, key: ClusterACMEAccount.recordKey(directoryURL))
+    }
+
+    /// Updates the replicated order state of a certificate job.
+    mutating func updateOrderState(_ job: ACMEOrderOrAccountJob, _ edit: (inout ACMEOrderState) -> Void) {
+        var orderState = orderStates[job] ?? ACMEOrderState()
+        edit(&orderState)
+        writeRecord(orderState, key: job.orderStateRecordKey)
+    }
+
+    /// Writes a new version of the replicated record with the key `key`.
+    private mutating func writeRecord(_ value: some Encodable, key: String, tieBreaker: UInt64 = 0) {
+        let generation = (store.records[key]?.generation ?? 0) + 1
+        let text = String(decoding: CanonicalJSON.encode(value), as: UTF8.self)
+        let record = ReplicatedACMERecord(subject: key, generation: generation, tieBreaker: tieBreaker, text: text)
+        guard applyIfNewer(record) else { return }
+        needsSaving = true
+        if isSharedWithCluster { needsDigestBroadcast = true }
+    }
+
+    /// Stores and applies a record, unless the stored record with the same subject supersedes it.
+    ///
+    /// - Returns: Whether the record was stored.
+    mutating func applyIfNewer(_ record: ReplicatedACMERecord) -> Bool {
+        guard store.storeIfNewer(record) else { return false }
+        needsListenerUpdate = true
+        needsScheduling = true
+        let parts = record.subject.split(separator: " ", maxSplits: 2, omittingEmptySubsequences: false).map(
+            String.init
+        )
+        guard parts.count >= 2 else { return true }
+        let text = Array(record.text.utf8)
+        let job = ACMEOrderOrAccountJob(acmeDirectoryURL: parts[1], name: parts.count > 2 ? parts[2] : "")
+        switch parts[0] {
+        case "account": accountsByDirectoryURL[parts[1]] = ClusterACMEAccount(record: text)
+        case "certificate":
+            certificates[job] = IssuedCertificate(record: text)
+            defaultRenewalTimes[job] = certificates[job]?.defaultRenewalTime
+        case "course":
+            orderStates[job] = ACMEOrderState(record: text)
+            lastChangeTimeByJob[job] = now
+            acknowledgingMembers[job] = nil
+        // Ignore record types introduced by newer releases.
+        default: break
+        }
+        return true
+    }
+}

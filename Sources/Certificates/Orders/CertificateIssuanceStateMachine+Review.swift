@@ -1,0 +1,310 @@
+/// Schedules certificate orders and decides which member places each one.
+extension CertificateIssuanceStateMachine {
+    /// Whether a certificate order or account registration is due.
+    ///
+    /// The result can change after the job starts, once the ACME server's time has corrected this node's clock.
+    func isDue(_ job: ACMEOrderOrAccountJob) -> Bool { dueTime(of: job).map { $0 <= wallClockSeconds } ?? false }
+
+    /// Returns the Unix time at which a certificate job is due, or nil if it is not needed or the ACME account must be
+    /// registered first.
+    func dueTime(of job: ACMEOrderOrAccountJob) -> Int? {
+        guard let desired, desired.acmeDirectoryURL == job.acmeDirectoryURL else { return nil }
+        let orderState = orderStates[job] ?? ACMEOrderState()
+        if job.isAccountJob {
+            return accountsByDirectoryURL[job.acmeDirectoryURL] == nil && !desired.names.isEmpty
+                ? backoffEnd(orderState) : nil
+        }
+        guard accountsByDirectoryURL[job.acmeDirectoryURL] != nil else { return nil }
+        var due = 0
+        if let renewal = defaultRenewalTimes[job], orderState.isRenewalRequested != true {
+            due = orderState.renewAt ?? renewal
+        }
+        return max(due, backoffEnd(orderState))
+    }
+
+    /// Returns when a failed order may be retried, in Unix seconds, or 0 if this node's ACME settings have not been
+    /// tried yet.
+    private func backoffEnd(_ orderState: ACMEOrderState) -> Int {
+        hasUntriedACMESettings(for: orderState) ? 0 : orderState.retryAt ?? 0
+    }
+
+    /// Whether this node's ACME settings differ from those of every failed attempt to order the certificate.
+    private func hasUntriedACMESettings(for orderState: ACMEOrderState) -> Bool {
+        guard let tried = orderState.failedSettingsHashes, let desired, tried.count < Self.maxFailedSettingsHashes
+        else {
+            return false
+        }
+        return !tried.contains(desired.settingsHash)
+    }
+
+    /// Runs the job scheduler only if a certificate job may be due or relevant state has changed.
+    ///
+    /// Most messages from other members change nothing.
+    mutating func scheduleJobsIfNeeded() {
+        if needsScheduling || nextSchedulingAt.map({ $0 <= now }) ?? false {
+            needsScheduling = false
+            scheduleJobs()
+            nextSchedulingAt = nextTimerAt
+        } else if let nextSchedulingAt {
+            requestTimer(at: nextSchedulingAt)
+        }
+    }
+
+    /// Checks which certificate orders and account registrations are due, and starts those that this node is
+    /// responsible for.
+    private mutating func scheduleJobs() {
+        guard let desired, hasCompletedInitialSync else { return }
+        updateAccountEmailIfNeeded(desired)
+        for name in [""] + desired.names {
+            let job = ACMEOrderOrAccountJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: name)
+            guard settingsHashByRunningJob[job] == nil else { continue }
+            guard let due = dueTime(of: job) else {
+                releaseJobClaim(job)
+                continue
+            }
+            if due <= wallClockSeconds {
+                claimJobIfEligible(job)
+            } else {
+                releaseJobClaim(job)
+                // Wake at least hourly, since the wall clock may be adjusted.
+                requestTimer(at: now + min(.seconds(due - wallClockSeconds), .seconds(3_600)))
+            }
+            if !name.isEmpty { pollRenewalInfo(job) }
+        }
+    }
+
+    /// Sends the configured email address to the ACME server, once after each configuration change.
+    ///
+    /// Sending it whenever it differs from the registered address would make members with different configurations
+    /// overwrite each other forever.
+    private mutating func updateAccountEmailIfNeeded(_ desired: DesiredState) {
+        let job = ACMEOrderOrAccountJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: "")
+        guard needsContactUpdate, let account = accountsByDirectoryURL[desired.acmeDirectoryURL],
+            settingsHashByRunningJob[job] == nil
+        else { return }
+        needsContactUpdate = false
+        guard account.email != desired.email else { return }
+        settingsHashByRunningJob[job] = desired.settingsHash
+        effects.append(.begin(JobAssignment(job: job, account: account)))
+    }
+
+    private mutating func releaseJobClaim(_ job: ACMEOrderOrAccountJob) {
+        dueSinceByJob[job] = nil
+        guard claimTimeByJob.removeValue(forKey: job) != nil else { return }
+        // Giving up this certificate job makes room under the concurrency limit, so run the scheduler again.
+        needsScheduling = true
+        if orderStates[job]?.owner == localMemberName { updateOrderState(job) { $0.owner = nil } }
+    }
+
+    /// Takes responsibility for a due certificate job if no higher-ranked member has done so in its allotted time.
+    private mutating func claimJobIfEligible(_ job: ACMEOrderOrAccountJob) {
+        let orderState = orderStates[job] ?? ACMEOrderState()
+        if let claimedAt = claimTimeByJob[job] {
+            guard orderState.owner == localMemberName else {
+                // Another member claimed the same certificate job and won.
+                claimTimeByJob[job] = nil
+                dueSinceByJob[job] = nil
+                needsScheduling = true
+                return claimJobIfEligible(job)
+            }
+            if hasDNSChallengeConflict(job) { return resolveDNSChallengeConflict(job, claimedAt: claimedAt) }
+            return startJobOnceClaimConfirmed(job, claimedAt: claimedAt)
+        }
+        guard !hasDNSChallengeConflict(job) else {
+            dueSinceByJob[job] = nil
+            return
+        }
+        if let owner = orderState.owner, owner != localMemberName, otherMembers.contains(owner) {
+            let end = (lastChangeTimeByJob[job] ?? now) + Self.stalledJobTimeout
+            if now < end {
+                dueSinceByJob[job] = nil
+                return requestTimer(at: end)
+            }
+        }
+        let since = dueSinceByJob[job] ?? now
+        dueSinceByJob[job] = since
+        let turn = since + Self.claimDelayPerRank * claimRank(for: job)
+        guard now >= turn else { return requestTimer(at: turn) }
+        guard claimTimeByJob.count + settingsHashByRunningJob.count < Self.maxConcurrentJobs else { return }
+        let own = localMemberName
+        updateOrderState(job) { $0.owner = own }
+        claimTimeByJob[job] = now
+        startJobOnceClaimConfirmed(job, claimedAt: now)
+    }
+
+    /// Whether any member is ordering a certificate that uses the same DNS-01 record.
+    ///
+    /// Hooks may overwrite the record, and CAs may cache it.
+    private mutating func hasDNSChallengeConflict(_ job: ACMEOrderOrAccountJob) -> Bool {
+        guard let desired, desired.challenges == [.dns], !job.isAccountJob else { return false }
+        return jobsSharingTXTRecord(with: job, desired).contains { sibling in
+            if settingsHashByRunningJob[sibling] != nil || claimTimeByJob[sibling] != nil { return true }
+            guard let owner = orderStates[sibling]?.owner, otherMembers.contains(owner) else { return false }
+            let end = (lastChangeTimeByJob[sibling] ?? now) + Self.stalledJobTimeout
+            if now < end { requestTimer(at: end) }
+            return now < end
+        }
+    }
+
+    /// Returns the other certificate jobs that need one of the same DNS-01 TXT records as `job`.
+    private mutating func jobsSharingTXTRecord(with job: ACMEOrderOrAccountJob, _ desired: DesiredState)
+        -> [ACMEOrderOrAccountJob]
+    {
+        if jobsByDomain == nil {
+            var all: [String: [ACMEOrderOrAccountJob]] = [:]
+            for other in desired.names.map({
+                ACMEOrderOrAccountJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: $0)
+            }) {
+                for domain in other.challengeDomains { all[domain, default: []].append(other) }
+            }
+            jobsByDomain = all
+        }
+        return job.challengeDomains.flatMap { jobsByDomain?[$0] ?? [] }.filter { $0 != job }
+    }
+
+    /// Resolves competing orders for two certificates that need the same DNS-01 record: the name that sorts last wins.
+    ///
+    /// If the losing member does not withdraw in time, its order must already have started, so the winner withdraws
+    /// instead.
+    private mutating func resolveDNSChallengeConflict(_ job: ACMEOrderOrAccountJob, claimedAt: Duration) {
+        let end = claimedAt + Self.claimTimeout
+        let isLast = desired.map { jobsSharingTXTRecord(with: job, $0).allSatisfy { $0 < job } } ?? true
+        if isLast, now < end { return requestTimer(at: end) }
+        releaseJobClaim(job)
+    }
+
+    /// Returns how many live members take precedence over this node in ordering a certificate; 0 means this node goes
+    /// first.
+    private mutating func claimRank(for job: ACMEOrderOrAccountJob) -> Int {
+        if let rank = claimRankByJob[job] { return rank }
+        let localSortKey = (StableHash.hash("\(localMemberName) \(job.name)"), localMemberName)
+        let rank = otherMembers.count { (StableHash.hash("\($0) \(job.name)"), $0) < localSortKey }
+        claimRankByJob[job] = rank
+        return rank
+    }
+
+    /// Starts a certificate job once all members have acknowledged this node's claim on it, or the wait has timed out.
+    private mutating func startJobOnceClaimConfirmed(_ job: ACMEOrderOrAccountJob, claimedAt: Duration) {
+        let isAlone = otherMembers.isEmpty
+        let end = isAlone ? clusterJoinedAt + Self.startupDelay : claimedAt + Self.claimTimeout
+        guard !isSharedWithCluster || !isAlone && isClaimAcknowledgedByAll(for: job) || now >= end else {
+            return requestTimer(at: end)
+        }
+        claimTimeByJob[job] = nil
+        settingsHashByRunningJob[job] = desired?.settingsHash ?? ""
+        let (orderState, account, before) = (
+            orderStates[job] ?? ACMEOrderState(), accountsByDirectoryURL[job.acmeDirectoryURL], certificates[job]
+        )
+        effects.append(
+            .begin(
+                JobAssignment(
+                    job: job,
+                    account: account,
+                    resumedKeyPEM: orderState.key,
+                    resumedOrderURL: orderState.key == nil ? nil : orderState.order,
+                    challenges: challengeTypes(for: job),
+                    replacedCertificateID: before?.account == account?.url ? before?.identifier : nil
+                )
+            )
+        )
+    }
+
+    /// Returns the ACME challenge types to try, starting with the one that last succeeded.
+    ///
+    /// After a failure, each attempt tries only one type, in rotation, because CAs rate-limit failed validations. A
+    /// forced renewal or a settings change allows all types again.
+    func challengeTypes(for job: ACMEOrderOrAccountJob) -> [ACMEOrderStateMachine.ChallengeType] {
+        let last = certificates[job]?.challengeType
+        let possible = desired?.challenges ?? []
+        let sorted = possible.filter { $0.rawValue == last } + possible.filter { $0.rawValue != last }
+        guard let orderState = orderStates[job], orderState.failures > 0, orderState.retryAt != nil,
+            !hasUntriedACMESettings(for: orderState)
+        else {
+            return sorted
+        }
+        return [orderState.failures.isMultiple(of: 2) ? sorted.last : sorted.first].compactMap(\.self)
+    }
+
+    /// Polls the ACME server for renewal information if this node is the member responsible for the certificate.
+    private mutating func pollRenewalInfo(_ job: ACMEOrderOrAccountJob) {
+        guard defaultRenewalTimes[job] != nil else { return }
+        // Poll within the first minute, then at the interval that the server specifies.
+        let due = renewalInfoDueAt[job] ?? clusterJoinedAt + .seconds(10 + Int64(StableHash.hash(job.name) % 50))
+        renewalInfoDueAt[job] = due
+        guard now >= due else { return requestTimer(at: due) }
+        // Only one member polls the CA for renewal information, but all check again in an hour in case that member has
+        // left. A response from the CA overrides this time.
+        renewalInfoDueAt[job] = now + .seconds(3_600)
+        requestTimer(at: now + .seconds(3_600))
+        if claimRank(for: job) == 0, let certificate = certificates[job] {
+            effects.append(.fetchRenewalInfo(job, certificate))
+        }
+    }
+}
+
+/// The state of a name's certificate, for operators.
+package struct CertificateStatus: Sendable, Equatable {
+    package var name: String
+    /// The issuer of the certificate in use, if there is one.
+    package var issuer: String?
+    /// The certificate's expiry in Unix seconds.
+    package var notAfter: Int?
+    /// When the next ACME order is due, in Unix seconds; never in the past.
+    package var nextOrderAt: Int?
+    package var orderingMember: String?
+    /// The number of failed orders since a certificate was last issued.
+    package var failures: Int
+    /// Why the last attempt to order the certificate failed.
+    package var error: String?
+    /// The ACME challenge type, such as `http-01`.
+    package var challengeType: String
+}
+
+extension CertificateIssuanceStateMachine {
+    /// The certificates that the configuration requires.
+    var desiredState: DesiredState? { desired }
+
+    /// The domain names that have no certificate yet, or nil if ACME is not used.
+    var domainsWithoutCertificate: [String]? {
+        desired.flatMap { desired in
+            desired.names.isEmpty ? nil : desired.names.filter { publishedCertificateState?.certificates[$0] == nil }
+        }
+    }
+
+    /// The domain names whose last ACME order failed.
+    var domainsWithFailedOrder: [String] {
+        desired.map { desired in
+            desired.names.filter {
+                orderStates[ACMEOrderOrAccountJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: $0)]?.error != nil
+            }
+        } ?? []
+    }
+
+    /// The status of every configured name, in configuration order.
+    var statuses: [CertificateStatus] {
+        guard let desired else { return [] }
+        let accountJob = ACMEOrderOrAccountJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: "")
+        let account = orderStates[accountJob]
+        return desired.names.map { name in
+            let job = ACMEOrderOrAccountJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: name)
+            let (orderState, certificate) = (
+                orderStates[job] ?? ACMEOrderState(), publishedCertificateState?.certificates[name]
+            )
+            let due = dueTime(of: job) ?? dueTime(of: accountJob)
+            return CertificateStatus(
+                name: name,
+                issuer: certificate?.issuer,
+                notAfter: certificate?.notAfter,
+                nextOrderAt: due.map { max($0, wallClockSeconds) },
+                orderingMember: orderState.owner,
+                failures: max(
+                    orderState.failures,
+                    accountsByDirectoryURL[desired.acmeDirectoryURL] == nil ? account?.failures ?? 0 : 0
+                ),
+                error: orderState.error
+                    ?? (accountsByDirectoryURL[desired.acmeDirectoryURL] == nil ? account?.error : nil),
+                challengeType: (challengeTypes(for: job).first ?? .http).rawValue
+            )
+        }
+    }
+}

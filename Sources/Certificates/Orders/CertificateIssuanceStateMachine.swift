@@ -1,0 +1,320 @@
+/// A sans-I/O state machine that obtains and renews a cluster's certificates, with one order at a time per name.
+///
+/// It takes events and returns effects. Members replicate state as ``ReplicatedACMERecord``s. For each name, a hash ranks the
+/// live members. The first claims the job in a record, waits until the others have that record, and places the order.
+/// If it fails, the next member resumes the order. A standalone node is a cluster of one.
+struct CertificateIssuanceStateMachine: Sendable {
+    /// The time of an event.
+    struct EventTime: Sendable {
+        /// Time since an arbitrary origin; never goes back.
+        var monotonic: Duration
+        /// Seconds since 1970 by this node's clock, which may be wrong.
+        var wallClockSeconds: Int
+    }
+
+    /// The certificates that the configuration requires.
+    struct DesiredState: Sendable, Equatable {
+        /// The ACME directory URL.
+        var acmeDirectoryURL: String
+        /// The lowercase names that need certificates.
+        ///
+        /// Names that share a certificate are joined with spaces.
+        var names: [String]
+        /// A hash of all local settings that affect ACME orders, including the domain names.
+        var settingsHash = ""
+        /// The operator's contact address for the CA.
+        var email: String?
+        /// The allowed challenge types in order of preference.
+        var challenges: [ACMEOrderStateMachine.ChallengeType] = [.http]
+    }
+
+    enum Event: Sendable {
+        /// These records were read from disk.
+        case restored([ReplicatedACMERecord])
+        /// The configuration changed; nil disables ACME.
+        case configured(DesiredState?)
+        /// Updates the list of other live members that share certificates; `own` is this node's name in the cluster.
+        case members([String], own: String)
+        /// The node has joined the cluster or found no other member.
+        case joined
+        /// Another member announced the hash of its certificate records.
+        case announced(UInt64, by: String)
+        /// The certificate records fetched from another member, or nil if the member did not respond.
+        case pulled([ReplicatedACMERecord]?, from: String)
+        /// The timer set by ``Effect/requestTimer(at:)`` fired.
+        case timer
+        /// The ACME server's time in Unix seconds.
+        case clock(Int)
+        /// A running certificate order reported progress.
+        case progress(ACMEOrderOrAccountJob, Progress)
+        case ended(ACMEOrderOrAccountJob, Outcome)
+        /// The account's URL or registered email address changed.
+        case account(ClusterACMEAccount, authority: String)
+        /// The result of ``Effect/fetchRenewalInfo(_:_:)``: the renewal window, if any, and when to poll again.
+        case renewalInfoReceived(ACMEOrderOrAccountJob, ACMERenewalWindow?, again: Duration)
+        /// An operator asks for a new certificate for a name.
+        case renewalRequested(String)
+    }
+
+    /// The state of a running order.
+    struct Progress: Sendable {
+        /// The certificate's key in PEM.
+        var key: String
+        /// The order's URL; nil before it is placed.
+        var order: String?
+        /// The key authorizations by challenge token.
+        var keyAuthorizations: [String: String] = [:]
+    }
+
+    /// The result of a certificate order or account registration.
+    enum Outcome: Sendable {
+        case account(ClusterACMEAccount)
+        case issued(IssuedCertificate)
+        /// The order or account registration failed.
+        case failed(ACMEOrderStateMachine.Failure)
+        /// The job ended without counting as a failure, because it was cancelled or turned out not to be due.
+        case dropped
+    }
+
+    /// A certificate order or account registration that this node must start now.
+    struct JobAssignment: Sendable {
+        var job: ACMEOrderOrAccountJob
+        /// The account, or nil if the job creates it.
+        ///
+        /// An account job with an existing account updates its email address.
+        var account: ClusterACMEAccount?
+        /// The certificate's key in PEM, if an earlier order is to be continued.
+        var resumedKeyPEM: String?
+        /// The URL of the ACME order to resume, or nil to place a new one.
+        var resumedOrderURL: String?
+        /// The challenge types in order of preference.
+        var challenges: [ACMEOrderStateMachine.ChallengeType] = []
+        /// The identifier of the certificate that is to be replaced, if the same account ordered it.
+        var replacedCertificateID: String?
+    }
+
+    /// An action for the caller to perform.
+    enum Effect: Sendable {
+        /// Send ``Event/timer`` at this monotonic time, replacing any earlier timer.
+        case wake(at: Duration)
+        /// Broadcast this digest of all certificate records to the cluster.
+        case announce(UInt64)
+        /// Request from a cluster member the certificate records whose hashes are not listed.
+        case pull(from: String, having: [UInt64])
+        /// Replace the records on disk with these.
+        case persist([ReplicatedACMERecord])
+        /// Start this certificate order or account registration, and report ``Event/progress(_:_:)`` and
+        /// ``Event/ended(_:_:)``.
+        case begin(JobAssignment)
+        /// Validation may start: the other members have this job's challenge responses, or the wait timed out.
+        case replicated(ACMEOrderOrAccountJob)
+        /// Fetch this certificate's renewal information, and report ``Event/renewalInfoReceived(_:_:again:)``.
+        case fetchRenewalInfo(ACMEOrderOrAccountJob, IssuedCertificate)
+        /// Install these certificates and challenge responses.
+        case publish(ServedCertificateState)
+        /// This node has finished its initial sync of the cluster's certificate records.
+        case synchronized
+        /// The ACME server's clock differs from the local one by this many seconds.
+        case clockSkew(Int)
+    }
+
+    /// The certificates and challenge responses that listeners serve.
+    struct ServedCertificateState: Sendable, Equatable {
+        /// Certificates by the names that they were ordered for.
+        var certificates: [String: IssuedCertificate] = [:]
+        /// The key authorizations by challenge token.
+        var keyAuthorizations: [String: String] = [:]
+        /// The ACME account key's thumbprint, from which the response to any HTTP-01 token can be computed; nil without
+        /// an account.
+        var thumbprint: String?
+    }
+
+    /// The maximum number of certificate orders and account registrations that one node runs concurrently.
+    static let maxConcurrentJobs = 8
+    /// How long a lone node waits before its first order, so that nodes starting together can find each other.
+    static let startupDelay = Duration.seconds(3)
+    /// How long to wait for members to acknowledge a claim on a certificate job.
+    ///
+    /// Slower members are most likely down.
+    static let claimTimeout = Duration.seconds(10)
+    /// How long each member gets to claim a certificate order before the next member in line may claim it.
+    static let claimDelayPerRank = Duration.seconds(10)
+    /// After this long without progress a certificate order counts as abandoned, even if the member running it is
+    /// alive.
+    static let stalledJobTimeout = Duration.seconds(900)
+    /// The maximum interval at which a waiting certificate order reports progress, so that it is not taken over.
+    static let progressReportInterval = Duration.seconds(300)
+    /// The number of failed attempts to complete an ACME order after which a new order is placed instead.
+    ///
+    /// A CA may take a day to complete an order, or may never complete it.
+    static let maxFailuresPerOrder = 8
+    /// The maximum number of distinct ACME configurations remembered as having failed for one certificate.
+    ///
+    /// Below this limit, an untried configuration skips the retry backoff. Each member may have a different
+    /// configuration.
+    static let maxFailedSettingsHashes = 32
+    /// The maximum backoff in seconds after a temporary failure.
+    static let maxTemporaryBackoffSeconds = 3_600
+    /// The maximum time that ACME validation waits for all members to acknowledge the challenge responses.
+    static let challengeReplicationTimeout = Duration.seconds(2)
+    /// The minimum interval between broadcasts of the digest of this node's certificate records.
+    static let digestBroadcastInterval = Duration.milliseconds(50)
+    /// The clock skew, in seconds, above which the ACME server's time is used.
+    static let maxClockSkewSeconds = 300
+
+    var localMemberName: String
+    /// Whether certificates are shared with a cluster, so other members may exist.
+    let isSharedWithCluster: Bool
+    var now = Duration.zero
+    /// Unix seconds, corrected to the ACME server's clock once that is known.
+    var wallClockSeconds = 0
+    var acmeServerClockOffset = 0
+    var store = CertificateRecordStore()
+    /// The decoded account records, by ACME directory URL.
+    var accountsByDirectoryURL: [String: ClusterACMEAccount] = [:]
+    var certificates: [ACMEOrderOrAccountJob: IssuedCertificate] = [:]
+    var orderStates: [ACMEOrderOrAccountJob: ACMEOrderState] = [:]
+    /// Each certificate's default renewal time in Unix seconds, used if the CA suggests none.
+    var defaultRenewalTimes: [ACMEOrderOrAccountJob: Int] = [:]
+    var desired: DesiredState?
+    /// A cache of the jobs that use each domain's DNS-01 record.
+    var jobsByDomain: [String: [ACMEOrderOrAccountJob]]?
+    /// Whether the registered email address may differ from the configured one.
+    var needsContactUpdate = false
+    var otherMembers: [String] = []
+    /// For each certificate job, the cached number of members that get a chance to claim it before this node.
+    var claimRankByJob: [ACMEOrderOrAccountJob: Int] = [:]
+    var hasJoinedCluster = false
+    var clusterJoinedAt = Duration.zero
+    var hasCompletedInitialSync = false
+    var membersWithPullInProgress: Set<String> = []
+    /// The members that announced new certificate records while this node was fetching from them, and so must be
+    /// queried again.
+    var membersToPullAgain: Set<String> = []
+    /// For each certificate job that is waiting for replication, the members that have acknowledged its latest state.
+    var acknowledgingMembers: [ACMEOrderOrAccountJob: Set<String>] = [:]
+    /// When each certificate order that no member has claimed yet became due.
+    var dueSinceByJob: [ACMEOrderOrAccountJob: Duration] = [:]
+    /// The certificate orders that this node has claimed in the cluster but not started, with the time of each claim.
+    var claimTimeByJob: [ACMEOrderOrAccountJob: Duration] = [:]
+    /// The running jobs and the settings hash that each started with.
+    var settingsHashByRunningJob: [ACMEOrderOrAccountJob: String] = [:]
+    /// When each job started replicating its challenge responses.
+    var challengeReplicationStartByJob: [ACMEOrderOrAccountJob: Duration] = [:]
+    /// When each certificate job's replicated state last changed.
+    var lastChangeTimeByJob: [ACMEOrderOrAccountJob: Duration] = [:]
+    /// When to poll each certificate's renewal information next.
+    var renewalInfoDueAt: [ACMEOrderOrAccountJob: Duration] = [:]
+    /// Whether anything that affects certificate job scheduling has changed since the scheduler last ran.
+    var needsScheduling = true
+    /// The time of the next job scheduler run, unless a state change triggers one sooner.
+    var nextSchedulingAt: Duration?
+    var needsDigestBroadcast = false
+    var lastDigestBroadcastAt = Duration.seconds(-1)
+    var announcedDigest: UInt64?
+    var needsSaving = false
+    var needsListenerUpdate = true
+    var publishedCertificateState: ServedCertificateState?
+    var nextTimerAt: Duration?
+    var effects: [Effect] = []
+
+    /// Processes an event.
+    ///
+    /// - Returns: The effects, which are to be performed in this order.
+    mutating func step(_ moment: EventTime, _ event: Event) -> [Effect] {
+        advance(to: moment)
+        switch event {
+        // Digest, pull and timer events rarely make a certificate job due, so their handlers set `needsScheduling` only
+        // when needed.
+        case .announced, .pulled, .timer: break
+        default: needsScheduling = true
+        }
+        handle(event)
+        return runPendingWorkAndTakeEffects()
+    }
+
+    /// Handles another member's request for records.
+    ///
+    /// - Returns: The encoded response and the effects.
+    mutating func respondToPull(
+        _ moment: EventTime,
+        _ query: [UInt8],
+        from member: String
+    ) -> (response: [UInt8], effects: [Effect]) {
+        advance(to: moment)
+        let known = CertificateSyncCodec.decodeRequest(query)
+        recordAcknowledgment(from: member, recordHashes: known)
+        return (
+            CanonicalJSON.encode(
+                store.missingRecords(knownHashes: known, maxSize: CertificateSyncCodec.maxResponseBytes)
+            ),
+            runPendingWorkAndTakeEffects()
+        )
+    }
+
+    private mutating func advance(to moment: EventTime) {
+        now = max(now, moment.monotonic)
+        wallClockSeconds = moment.wallClockSeconds + acmeServerClockOffset
+    }
+
+    private mutating func runPendingWorkAndTakeEffects() -> [Effect] {
+        nextTimerAt = nil
+        scheduleJobsIfNeeded()
+        completeChallengeReplications()
+        publishCertificatesIfNeeded()
+        if needsSaving {
+            needsSaving = false
+            effects.append(.persist(Array(store.records.values)))
+        }
+        if needsDigestBroadcast {
+            if now - lastDigestBroadcastAt >= Self.digestBroadcastInterval {
+                (needsDigestBroadcast, lastDigestBroadcastAt, announcedDigest) = (false, now, store.digest)
+                effects.append(.announce(store.digest))
+            } else {
+                requestTimer(at: lastDigestBroadcastAt + Self.digestBroadcastInterval)
+            }
+        }
+        if let nextTimerAt { effects.append(.wake(at: max(nextTimerAt, now + .milliseconds(1)))) }
+        defer { effects = [] }
+        return effects
+    }
+
+    /// Requests a timer event at this time or earlier.
+    mutating func requestTimer(at time: Duration) { nextTimerAt = min(nextTimerAt ?? time, time) }
+
+    private mutating func publishCertificatesIfNeeded() {
+        guard needsListenerUpdate else { return }
+        needsListenerUpdate = false
+        var new = ServedCertificateState()
+        for case let keyAuthorizations? in orderStates.values.lazy.map(\.keyAuthorizations) {
+            new.keyAuthorizations.merge(keyAuthorizations) { first, _ in first }
+        }
+        if let desired {
+            new.thumbprint = accountsByDirectoryURL[desired.acmeDirectoryURL]?.thumbprint
+            for name in desired.names {
+                new.certificates[name] =
+                    certificates[ACMEOrderOrAccountJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: name)]
+            }
+            let missing = desired.names.filter { new.certificates[$0] == nil }
+            if !missing.isEmpty { new.certificates.merge(fallbackCertificates(for: missing)) { first, _ in first } }
+        }
+        guard new != publishedCertificateState else { return }
+        publishedCertificateState = new
+        effects.append(.publish(new))
+    }
+
+    /// Returns stored certificates to serve until the configured ones are issued.
+    ///
+    /// A substitute may come from another CA or cover a different set of domain names. Each name gets the certificate
+    /// that expires last.
+    private func fallbackCertificates(for namesWithoutCertificate: [String]) -> [String: IssuedCertificate] {
+        var best: [String: IssuedCertificate] = [:]
+        for certificate in certificates.values {
+            for name in ACMEOrderOrAccountJob.splitNames(certificate.name) {
+                if certificate.notAfter > best[name]?.notAfter ?? .min { best[name] = certificate }
+            }
+        }
+        let found = namesWithoutCertificate.flatMap { ACMEOrderOrAccountJob.splitNames($0) }.compactMap { best[$0] }
+        return Dictionary(found.map { ($0.name, $0) }) { first, _ in first }
+    }
+}

@@ -1,0 +1,67 @@
+import ApusConfiguration
+import Base
+import HTTPClient
+import NIOCore
+
+extension CertificateManager {
+    func startOrder(_ assignment: CertificateIssuanceStateMachine.JobAssignment) {
+        let job = assignment.job
+        guard let acmeServer = self.acmeServer else { return self.submitEvent(.ended(job, .dropped)) }
+        let client: HTTPClient
+        switch acmeServer.client {
+        case .success(let newClient): client = newClient
+        case .failure(let failure): return self.submitEvent(.ended(job, .failed(failure)))
+        }
+        let order = ACMEOrderRunner(
+            assignment: assignment,
+            acmeSettings: acmeServer.settings.acmeSettings,
+            client: client,
+            manager: self
+        )
+        self.orderTasks[job] = Task {
+            let outcome = await order.run()
+            // The event loop may already have shut down.
+            guard !self.isStopped else { return }
+            order.log(outcome)
+            self.eventLoop.execute {
+                self.orderTasks[job] = nil
+                self.challengeReplicationWaiters[job] = nil
+                self.handleEvent(.ended(job, outcome))
+            }
+        }
+    }
+
+    /// Sends challenge responses to all members and returns once they have them.
+    func replicateChallenges(in progress: CertificateIssuanceStateMachine.Progress, of job: ACMEOrderOrAccountJob) async
+    {
+        try? await self.eventLoop.flatSubmit { () -> EventLoopFuture<Void> in
+            guard !self.isStopped else { return self.eventLoop.makeSucceededVoidFuture() }
+            let promise = self.eventLoop.makePromise(of: Void.self)
+            self.challengeReplicationWaiters[job] = promise
+            self.handleEvent(.progress(job, progress))
+            return promise.futureResult
+        }.get()
+    }
+
+    /// Whether a certificate order is due according to the ACME server's clock.
+    func isOrderDue(_ job: ACMEOrderOrAccountJob, acmeServerTime time: Int?) async -> Bool {
+        let isDue = try? await self.eventLoop.submit {
+            if let time { self.handleEvent(.clock(time)) }
+            return self.stateMachine.isDue(job)
+        }.get()
+        return isDue ?? false
+    }
+
+    func fetchRenewalInfo(about certificate: IssuedCertificate, _ job: ACMEOrderOrAccountJob) {
+        guard case .success(let client)? = self.acmeServer?.client else { return }
+        Task {
+            let inquiry = ACMEClient(client: client)
+            let (window, time, pause) = await inquiry.fetchRenewalWindow(
+                of: certificate,
+                directoryURL: job.acmeDirectoryURL
+            )
+            if let time { self.submitEvent(.clock(time)) }
+            self.submitEvent(.renewalInfoReceived(job, window, again: pause))
+        }
+    }
+}

@@ -1,0 +1,76 @@
+package import ApusConfiguration
+import Balancing
+package import Base
+import HTTPWire
+package import Routing
+
+/// The result of checking a client against a limit.
+package enum ClientLimitCheckResult: Sendable {
+    case unlimited
+    /// The client is admitted and counts against its concurrency limit until the slot is released.
+    case counted(ClientConnectionSlot)
+    case rejected(LocalResponseReason)
+}
+
+/// The `client_limit` of one listener or route.
+package final class ClientConcurrencyLimiter: Sendable {
+    private let maxConcurrentPerClient: Int
+    package let keyExtractor: LimitKeyExtractor
+    private let exemptAddresses: AddressSet
+    /// The hash seed that keeps this limit's counters apart from those of other limits.
+    ///
+    /// It is equal on all nodes and independent of the limit's value, so counts survive a reload.
+    private let hashSeed: UInt64
+    private let connectionCounts: ClientConnectionCounts
+
+    /// Creates a limiter.
+    ///
+    /// `owner` identifies the listener or route.
+    init(_ limit: ClientConcurrencyLimit, owner: String, connectionCounts: ClientConnectionCounts) {
+        self.maxConcurrentPerClient = limit.maxConnections
+        self.keyExtractor = LimitKeyExtractor(limit.clientKey)
+        self.exemptAddresses = AddressSet(limit.exemptAddresses)
+        self.hashSeed = XXH64.hash("at a time \(owner)")
+        self.connectionCounts = connectionCounts
+    }
+
+    /// Admits or rejects a request whose head was just parsed.
+    package func admit(_ request: RequestView) -> ClientLimitCheckResult {
+        self.keyExtractor.keyHash(of: request).map { self.admit(clientHash: $0, address: request.client.address) }
+            ?? .unlimited
+    }
+
+    /// Admits or rejects a TCP connection or UDP session by client address.
+    func admit(_ address: IPAddress?) -> ClientLimitCheckResult {
+        self.admit(clientHash: self.keyExtractor.keyHash(of: address), address: address)
+    }
+
+    private func admit(clientHash: UInt64, address: IPAddress?) -> ClientLimitCheckResult {
+        guard self.exemptAddresses.isEmpty || !self.exemptAddresses.contains(address) else { return .unlimited }
+        let key = WeightedSplit.remixHashKey(clientHash ^ self.hashSeed)
+        guard self.connectionCounts.tryAcquire(key, limit: self.maxConcurrentPerClient) else {
+            return .rejected(.clientLimit)
+        }
+        return .counted(ClientConnectionSlot(clientHash: key, in: self.connectionCounts))
+    }
+}
+
+/// The limits on each client of a listener with `protocol: tcp` or `udp`.
+package final class L4ClientLimits: Sendable {
+    private let rateLimiter: RateLimiter?
+    private let clientLimiter: ClientConcurrencyLimiter?
+
+    /// Returns nil if there are no limits, and for HTTP listeners, which limit requests instead.
+    package init?(_ listener: Listener, factory: LimiterFactory) {
+        self.rateLimiter = factory.makeLimiter(listener.rateLimit)
+        self.clientLimiter = factory.makeLimiter(listener.clientLimit)
+        let isHTTP = listener.tcpRoutes == nil && listener.udpSessionLimits == nil
+        if isHTTP || self.rateLimiter == nil && self.clientLimiter == nil { return nil }
+    }
+
+    /// Admits or rejects a new TCP connection or UDP session.
+    package func admit(_ address: IPAddress?, now: UInt64) -> ClientLimitCheckResult {
+        if self.rateLimiter?.takeTokenOrDelay(for: address, now: now) != nil { return .rejected(.rateLimited) }
+        return self.clientLimiter?.admit(address) ?? .unlimited
+    }
+}

@@ -1,0 +1,39 @@
+import Base
+import Glibc
+package import Gossip
+
+extension ClusterKeyFile {
+    /// Reads and parses a key file, using blocking I/O.
+    package static func read(at path: String) throws(KeyFileError) -> KeyRing {
+        let bytes: [UInt8]
+        do throws(FileReadError) {
+            bytes = try FileContents(path: path, maxSize: Self.maxFileBytes).bytes
+        } catch {
+            throw KeyFileError(file: path, issues: [.init(line: nil, problem: Self.keyFileProblem(for: error))])
+        }
+        return try self.parse(bytes, fileName: path)
+    }
+
+    /// Reads a key file, first creating it with a new key if it is missing.
+    ///
+    /// This call blocks. If several processes race, all use the first one's file. `generator` must be cryptographically
+    /// secure.
+    package static func readOrCreate(
+        at path: String,
+        using generator: inout some RandomNumberGenerator
+    ) throws(KeyFileError) -> KeyRing {
+        if access(path, F_OK) != 0, errno == ENOENT {
+            do throws(FileOperations.Failure) {
+                let text = "# Signs sticky cookies.\n\(ClusterKey.generateBase64(using: &generator))\n"
+                try FileOperations.createIfMissing(path, with: Array(text.utf8))
+            } catch {
+                throw KeyFileError(file: path, issues: [.init(line: nil, problem: .unreadable(error.message))])
+            }
+        }
+        return try self.read(at: path)
+    }
+
+    private static func keyFileProblem(for failure: FileReadError) -> KeyFileError.Problem {
+        if case .system = failure { .unreadable(failure.reason) } else { .notRegularFile(failure.reason) }
+    }
+}

@@ -1,0 +1,128 @@
+import Gossip
+
+/// Divides all `max_connections` limits among the cluster members, and runs on the oldest member.
+///
+/// Each member reports its limits and usage in claim messages, so the coordinator needs neither configuration nor
+/// stored state.
+final class ConnectionLimitCoordinator {
+    private var members: [LimitCoordinatorMemberSession] = []
+    private var membershipHash: Int = 0
+    private var allocatorsByLimit: [UInt64: ConnectionSlotAllocator] = [:]
+    private var changedLimitKeys: Set<UInt64> = []
+    /// The keys of the connection limits whose slots are reallocated at the next heartbeat.
+    private var limitKeysToReallocate: Set<UInt64> = []
+    /// The deadline for a new coordinator to learn which connection slots its predecessor granted; nil once the
+    /// takeover is complete.
+    private var coordinatorTakeoverDeadline: Microseconds?
+    private var unreachableMemberCount: Int = 0
+
+    init(now: Microseconds) { coordinatorTakeoverDeadline = now + ConnectionLimitProtocolTiming.unreachableTimeout }
+
+    var nextPacketAt: Microseconds { members.reduce(.max) { min($0, $1.link.nextPacketDeadline) } }
+    var longestRoundTrip: Microseconds { members.reduce(0) { max($0, $1.link.peerClock.roundTrip) } }
+
+    func setMembers(_ identities: [MemberIdentity], hash: Int, local: MemberIdentity, now: Microseconds) {
+        var known = Dictionary(uniqueKeysWithValues: members.map { ($0.identity, $0) })
+        members = identities.map { known.removeValue(forKey: $0) ?? LimitCoordinatorMemberSession($0, now: now) }
+        membershipHash = hash
+        for member in known.values { removeAllocations(of: member) }
+        for member in members where member.identity != local {
+            member.link.packetRateLimiter.tokenRefillInterval = ConnectionLimitProtocolTiming.packetInterval(
+                memberCount: members.count
+            )
+        }
+    }
+
+    private func removeAllocations(of member: LimitCoordinatorMemberSession) {
+        for ledger in allocatorsByLimit.values { ledger.remove(member) }
+        changedLimitKeys.formUnion(allocatorsByLimit.keys)
+    }
+
+    func receive(_ message: ConnectionSlotMessage<ConnectionSlotClaim>, from sender: MemberIdentity, now: Microseconds)
+    {
+        guard let member = members.first(where: { $0.identity == sender }),
+            message.memberSessionID >= member.memberSessionID
+        else { return }
+        if message.memberSessionID > member.memberSessionID {
+            if member.memberSessionID > 0 { removeAllocations(of: member) }
+            // Start a new session with the member. Use the current time as its ID, so that it exceeds the IDs from any
+            // earlier period in which this node was the coordinator.
+            (member.memberSessionID, member.coordinatorSessionID) = (message.memberSessionID, now)
+            member.link = ConnectionLimitCoordinatorLink(
+                packetInterval: member.link.packetRateLimiter.tokenRefillInterval,
+                now: member.link.peerClock.lastEchoedSendTime
+            )
+        }
+        guard message.coordinatorSessionID == member.coordinatorSessionID else {
+            member.link.peerClock.observe(message, now: now)
+            return member.link.scheduleImmediateSend()
+        }
+        member.membershipHash = message.membershipHash
+        for entry in member.link.receive(message, now: now) {
+            let ledger: ConnectionSlotAllocator =
+                allocatorsByLimit[entry.limitKey] ?? ConnectionSlotAllocator(limitKey: entry.limitKey)
+            ledger.record(entry.record, of: member)
+            allocatorsByLimit[entry.limitKey] = ledger
+            changedLimitKeys.insert(entry.limitKey)
+        }
+        updateReachability(of: member, now: now)
+    }
+
+    func heartbeat(now: Microseconds) {
+        for member in members {
+            updateReachability(of: member, now: now)
+            member.link.scheduleImmediateSend()
+        }
+        unreachableMemberCount = members.count { !$0.isReachable }
+        for key in limitKeysToReallocate.sorted() {
+            allocatorsByLimit[key]?.allocateQuotas(mayStartReservingInAdvance: true, now: now)
+        }
+        limitKeysToReallocate = limitKeysToReallocate.filter { allocatorsByLimit[$0]?.hasWaiters == true }
+    }
+
+    private func updateReachability(of member: LimitCoordinatorMemberSession, now: Microseconds) {
+        let isReachable: Bool =
+            member.link.isHealthy(now: now) && (member.isReachable || member.link.hasReceivedAllPeerRecords)
+        guard member.isReachable != isReachable else { return }
+        member.isReachable = isReachable
+        changedLimitKeys.formUnion(allocatorsByLimit.keys)
+    }
+
+    /// Reallocates the connection slots of each limit whose reported usage changed, and returns the packets to send to members.
+    func takePackets(now: Microseconds) -> [(ConnectionSlotMessage<ConnectionSlotGrant>, MemberIdentity)] {
+        if tryFinishCoordinatorTakeover(now: now) {
+            for key in changedLimitKeys.sorted() {
+                allocatorsByLimit[key]?.allocateQuotas(mayStartReservingInAdvance: false, now: now)
+                if allocatorsByLimit[key]?.isEmpty == true { allocatorsByLimit[key] = nil }
+            }
+            limitKeysToReallocate.formUnion(changedLimitKeys)
+            changedLimitKeys = []
+        }
+        var packets: [(ConnectionSlotMessage<ConnectionSlotGrant>, MemberIdentity)] = []
+        for member in members {
+            while var message = member.link.nextPacket(now: now) {
+                (message.memberSessionID, message.coordinatorSessionID) = (
+                    member.memberSessionID, member.coordinatorSessionID
+                )
+                message.unreachableMemberCount = unreachableMemberCount
+                packets.append((message, member.identity))
+            }
+        }
+        return packets
+    }
+
+    /// Tries to finish taking over as coordinator, and returns whether connection slots may be granted.
+    ///
+    /// The takeover ends when all members have sent their claims and agree on the membership, or at its deadline.
+    private func tryFinishCoordinatorTakeover(now: Microseconds) -> Bool {
+        guard let deadline = coordinatorTakeoverDeadline else { return true }
+        guard
+            now >= deadline
+                || members.allSatisfy({ $0.link.hasReceivedAllPeerRecords && $0.membershipHash == membershipHash })
+        else { return false }
+        for member in members where !member.link.hasReceivedAllPeerRecords { member.isReachable = false }
+        unreachableMemberCount = members.count { !$0.isReachable }
+        coordinatorTakeoverDeadline = nil
+        return true
+    }
+}

@@ -1,0 +1,105 @@
+package import Balancing
+import Gossip
+
+/// This node's state for the `max_connections` of one backend or pool.
+///
+/// It derives the local quota from the coordinator's grants, and reports local usage as claims.
+package final class LocalConnectionLimit {
+    package let limitKey: UInt64
+    package let slots: ConnectionSlotQuota
+    package var maxConnections: Int
+    /// The number of requests queued for a connection slot, and the arrival time of the oldest one that this limit
+    /// could admit.
+    package var queuedRequests: (count: Int, oldestArrival: Microseconds)?
+    /// The mean duration of the pool's requests, or 0 if it is unknown.
+    package var meanRequestDuration: Microseconds = 0
+    /// Whether the connection limit was removed from the configuration.
+    ///
+    /// It stays registered with the coordinator until its last request ends.
+    package var isRemovedFromConfiguration: Bool = false
+    var slotClaimID: Int = 0
+    private var grant = ConnectionSlotGrant()
+    private var slotQuota: Int = 0
+    private var lastClaim = ConnectionSlotClaim()
+
+    /// The round-trip time to the coordinator that always counts as fast enough to enforce connection limits exactly.
+    private static let fastRoundTripThreshold: Microseconds = 5_000
+
+    init(limitKey: UInt64, slots: ConnectionSlotQuota, maxConnections: Int) {
+        (self.limitKey, self.slots, self.maxConnections) = (limitKey, slots, maxConnections)
+    }
+
+    /// Whether the connection limit is only approximately enforced, because a member's latency to the coordinator is
+    /// too high.
+    package var isEnforcedApproximately: Bool { grant.isLimitApproximate }
+
+    /// Whether all connection slots of this limit are known to be in use across the cluster.
+    package var isFull: Bool { slots.inUse + grant.slotsUsedByOthers >= maxConnections }
+
+    func apply(_ newGrant: ConnectionSlotGrant) {
+        guard newGrant.claimID == slotClaimID else { return }
+        if newGrant.sequenceNumber > grant.sequenceNumber { slotQuota = newGrant.slotQuota }
+        grant = newGrant
+    }
+
+    /// Resets what was last exchanged with the coordinator, because a new coordinator session knows nothing about this
+    /// connection limit.
+    func resetForNewCoordinatorSession() {
+        (grant.sequenceNumber, grant.slotsUsedByOthers, lastClaim) = (0, 0, ConnectionSlotClaim())
+    }
+
+    func dropSlotQuota() { (slotQuota, grant.mayKeepIdleSlots) = (0, false) }
+
+    /// Publishes this node's connection quota to the event loops, and reports its usage to the coordinator if needed.
+    func publishQuotaAndReportUsage(
+        isEnforced: Bool,
+        over link: inout ConnectionLimitCoordinatorLink<ConnectionSlotClaim>
+    ) {
+        var claim = ConnectionSlotClaim()
+        if isEnforced, !isEnforcedApproximately {
+            let hasEligibleWaiter: Bool =
+                queuedRequests.map { $0.oldestArrival <= grant.requestArrivalCutoffMicroseconds } ?? false
+            if !grant.mayKeepIdleSlots, !hasEligibleWaiter { slotQuota = min(slotQuota, slots.inUse) }
+            let selectionLimit: Int = max(0, maxConnections - grant.slotsUsedByOthers)
+            claim.slotsInUse = slots.enforce(
+                quota: slotQuota,
+                requestArrivalCutoff: grant.mayKeepIdleSlots ? .max : grant.requestArrivalCutoffMicroseconds,
+                inFlightLimits: selectionLimit...selectionLimit
+            )
+            (claim.waitingRequestCount, claim.oldestWaiterArrivalMicroseconds) =
+                queuedRequests.map { (min($0.count, maxConnections), $0.oldestArrival) } ?? (0, 0)
+        } else {
+            slots.stopEnforcingQuota(minLocalLimit: 1)
+            claim.slotsInUse = slots.inUse
+        }
+        (claim.id, claim.limit, claim.slotQuota, claim.lastAppliedGrantSequence) = (
+            slotClaimID, maxConnections, slotQuota, grant.sequenceNumber
+        )
+        claim.isCoordinatorRTTTooHigh = isCoordinatorLinkTooSlow(
+            roundTrip: link.peerClock.roundTrip,
+            packetInterval: link.packetRateLimiter.tokenRefillInterval
+        )
+        // Do not report usage changes while at most half of the reserved quota is in use, since they do not affect the
+        // allocation.
+        if grant.mayKeepIdleSlots, max(claim.slotsInUse, lastClaim.slotsInUse) * 2 <= slotQuota {
+            claim.slotsInUse = lastClaim.slotsInUse
+        }
+        guard claim != lastClaim else { return }
+        // Acknowledging a larger quota is not urgent: queued requests are about to take the new connection slots, which
+        // triggers another update to the coordinator.
+        link.send(claim, forLimit: limitKey, priority: claim.slotQuota > lastClaim.slotQuota ? .low : .urgent)
+        lastClaim = claim
+    }
+
+    /// Whether the round trip to the coordinator exceeds a tenth of the time that a request holds a slot, with
+    /// hysteresis.
+    private func isCoordinatorLinkTooSlow(roundTrip: Microseconds, packetInterval: Microseconds) -> Bool {
+        // Moving a connection slot between nodes takes four packets. In a large cluster, the packet rate limit delays
+        // them more than network latency does.
+        let roundTrip: Microseconds = max(
+            lastClaim.isCoordinatorRTTTooHigh ? roundTrip * 3 / 2 : roundTrip,
+            4 * packetInterval
+        )
+        return meanRequestDuration > 0 && roundTrip > max(Self.fastRoundTripThreshold, meanRequestDuration / 10)
+    }
+}

@@ -1,0 +1,43 @@
+import Gossip
+
+/// Measures the round-trip time and the clock offset to one peer from the timestamps in its packets.
+///
+/// ``roundTrip`` and ``peerToLocalClockOffset`` follow the lowest samples and rise only slowly, so that a busy CPU
+/// does not look like a slow network.
+struct PeerClockEstimator {
+    private(set) var roundTrip: Microseconds = 0
+    /// The moving average of the round-trip time, which includes the delays of a busy peer.
+    private(set) var smoothedRoundTrip: Microseconds = 0
+    /// The value to add to a time on the peer's clock to convert it to the local clock.
+    private(set) var peerToLocalClockOffset: Microseconds = 0
+    /// The send time of this node's latest packet that the peer has confirmed by echoing its timestamp.
+    private(set) var lastEchoedSendTime: Microseconds
+    private var lastPeerTimestamp: Microseconds = 0
+    private var peerTimestampReceivedAt: Microseconds = 0
+
+    init(now: Microseconds) { lastEchoedSendTime = now }
+
+    mutating func observe(_ message: ConnectionSlotMessage<some ConnectionLimitWireRecord>, now: Microseconds) {
+        guard message.sentAtMicroseconds >= lastPeerTimestamp else { return }
+        let maxRise: Microseconds =
+            min(now - peerTimestampReceivedAt, ConnectionLimitProtocolTiming.heartbeatInterval) / 500 + 1
+        let offsetSample: Microseconds = now - message.sentAtMicroseconds
+        // The offset to the peer's clock can jump, because a monotonic clock stops while its host is suspended.
+        let hasJumped: Bool =
+            lastPeerTimestamp == 0
+            || offsetSample - peerToLocalClockOffset > ConnectionLimitProtocolTiming.unreachableTimeout
+        peerToLocalClockOffset = hasJumped ? offsetSample : min(offsetSample, peerToLocalClockOffset + maxRise)
+        (lastPeerTimestamp, peerTimestampReceivedAt) = (message.sentAtMicroseconds, now)
+        guard message.echoedSentAtMicroseconds > 0, message.echoedSentAtMicroseconds <= now else { return }
+        lastEchoedSendTime = max(lastEchoedSendTime, message.echoedSentAtMicroseconds)
+        let sample: Microseconds = max(0, now - message.echoedSentAtMicroseconds - message.echoDelayMicroseconds)
+        smoothedRoundTrip += (min(sample, ConnectionLimitProtocolTiming.heartbeatInterval) - smoothedRoundTrip) / 8
+        roundTrip = min(sample, roundTrip + maxRise)
+    }
+
+    func addTimestamps(_ message: inout ConnectionSlotMessage<some ConnectionLimitWireRecord>, now: Microseconds) {
+        (message.sentAtMicroseconds, message.echoedSentAtMicroseconds, message.echoDelayMicroseconds) = (
+            now, lastPeerTimestamp, now - peerTimestampReceivedAt
+        )
+    }
+}

@@ -1,0 +1,133 @@
+import Base
+
+/// The `kubernetes` section: an API server whose Ingresses add pools, routes and certificates.
+package struct KubernetesSourceSettings: Sendable, Equatable {
+    /// Where Kubernetes mounts the token, CA certificate and namespace of a pod's service account.
+    package static let serviceAccountDirectory = "/var/run/secrets/kubernetes.io/serviceaccount"
+
+    /// The listeners that get the routes of all Ingresses.
+    package var listenerNames: [String]
+    /// The API server's URL, without a path; nil, the default, takes it from the pod's environment variables.
+    package var apiServerURL: String?
+    /// The bearer token file, reread for each API request because Kubernetes rotates the token.
+    package var tokenFile = serviceAccountDirectory + "/token"
+    /// The PEM file of CAs that verify the API server's certificate.
+    package var caFile = serviceAccountDirectory + "/ca.crt"
+    /// The name of the Ingress class to serve.
+    ///
+    /// It is compared with an Ingress's legacy class annotation, or with its `ingressClassName` if no such IngressClass
+    /// exists.
+    package var ingressClassName = "nginx"
+    /// `spec.controller` of the IngressClasses that are served.
+    package var controllerName = "k8s.io/ingress-nginx"
+    /// Whether Ingresses that name no class are served; default false, as in ingress-nginx.
+    package var servesIngressesWithoutClass = false
+    /// A label selector for the namespaces to serve; nil, the default, for all.
+    package var namespaceSelector: String?
+    /// Whether only the namespace with the oldest Ingress for a host may use that host; default false, as in
+    /// ingress-nginx.
+    package var restrictsHostToOneNamespace = false
+    /// The external hosts that Ingresses may use in ExternalName Services and in auth or mirror URLs; none by default.
+    package var allowedExternalHosts: [Route.Host] = []
+    /// `NAMESPACE/NAME` of a ConfigMap with global settings in ingress-nginx's format.
+    package var configMap: String?
+    /// `NAMESPACE/NAME` of the Secret with the default certificate.
+    package var defaultCertificateSecret: String?
+    /// `NAMESPACE/NAME` of the Service whose addresses are written to the status of Ingresses.
+    package var publishedService: String?
+    /// Fixed addresses or host names to write to the Ingress status, as an alternative to ``publishedService``.
+    package var publishedAddresses: [String] = []
+    /// Gateway API settings; nil, the default, disables Gateway API support.
+    package var gateways: GatewaySettings?
+
+    package init(listenerNames: [String]) { self.listenerNames = listenerNames }
+
+    /// Whether a host matches ``allowedExternalHosts``.
+    package func allowsExternalHost(_ host: String) -> Bool {
+        allowedExternalHosts.contains { pattern in
+            switch pattern {
+            case .exact(let name): name == host
+            case .wildcard(let suffix): host.hasSuffix("." + suffix)
+            }
+        }
+    }
+}
+
+extension KubernetesSourceSettings {
+    private static let maxListEntries = 256
+
+    /// Parses the `kubernetes` section, given the static listeners and the node's other listening addresses.
+    static func read(
+        _ field: ConfigurationValue,
+        staticListeners listeners: [Listener],
+        otherListenAddresses: [Endpoint?]
+    ) -> Self? {
+        let keys = [
+            "listener", "server", "token_file", "ca", "class", "controller", "without_class", "namespace_selector",
+            "exclusive_hosts", "external_hosts", "config_map", "default_certificate", "publish_service",
+            "publish_address", "gateways",
+        ]
+        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
+        var source = Self(
+            listenerNames: DynamicConfigSourceKind.kubernetes.readListenerNames(section, among: listeners)
+        )
+        source.apiServerURL = section.readOptional("server", readServerURL)
+        source.tokenFile = section.read("token_file", default: source.tokenFile) { $0.absolutePath(of: "a file") }
+        source.caFile = section.read("ca", default: source.caFile) { $0.parseCAFilePath() }
+        source.ingressClassName = section.read("class", default: source.ingressClassName) { $0.parseName() }
+        source.controllerName = section.read("controller", default: source.controllerName) { $0.text() }
+        source.servesIngressesWithoutClass = section.read("without_class", default: false) { $0.boolean() }
+        source.namespaceSelector = section.readOptional("namespace_selector") {
+            $0.text(expecting: "a label selector such as team=shop")
+        }
+        source.restrictsHostToOneNamespace = section.read("exclusive_hosts", default: false) { $0.boolean() }
+        source.allowedExternalHosts =
+            section.field("external_hosts")?.list(of: "hosts", limit: maxListEntries).compactMap(Route.Host.read) ?? []
+        source.configMap = section.readOptional("config_map", readNamespacedName)
+        source.defaultCertificateSecret = section.readOptional("default_certificate", readNamespacedName)
+        source.publishedService = section.readOptional("publish_service", readNamespacedName)
+        if let addresses = section.field("publish_address") {
+            section.field("publish_service")?.reportError(
+                "'publish_service' and 'publish_address' are mutually exclusive; keep one"
+            )
+            source.publishedAddresses = addresses.list(of: "addresses", limit: maxListEntries).compactMap(
+                readPublishedAddress
+            )
+        }
+        let taken = (listeners.map(\.address) + otherListenAddresses).compactMap(\.self)
+        source.gateways = section.readOptional("gateways") { GatewaySettings.read($0, addressesInUse: taken) }
+        return source.listenerNames.isEmpty ? nil : source
+    }
+
+    private static func readServerURL(_ field: ConfigurationValue) -> String? {
+        guard let url = field.parseHTTPURL(expecting: "the URL of an API server, such as https://10.0.0.1:6443") else {
+            return nil
+        }
+        guard url.isHTTPS, url.pathAndQuery.isEmpty || url.pathAndQuery == "/" else {
+            field.reportError("must begin with https:// and have no path, since Secrets are fetched from it")
+            return nil
+        }
+        return url.origin
+    }
+
+    static func readNamespacedName(_ field: ConfigurationValue) -> String? {
+        let expected = "a namespace and a name, such as apus/apus"
+        guard let text = field.text(expecting: expected) else { return nil }
+        let names = text.split(separator: "/", omittingEmptySubsequences: false)
+        guard names.count == 2, names.allSatisfy({ NameSyntax.isDomain(String($0)) }) else {
+            field.reportExpected(expected)
+            return nil
+        }
+        return text
+    }
+
+    private static func readPublishedAddress(_ field: ConfigurationValue) -> String? {
+        let expected = "an IP address or a host name, without a port"
+        guard let text = field.text(expecting: expected) else { return nil }
+        guard IPAddress(text) != nil || NameSyntax.isDomain(text) else {
+            field.reportExpected(expected)
+            return nil
+        }
+        return text.lowercased()
+    }
+}

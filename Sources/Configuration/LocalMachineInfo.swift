@@ -1,0 +1,38 @@
+/// Information about the host, which several Apus instances may share.
+package struct LocalMachineInfo: Sendable {
+    /// The number of Apus instances on the host, which is also the highest instance number.
+    package var instanceCount: Int
+    /// Whether the number of Apus instances was auto-detected, in which case port conflicts are warnings, not errors.
+    package var isInstanceCountDetected: Bool
+    /// The listening addresses of each systemd socket unit, keyed by `FileDescriptorName=`.
+    package var systemdAddressesBySocketName: [String: [Endpoint]]
+    /// The names of systemd's UDP sockets; nil if unknown.
+    package var systemdUDPSocketNames: Set<String>?
+    /// Directories that the service cannot access, regardless of file permissions.
+    package var inaccessibleDirectories: [String] = []
+    /// Returns why the node cannot create files in a directory, or nil if it can.
+    package var checkDirectoryWritable: @Sendable (_ path: String) -> String? = { _ in nil }
+    /// Returns why an address cannot be bound, or nil if it can.
+    package var checkAddressBindable: @Sendable (_ address: Endpoint, _ use: AddressUse) -> ReferencedFileDiagnostic?
+
+    package enum AddressUse: Sendable {
+        case tcp
+        case udp
+        /// A socket that systemd binds and passes in.
+        case systemd
+    }
+
+    /// Creates host information; the defaults describe an unknown host with one Apus instance.
+    package init(
+        instanceCount: Int = 1,
+        isInstanceCountDetected: Bool = false,
+        systemdAddressesBySocketName: [String: [Endpoint]] = [:],
+        checkAddressBindable:
+            @escaping @Sendable (_ address: Endpoint, _ use: AddressUse) -> ReferencedFileDiagnostic? = { _, _ in nil }
+    ) {
+        self.instanceCount = instanceCount
+        self.isInstanceCountDetected = isInstanceCountDetected
+        self.systemdAddressesBySocketName = systemdAddressesBySocketName
+        self.checkAddressBindable = checkAddressBindable
+    }
+}

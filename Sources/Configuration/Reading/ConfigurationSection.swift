@@ -1,0 +1,89 @@
+/// A YAML mapping in the configuration, validated against its list of allowed keys.
+struct ConfigurationSection {
+    let field: ConfigurationValue
+    /// Maps a key's current name to the legacy alias that the configuration uses for it.
+    private var legacyKeysByCurrentName: [String: String] = [:]
+
+    /// Wraps a mapping and reports its unknown keys.
+    ///
+    /// - Parameters:
+    ///   - field: The value; if it is not a mapping, an error is reported and the result is nil.
+    ///   - keys: The allowed keys.
+    ///   - unsupportedKeys: Keys of features that this version does not support.
+    init?(_ field: ConfigurationValue, keys: [String], unsupportedKeys: [String] = []) {
+        guard case .mapping(let entries) = field.value else {
+            field.reportExpected(
+                "a mapping with the key\(keys.count == 1 ? "" : "s") \(keys.joined(separator: ", "))",
+                remedy: field.value.isEmpty
+                    ? "indent its contents, or remove the key"
+                    : field.value.scalar.flatMap { Self.missingSpaceHint($0, among: keys) }
+            )
+            return nil
+        }
+        self.field = field
+        for entry in entries where !keys.contains(entry.key) {
+            let name = LegacyConfigurationNames.resolve(entry.key)
+            if keys.contains(name), field.entry(name) == nil {
+                legacyKeysByCurrentName[name] = entry.key
+                continue
+            }
+            let message =
+                if keys.contains(name) {
+                    "is an older name for \(name), which is also set; remove it"
+                } else if unsupportedKeys.contains(entry.key) {
+                    "not supported by this version; remove it"
+                } else {
+                    "unknown key" + Self.unknownKeyHint(for: entry.key, among: keys, report: field.report)
+                }
+            let path = DiagnosticFormatter.keyPath(field.keyPath, appending: entry.key)
+            field.report.addError(message, path: path, at: entry.keyLocation)
+        }
+        // Report keys that containers, Kubernetes objects or rollouts may not set. Skip this if the whole section is
+        // forbidden, which has already been reported.
+        if field.report.isForDynamicSource || field.report.rollout != nil, field.isKeyAllowed {
+            for key in keys { self.field(key)?.requireAllowedKey() }
+        }
+    }
+
+    private static func unknownKeyHint(for key: String, among keys: [String], report: ValidationReport) -> String {
+        if let name = ConfigurationKeySynonyms.equivalentKey(for: key, among: keys) {
+            return "; did you mean \(DiagnosticFormatter.quoted(name))?"
+        }
+        if let remedy = Self.missingSpaceHint(key, among: keys) { return "; \(remedy)" }
+        return report.spellingHint(for: key, among: keys, otherwise: "known keys are \(keys.joined(separator: ", "))")
+    }
+
+    /// Returns a hint to add a space if `text` is a known key with none after its colon, such as `pool:web`.
+    private static func missingSpaceHint(_ text: String, among keys: [String]) -> String? {
+        guard let colon = text.firstIndex(of: ":"), keys.contains(String(text[..<colon])) else { return nil }
+        return "put a space after the colon of \(DiagnosticFormatter.quoted("\(text[...colon])"))"
+    }
+
+    /// The value of a key; nil when the section has no such key.
+    func field(_ key: String) -> ConfigurationValue? {
+        var value = field.entry(legacyKeysByCurrentName[key] ?? key)
+        value?.schemaPath = field.schemaPath(of: key)
+        return value
+    }
+
+    /// Returns the value of a required key, or reports an error that uses `purpose` to explain the missing key.
+    func requiredField(_ key: String, hintIfMissing purpose: String) -> ConfigurationValue? {
+        if let found = field(key) { return found }
+        field.report.addError(
+            "required key is missing; \(purpose)",
+            path: DiagnosticFormatter.keyPath(field.keyPath, appending: key),
+            at: field.location
+        )
+        return nil
+    }
+
+    /// Parses a key, or returns the default if it is missing or invalid.
+    func read<Value>(_ key: String, default defaultValue: Value, _ read: (ConfigurationValue) -> Value?) -> Value {
+        field(key).flatMap(read) ?? defaultValue
+    }
+
+    /// Reads a key that may be missing.
+    func readOptional<Value>(_ key: String, _ read: (ConfigurationValue) -> Value?) -> Value? {
+        field(key).flatMap(read)
+    }
+}

@@ -1,0 +1,80 @@
+/// Formats configuration text for error messages, on one line and truncated.
+package enum DiagnosticFormatter {
+    /// The maximum number of characters of a configuration value that an error message quotes.
+    private static let maxDisplayLength = 64
+
+    package static func quoted(_ text: String) -> String {
+        "\"\(sanitized(text))\""
+    }
+
+    /// Returns the text for an error message, without line breaks or control characters, and truncated if it is long.
+    package static func sanitized(_ text: String) -> String {
+        var displayText = ""
+        for scalar in text.unicodeScalars.prefix(maxDisplayLength) {
+            switch scalar.properties.generalCategory {
+            case .control, .format, .lineSeparator, .paragraphSeparator, .surrogate, .unassigned, .privateUse:
+                displayText += codePoint(scalar)
+            case .spaceSeparator where scalar != " ":
+                displayText += codePoint(scalar)
+            default:
+                displayText.unicodeScalars.append(scalar)
+            }
+        }
+        return text.unicodeScalars.dropFirst(maxDisplayLength).isEmpty ? displayText : displayText + "..."
+    }
+
+    /// Formats a scalar as a code point, such as `U+000A`.
+    static func codePoint(_ scalar: Unicode.Scalar) -> String {
+        let digits = String(scalar.value, radix: 16, uppercase: true)
+        return "U+" + String(repeating: "0", count: max(0, 4 - digits.count)) + digits
+    }
+
+    /// Appends a key to a dotted configuration path.
+    static func keyPath(_ path: String, appending key: String) -> String {
+        path.isEmpty ? sanitized(key) : path + "." + sanitized(key)
+    }
+
+    /// Suggests YAML list syntax (`["a", "b"]`) for values separated by commas, semicolons or spaces; nil for one
+    /// value.
+    static func suggestedYAMLList(for text: String) -> String? {
+        let parts = text.split { $0 == "," || $0 == ";" || $0.isWhitespace }
+        return parts.count > 1 ? "[\(parts.prefix(3).map { self.quoted(String($0)) }.joined(separator: ", "))]" : nil
+    }
+
+    /// Joins names as `a, b or c`.
+    static func joinedWithOr(_ names: [String]) -> String {
+        guard let last = names.last, names.count > 1 else { return names.first ?? "" }
+        return names.dropLast().joined(separator: ", ") + " or " + last
+    }
+}
+
+extension ConfigurationTree.Value {
+    /// The value as shown in an error message of the form "must be ..., got VALUE".
+    var displayText: String {
+        switch self {
+        case .plain(let text):
+            isEmpty
+                ? "nothing"
+                : text.allSatisfy(\.isAllowedInUnquotedValue)
+                    ? DiagnosticFormatter.sanitized(text) : DiagnosticFormatter.quoted(text)
+        case .quoted(let text): DiagnosticFormatter.quoted(text)
+        case .secret: "a secret value"
+        case .list(let elements): elements.isEmpty ? "an empty list" : "a list"
+        case .mapping(let entries): entries.isEmpty ? "an empty mapping" : "a mapping"
+        case .invalid: "nothing"
+        }
+    }
+
+    /// Whether the key has no value, or YAML's null.
+    var isEmpty: Bool {
+        guard case .plain(let text) = self else { return false }
+        return text.isEmpty || text == "~" || text == "null"
+    }
+}
+
+extension Character {
+    /// Whether the character may occur in a value that error messages show without quotes, such as a number or duration.
+    fileprivate var isAllowedInUnquotedValue: Bool {
+        isASCII && (isLetter || isNumber || self == "-" || self == "." || self == "_")
+    }
+}

@@ -1,0 +1,56 @@
+/// Where a route is defined, for `apus explain`.
+///
+/// All locations compare equal, so that moving a route within its file does not count as a change of the route.
+package struct RouteDefinitionLocation: Sendable, Equatable {
+    /// The file's path, or the name of the container or Kubernetes object; empty for a built-in route.
+    private var origin = ""
+    /// The line in the file; 0 if the origin is not a file.
+    private var line = 0
+    /// The route's lowercase keys, such as header names, whose values come from `${file:PATH}` and must not be displayed.
+    package private(set) var secretKeys: [String] = []
+
+    init() {}
+
+    init(_ field: ConfigurationValue) {
+        origin = field.report.sourceName(of: field.location)
+        line = field.report.isForDynamicSource ? 0 : field.location.line
+        addSecretKeys(in: field.value, under: "")
+    }
+
+    /// A description such as `apus.yaml:12` or `ingress shop/web`; nil for a built-in route.
+    package var displayText: String? { origin.isEmpty ? nil : line == 0 ? origin : "\(origin):\(line)" }
+
+    package static func == (one: Self, other: Self) -> Bool { true }
+
+    fileprivate func isIdentical(to other: Self) -> Bool {
+        line == other.line && origin == other.origin && secretKeys == other.secretKeys
+    }
+
+    private mutating func addSecretKeys(in value: ConfigurationTree.Value, under key: String) {
+        switch value {
+        case .secret: secretKeys.append(key.lowercased())
+        case .list(let items): for item in items { addSecretKeys(in: item.value, under: key) }
+        case .mapping(let entries): for entry in entries { addSecretKeys(in: entry.tree.value, under: entry.key) }
+        case .plain, .quoted, .invalid: break
+        }
+    }
+}
+
+extension Route {
+    /// Returns a copy of the route that records where `field` is defined.
+    func withDefinitionLocation(of field: ConfigurationValue) -> Route {
+        var route = self
+        route.source = RouteDefinitionLocation(field)
+        return route
+    }
+}
+
+extension Configuration {
+    /// Whether every route is defined at the same file and line as in `other`, which must otherwise be an equal configuration.
+    func hasSameRouteDefinitionLocations(as other: Configuration) -> Bool {
+        zip(listeners, other.listeners).allSatisfy { one, other in
+            zip(one.routes, other.routes).allSatisfy { $0.source.isIdentical(to: $1.source) }
+                && zip(one.tcpRoutes ?? [], other.tcpRoutes ?? []).allSatisfy { $0.source.isIdentical(to: $1.source) }
+        }
+    }
+}

@@ -1,0 +1,72 @@
+/// A cluster-wide command that adds a backend to a pool or removes one.
+package struct AddRemoveBackendCommand: Sendable, Equatable {
+    package var pool: String
+    /// The backend's address.
+    ///
+    /// A removal also accepts its name.
+    package var backend: String
+    package var change: Change
+    /// The time until the backend's addition or removal expires, or nil for never.
+    package var expiresAfter: Duration?
+
+    package enum Change: Sendable, Equatable {
+        /// Adds the backend with a weight of 0 to 256.
+        ///
+        /// Nil uses the configured weight, or 1.
+        case add(weight: Int?)
+        case remove
+    }
+
+    package init(pool: String, backend: String, change: Change, expiresAfter: Duration? = nil) {
+        self.pool = pool
+        self.backend = backend
+        self.change = change
+        self.expiresAfter = expiresAfter
+    }
+}
+
+/// The result of adding or removing a backend.
+package enum AddRemoveBackendOutcome: Sendable, Equatable {
+    /// The change is applied on this node and is propagating to the others.
+    case done(AddRemoveBackendResponse)
+    /// The address is invalid (400).
+    case invalid(String)
+    /// The pool or the backend does not exist (404).
+    case notFound(String)
+    /// The command conflicts with the pool's state (409).
+    case conflict(String)
+    /// The node cannot execute the command now (503).
+    case unavailable(String)
+}
+
+/// The response to a request that adds or removes a backend.
+package struct AddRemoveBackendResponse: Codable, Sendable, Equatable {
+    package var pool: String
+    package var address: String
+    /// The operator's addition or removal now in effect for the backend, or nil if the pool's configuration applies.
+    package var backendOverride: BackendListOverrideReport?
+    /// The reason the change could not be saved to disk, in which case a restart may undo it.
+    package var persistenceError: String?
+    /// Members whose release is too old to support the command, and which ignore it.
+    package var outdatedMembers: [String]
+
+    package init(
+        pool: String,
+        address: String,
+        backendOverride: BackendListOverrideReport?,
+        persistenceError: String? = nil,
+        outdatedMembers: [String] = []
+    ) {
+        self.pool = pool
+        self.address = address
+        self.backendOverride = backendOverride
+        self.persistenceError = persistenceError
+        self.outdatedMembers = outdatedMembers
+    }
+
+    private enum CodingKeys: String, CodingKey {
+        case pool, address, backendOverride = "addition"
+        case persistenceError = "not_kept"
+        case outdatedMembers = "earlier_releases"
+    }
+}

@@ -1,0 +1,25 @@
+package import Statistics
+
+/// The response to a weight or drain command.
+package struct BackendOverrideResponse: Codable, Sendable, Equatable {
+    package var pool: String
+    /// The backend's current state, or nil if it no longer exists.
+    package var backend: BackendReport?
+    /// The reason the override could not be saved to disk, in which case a restart may undo it.
+    package var persistenceError: String?
+    /// Whether the override ends when the backend's address leaves the pool.
+    ///
+    /// Nil in responses from older releases.
+    package var expiresWhenBackendLeavesPool: Bool?
+
+    private enum CodingKeys: String, CodingKey {
+        case pool, backend
+        case persistenceError = "not_kept"
+        case expiresWhenBackendLeavesPool = "ends_with_address"
+    }
+}
+
+extension AdminCommandOutcome {
+    /// The reason an applied change could not be saved to disk, if any.
+    var persistenceError: String? { if case .notPersisted(let reason) = self { reason } else { nil } }
+}

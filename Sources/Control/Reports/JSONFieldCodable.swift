@@ -1,0 +1,103 @@
+/// A value that lists its JSON keys once, for both encoding and decoding.
+package protocol JSONFieldCodable: Codable {
+    /// Creates an empty value to decode into.
+    init()
+
+    mutating func encodeOrDecodeFields(_ json: inout JSONFieldCoder) throws
+}
+
+extension JSONFieldCodable {
+    package init(from decoder: any Decoder) throws {
+        self.init()
+        var json = try JSONFieldCoder(decoder)
+        try encodeOrDecodeFields(&json)
+    }
+
+    package func encode(to encoder: any Encoder) throws {
+        guard let writer = encoder as? JSONWriter else {
+            throw EncodingError.invalidValue(
+                self,
+                .init(codingPath: [], debugDescription: "a JSONFieldCodable must be encoded with JSONDocumentCodec")
+            )
+        }
+        var (value, json) = (self, JSONFieldCoder(writer))
+        try value.encodeOrDecodeFields(&json)
+    }
+}
+
+/// Marks an admin API response in which pools and backends have traffic rates instead of cumulative counters.
+///
+/// Such a response also omits nil values, which other responses encode as null.
+protocol TrafficStatsDocument {}
+
+/// Encodes or decodes the fields of one JSON object.
+package struct JSONFieldCoder {
+    struct Key: CodingKey {
+        let stringValue: String
+        var intValue: Int? { nil }
+
+        init(stringValue: String) { self.stringValue = stringValue }
+        init?(intValue: Int) { nil }
+    }
+
+    static let includesTrafficStatsKey = CodingUserInfoKey(rawValue: "traffic")
+
+    /// Whether pools and backends are coded with traffic rates instead of counters, and nil values are omitted.
+    let includesTrafficStats: Bool
+    private let decodingContainer: KeyedDecodingContainer<Key>?
+    /// The writer and the object's nesting depth, when encoding.
+    private var output: (writer: JSONWriter, depth: Int)?
+
+    fileprivate init(_ decoder: any Decoder) throws {
+        includesTrafficStats = Self.includesTrafficStatsKey.map { decoder.userInfo[$0] != nil } ?? false
+        decodingContainer = try decoder.container(keyedBy: Key.self)
+    }
+
+    fileprivate init(_ writer: JSONWriter) {
+        includesTrafficStats = writer.includesTrafficStats
+        decodingContainer = nil
+        output = (writer, writer.beginObject())
+    }
+
+    private func write(_ name: String, _ value: some Encodable) throws {
+        guard let output else { return }
+        try output.writer.encode(value, for: name, depth: output.depth)
+    }
+
+    /// Encodes or decodes a required JSON field, which every release writes.
+    mutating func field<Value: Codable>(_ name: String, _ value: inout Value) throws {
+        if let decodingContainer { value = try decodingContainer.decode(Value.self, forKey: Key(stringValue: name)) }
+        try write(name, value)
+    }
+
+    /// Encodes or decodes an optional JSON field.
+    ///
+    /// Nil is omitted in a ``TrafficStatsDocument`` and encoded as null elsewhere.
+    mutating func field<Value: Codable>(_ name: String, _ value: inout Value?) throws {
+        if includesTrafficStats { try optionalField(name, &value) } else { try nullableField(name, &value) }
+    }
+
+    /// Encodes or decodes a JSON field that older releases omit, in which case it decodes as `defaultValue`.
+    mutating func fieldWithDefault<Value: Codable>(_ name: String, _ value: inout Value, ifMissing defaultValue: Value)
+        throws
+    {
+        if let decodingContainer {
+            value = try decodingContainer.decodeIfPresent(Value.self, forKey: Key(stringValue: name)) ?? defaultValue
+        }
+        try write(name, value)
+    }
+
+    /// Encodes or decodes an optional JSON field that is null when nil, so scripts can rely on the key.
+    mutating func nullableField<Value: Codable>(_ name: String, _ value: inout Value?) throws {
+        try optionalField(name, &value)
+        if value == nil { try write(name, value) }
+    }
+
+    /// Encodes or decodes an optional JSON field that is omitted when nil.
+    mutating func optionalField<Value: Codable>(_ name: String, _ value: inout Value?) throws {
+        if let decodingContainer {
+            value = try decodingContainer.decodeIfPresent(Value.self, forKey: Key(stringValue: name))
+        }
+        if let value { try write(name, value) }
+    }
+}

@@ -1,0 +1,38 @@
+import CLinux
+import Glibc
+import Synchronization
+
+/// Tracks whether a document root is on a network or FUSE file system, which event loops must not access directly.
+///
+/// Such file systems contact their server, and so may block, to open or close even a cached file.
+final class DocumentRootFileSystem: Sendable {
+    /// The statfs(2) types of FUSE, NFS, CIFS, SMB2, Ceph, 9P, AFS, Lustre, GFS2 and OCFS2.
+    private static let networkFileSystemTypes: Set<UInt32> = [
+        0x6573_5546, 0x6969, 0xFF53_4D42, 0xFE53_4D42, 0x00C3_6400, 0x0102_1997, 0x6B41_4653, 0x0BD0_0BD0, 0x0116_1970,
+        0x7461_636F,
+    ]
+
+    let queue: DiskIOQueue
+    private let hasSeenLocalFileSystem = Atomic(false)
+    private let hasSeenNetworkFileSystem = Atomic(false)
+
+    init(directory: String) { self.queue = .shared(for: directory) }
+
+    var isNetworkFileSystem: Bool { self.hasSeenNetworkFileSystem.load(ordering: .relaxed) }
+    var isKnownToBeLocal: Bool { self.hasSeenLocalFileSystem.load(ordering: .relaxed) && !self.isNetworkFileSystem }
+
+    /// Records the file system type of an open file or directory; blocks.
+    func detectFileSystemType(_ descriptor: CInt) {
+        var status = clinux_file_system()
+        guard !self.isNetworkFileSystem, clinux_file_system_status(descriptor, &status) == 0 else { return }
+        self.record(fileSystemType: UInt32(truncatingIfNeeded: status.type))
+    }
+
+    func record(fileSystemType: UInt32) {
+        if Self.networkFileSystemTypes.contains(fileSystemType) {
+            self.hasSeenNetworkFileSystem.store(true, ordering: .relaxed)
+        } else {
+            self.hasSeenLocalFileSystem.store(true, ordering: .relaxed)
+        }
+    }
+}

@@ -1,0 +1,30 @@
+/// Gossip protocol versions, each of which includes all features of the lower ones.
+///
+/// A member sends its number with its load and with each transfer, in a field that older releases ignore. A new message
+/// kind takes the next number. Older releases skip such messages, so a feature that needs every member must check
+/// ``ClusterView/minProtocolVersion``.
+package enum GossipProtocolVersion {
+    /// The first protocol version, which supports message kinds 0 to 14.
+    ///
+    /// Assumed for members that announce no version.
+    package static let first: UInt8 = 1
+    /// This release's protocol number.
+    ///
+    /// 2 adds the number itself, 3 connectivity surveys, 4 backend additions and removals, 5 peer DNS lookups, 6
+    /// certificate sharing and peer queries, 7 peer queries with a topic, and 8 balancing messages.
+    package static let current: UInt8 = 8
+    /// The first version that supports connectivity surveys.
+    static let firstWithConnectivitySurveys: UInt8 = 3
+    /// The first gossip protocol version that supports adding and removing backends at runtime.
+    package static let firstWithBackendAdditions: UInt8 = 4
+    /// The first version that supports peer DNS lookups.
+    static let firstWithPeerLookups: UInt8 = 5
+    /// The first gossip protocol version that supports application-level requests between members (``PeerQuery``).
+    package static let firstWithPeerQueries: UInt8 = 6
+    /// The first version that supports certificate sharing.
+    package static let firstWithCertificates: UInt8 = 6
+    /// The first gossip protocol version in which a request between members names the feature that it is for, such as bans.
+    package static let firstWithQueryTopics: UInt8 = 7
+    /// The first version that supports ``DataPlanePeerMessage``.
+    package static let firstWithDataPlaneMessages: UInt8 = 8
+}

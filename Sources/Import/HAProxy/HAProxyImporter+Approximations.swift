@@ -1,0 +1,67 @@
+// Reports HAProxy lines whose translation is close but not exact.
+
+extension HAProxyImporter {
+    /// Reports each `.if`, because its condition depends on HAProxy's build and environment.
+    func reportConditionalBlocks(in file: SourceFile) {
+        for (index, row) in file.text.split(separator: "\n", omittingEmptySubsequences: false).enumerated() {
+            let words = row.split(whereSeparator: \.isWhitespace)
+            guard words.first == ".if" else { continue }
+            let advice = "the condition is not evaluated: keep only the branch that applies and import again"
+            let position = FilePosition(file: file.name, line: index + 1)
+            diagnostics.add(.changed, words.joined(separator: " "), at: position, advice)
+        }
+    }
+
+    /// Reports a diagnostic for each HAProxy line that behaves differently in Apus.
+    ///
+    /// Differences that affect only unusual requests are listed in a comment in the generated file instead.
+    func reportApproximations(in sections: [HAProxySection]) {
+        for section in sections {
+            for line in section.lines {
+                if let advice = line.behaviorDifference(in: section) {
+                    diagnostics.add(.changed, line.text, at: line.position, advice)
+                }
+            }
+        }
+        let lines = sections.flatMap(\.lines)
+        let rewrites = lines.filter { $0.isPathReplacement }.map {
+            SimplifiedPathRewrite($0.arguments[0], $0.arguments[1].replacing("\\1", with: "$1"))
+        }
+        var all = Array(rewrites.compactMap(\.unanchoredRegexWarning).prefix(1))
+        let differences = [
+            (["monitor-uri"], "monitor-uri also matches URLs with a query; its response has no body or added headers"),
+            (["url_param", "urlp"], "query parameters are decoded, may omit '=', and are separated only by '&'"),
+            (["cook(", "cook_"], "conditions test only the first cookie of a name"),
+        ]
+        for (markers, difference) in differences
+        where lines.contains(where: { line in markers.contains { line.text.contains($0) } }) {
+            all.append(difference)
+        }
+        if !all.isEmpty { importedConfig.comments.append("Differences from HAProxy: \(all.joined(separator: "; ")).") }
+    }
+}
+
+extension HAProxyLine {
+    fileprivate var isPathReplacement: Bool {
+        ["http-request replace-path", "http-request replace-pathq", "http-request replace-uri"].contains(keyword)
+            && arguments.count > 1
+    }
+
+    /// Describes how Apus behaves differently from HAProxy for this line, or returns nil if typical requests are unaffected.
+    fileprivate func behaviorDifference(in section: HAProxySection) -> String? {
+        if keyword.hasSuffix("replace-value") {
+            return "Apus matches the whole header value, not each comma-separated element"
+        }
+        if keyword == "option forwardfor", arguments.contains("except"), arguments.contains("header") {
+            return "'except' is ignored, so the header is set for all clients"
+        }
+        if isPathReplacement, !keyword.hasSuffix("path") {
+            let copiesQuery = arguments[0].contains(#/\.\*\)\$?$/#) && arguments[1].contains(#/\\\d$/#)
+            return copiesQuery && !arguments[0].contains("\\?")
+                ? nil : "Apus applies the regex only to the path, and keeps the query"
+        }
+        guard ["http-response", "http-after-response"].contains(words[0]) else { return nil }
+        return textWithACLDefinitions(of: section).contains(#/(\{ |%\[)(path|url|base|query|hdr|cook|req\.)/#)
+            ? "this response rule reads request data, which is available in Apus but was not in HAProxy" : nil
+    }
+}

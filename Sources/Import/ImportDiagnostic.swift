@@ -1,0 +1,156 @@
+/// A file name and line number.
+package struct FilePosition: Hashable, Sendable, CustomStringConvertible {
+    /// The file's name, as it was given or included.
+    package var file: String
+    /// The 1-based line number.
+    package var line: Int
+
+    /// The position, formatted as `FILE:LINE`.
+    package var description: String { "\(file):\(line)" }
+}
+
+/// A diagnostic for a directive that was not imported exactly.
+package struct ImportDiagnostic: Hashable, Sendable {
+    /// The severity, most severe first.
+    package enum Severity: Int, Sendable, Comparable {
+        /// The directive restricted access, so the requests that it protected are now denied.
+        case denied
+        /// The directive is unsupported, so requests that depend on it get a 501 response.
+        case returns501
+        /// A referenced file is missing on this host.
+        case fileMissing
+        /// The directive is not imported.
+        case notImported
+        /// The directive is imported, but behaves differently.
+        case changed
+        /// The directive needs no translation, because its behavior is built into Apus or does not apply.
+        case unneeded
+
+        /// Orders by severity, most severe first.
+        package static func < (one: Self, other: Self) -> Bool { one.rawValue < other.rawValue }
+    }
+
+    /// How severely the imported configuration differs from the directive.
+    package var severity: Severity
+    /// The directive's source position.
+    package var position: FilePosition
+    /// The directive as it is written, in one line.
+    package var directive: String
+    /// A message that tells the user how to fix the problem, or how Apus behaves differently.
+    package var advice: String
+}
+
+/// Collects diagnostics about directives that could not be imported exactly.
+final class ImportDiagnosticCollector {
+    private(set) var recordedDiagnostics: [ImportDiagnostic] = []
+    private var seenDiagnostics: Set<ImportDiagnostic> = []
+
+    /// Records a diagnostic, and returns the YAML comment that replaces the directive in the generated file.
+    @discardableResult
+    func add(_ severity: ImportDiagnostic.Severity, _ directive: String, at position: FilePosition, _ advice: String)
+        -> String
+    {
+        recordAndMakeYAMLComments(for: [
+            ImportDiagnostic(severity: severity, position: position, directive: directive, advice: advice)
+        ]).first ?? ""
+    }
+
+    /// Records the diagnostics of one configuration block.
+    ///
+    /// Returns comments for the generated file, one per distinct piece of advice.
+    func recordAndMakeYAMLComments(for diagnostics: [ImportDiagnostic]) -> [String] {
+        let diagnostics = diagnostics.map(\.withTruncatedDirective)
+        for diagnostic in diagnostics where seenDiagnostics.insert(diagnostic).inserted {
+            recordedDiagnostics.append(diagnostic)
+        }
+        return ImportDiagnosticGroup.groups(of: diagnostics.filter { $0.severity != .unneeded }).map { group in
+            let file = group.firstDiagnostic.position.file.split(separator: "/").last ?? ""
+            let word = [.denied: "denied; ", .returns501: "returns 501; "][group.firstDiagnostic.severity] ?? ""
+            return
+                "\(file):\(group.firstDiagnostic.position.line): \(group.commaSeparatedDirectives): \(word)\(group.firstDiagnostic.advice)"
+        }
+    }
+}
+
+/// Import diagnostics that give the same advice for several directives.
+struct ImportDiagnosticGroup {
+    var firstDiagnostic: ImportDiagnostic
+    private var otherDiagnostics: [ImportDiagnostic] = []
+
+    /// The directives as a comma-separated list.
+    ///
+    /// All but the first omit their arguments.
+    var commaSeparatedDirectives: String {
+        var names = [firstDiagnostic.directive]
+        for other in otherDiagnostics {
+            let name = "\(other.directiveName) (\(other.position.line))"
+            if !names.contains(name) { names.append(name) }
+        }
+        return names.joined(separator: ", ")
+    }
+
+    /// Groups diagnostics that have the same advice, in order of first occurrence.
+    static func groups(of diagnostics: [ImportDiagnostic]) -> [Self] {
+        var groups: [Self] = []
+        var indices: [String: Int] = [:]
+        for diagnostic in diagnostics {
+            let key = "\(diagnostic.severity) \(diagnostic.position.file) \(diagnostic.advice)"
+            if let index = indices[key] {
+                groups[index].otherDiagnostics.append(diagnostic)
+            } else {
+                indices[key] = groups.count
+                groups.append(Self(firstDiagnostic: diagnostic))
+            }
+        }
+        return groups
+    }
+
+    private init(firstDiagnostic: ImportDiagnostic) { self.firstDiagnostic = firstDiagnostic }
+}
+
+extension [ImportDiagnostic] {
+    /// The report for standard error: problems first, then directives that need no action.
+    package var reportLines: [String] {
+        let reported = ImportDiagnosticGroup.groups(of: filter { $0.severity != .unneeded }).map { group in
+            "\(group.firstDiagnostic.position): \(group.firstDiagnostic.severity.text): \(group.commaSeparatedDirectives): \(group.firstDiagnostic.advice)"
+        }
+        let unneeded = filter { $0.severity == .unneeded }
+        let files = unneeded.map(\.position.file).reduce(into: [String]()) { if !$0.contains($1) { $0.append($1) } }
+        return reported
+            + files.map { file in
+                let names = unneeded.filter { $0.position.file == file }.map {
+                    "\($0.directiveName) (\($0.position.line))"
+                }
+                return "\(file): nothing to do for: \(names.joined(separator: ", "))"
+            }
+    }
+}
+
+extension ImportDiagnostic {
+    /// The directive's name, without its arguments.
+    fileprivate var directiveName: String {
+        let words = directive.split(separator: " ")
+        let count = words.first.map { HAProxyKeywordTable.twoWordKeywordPrefixes.contains(String($0)) } ?? false ? 2 : 1
+        return words.prefix(count).joined(separator: " ")
+    }
+
+    /// A copy of the diagnostic whose directive text is truncated if it is too long.
+    fileprivate var withTruncatedDirective: Self {
+        var diagnostic = self
+        if directive.count > 80 { diagnostic.directive = directive.prefix(77) + "..." }
+        return diagnostic
+    }
+}
+
+extension ImportDiagnostic.Severity {
+    fileprivate var text: String {
+        switch self {
+        case .denied: "now denied"
+        case .returns501: "now returns 501"
+        case .fileMissing: "file missing"
+        case .notImported: "not imported"
+        case .changed: "different"
+        case .unneeded: "not needed"
+        }
+    }
+}

@@ -1,0 +1,61 @@
+import ApusConfiguration
+
+/// The `maps` entries that the importer generates for variables and conditions without a direct Apus equivalent.
+final class GeneratedVariableMaps {
+    private(set) var mapsByName: [String: Settings] = [:]
+
+    /// Returns the name of the `maps` entry with these settings, creating the entry if needed.
+    func registerMap(_ settings: Settings, preferredName: String) -> String {
+        if let known = mapsByName.first(where: { $0.value == settings }) { return known.key }
+        let name = NameSanitizer.uniqueName(preferredName, taken: mapsByName.keys)
+        mapsByName[name] = settings
+        return name
+    }
+
+    /// The name of a map that yields `value` if `key` matches the regex, and otherwise the default or nothing.
+    ///
+    /// `key` and `value` are templates. In `value`, `${1}` is the first capture group.
+    func registerMap(
+        key: String,
+        matching regex: String,
+        value: String,
+        default defaultValue: String? = nil,
+        preferredName: String
+    )
+        -> String
+    {
+        var settings = Settings(entries: [.init(key: "key", value: .text(key))])
+        settings[["regex", regex]] = .text(value)
+        settings["default"] = defaultValue.map { .text($0) }
+        return registerMap(settings, preferredName: preferredName)
+    }
+}
+
+/// Finds the capture groups of a regex.
+enum RegexCaptureGroups {
+    /// The named capture groups of a regex, with their group numbers.
+    static func namedGroups(in regex: String) -> [(name: String, number: Int)] {
+        groupNames(in: regex).enumerated().compactMap { index, name in name.map { ($0, index + 1) } }
+    }
+
+    static func count(in regex: String) -> Int { groupNames(in: regex).count }
+
+    /// The name of each capture group in a regex, or nil for an unnamed group.
+    private static func groupNames(in regex: String) -> [String?] {
+        var groups: [String?] = []
+        var isInClass = false
+        var rest = regex[...]
+        while let character = rest.popFirst() {
+            switch character {
+            case "\\": _ = rest.popFirst()
+            case "[": isInClass = true
+            case "]": isInClass = false
+            case "(" where !isInClass:
+                let named = rest.prefixMatch(of: #/\?P?<([A-Za-z_]\w*)>/#).map { String($0.output.1) }
+                if named != nil || !rest.hasPrefix("?") { groups.append(named) }
+            default: break
+            }
+        }
+        return groups
+    }
+}

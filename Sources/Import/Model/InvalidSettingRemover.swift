@@ -1,0 +1,245 @@
+import ApusConfiguration
+
+/// Removes settings that Apus would reject, so that the imported configuration loads.
+///
+/// Other proxies accept values that Apus does not, such as unusual names and larger numbers.
+struct InvalidSettingRemover {
+    let environment: any ConfigurationEnvironment
+    let findRegexError: (String) -> String?
+    let diagnostics: ImportDiagnosticCollector
+    /// The first input file, cited in diagnostics whose source directive is unknown.
+    let firstInputFile: String
+    private static let maxValidationPasses = 8
+
+    /// Removes invalid settings and returns the remaining errors.
+    func removeInvalidSettings(_ config: inout ImportedConfig) -> [String] {
+        for _ in 0..<Self.maxValidationPasses {
+            let errors = validationErrors(in: config)
+            // Go in reverse, so that removing a list element does not shift the indices in the remaining errors.
+            for error in errors.reversed() { removeSetting(causing: error, from: &config) }
+            if errors.isEmpty { return [] }
+            config.addMissingSectionsAndHoistSettings(diagnostics)
+        }
+        return validationErrors(in: config).map(\.description)
+    }
+
+    private func validationErrors(in config: ImportedConfig) -> [ConfigurationError] {
+        do throws(ConfigurationErrors) {
+            _ = try Configuration.load(
+                yaml: YAMLWriter.render(config),
+                file: "",
+                environment: environment,
+                checkRegex: findRegexError
+            )
+            return []
+        } catch {
+            return error.errors
+        }
+    }
+
+    private func reportAndMakeComment(for error: ConfigurationError) -> String {
+        diagnostics.add(.notImported, error.keyPath, at: FilePosition(file: firstInputFile, line: 1), error.message)
+    }
+
+    private func removeSetting(causing error: ConfigurationError, from config: inout ImportedConfig) {
+        for index in config.listeners.indices {
+            let path = "listeners.\(config.listeners[index].name)"
+            guard let rest = Self.relativePath(of: error.keyPath, below: path) else { continue }
+            // If the address is invalid, drop the whole listener, which cannot work without one. Otherwise remove only the invalid setting.
+            guard rest == "address" else {
+                return removeSetting(causing: error, at: rest, from: &config.listeners[index])
+            }
+            config.comments.append(reportAndMakeComment(for: error))
+            config.listeners.remove(at: index)
+            return
+        }
+        for index in config.pools.indices {
+            guard let rest = Self.relativePath(of: error.keyPath, below: "pools.\(config.pools[index].name)") else {
+                continue
+            }
+            config.pools[index].comments.append(reportAndMakeComment(for: error))
+            return removeSetting(atKeyPath: rest, from: &config.pools[index].settings)
+        }
+        config.comments.append(reportAndMakeComment(for: error))
+        removeSetting(atKeyPath: error.keyPath, from: &config.settings)
+    }
+
+    private func removeSetting(
+        causing error: ConfigurationError,
+        at settingPath: String,
+        from listener: inout ImportedConfig.Listener
+    ) {
+        guard settingPath.hasPrefix("routes["), let end = settingPath.firstIndex(of: "]"),
+            let index = Int(settingPath[settingPath.index(settingPath.startIndex, offsetBy: 7)..<end]),
+            listener.routes.indices.contains(index)
+        else {
+            listener.comments.append(reportAndMakeComment(for: error))
+            if settingPath.hasPrefix("tls.client_certificates")
+                || settingPath == "tls" && listener.settings["tls.client_certificates"] != nil
+            {
+                listener.routes = listener.kind == .http ? [.responding(withStatus: 403)] : []
+            }
+            let tls = listener.settings["tls"]
+            removeSetting(atKeyPath: settingPath, from: &listener.settings)
+            if let tls, listener.settings["tls.certificates"]?.elements.isEmpty ?? true {
+                diagnostics.add(
+                    .denied,
+                    error.keyPath,
+                    at: FilePosition(file: firstInputFile, line: 1),
+                    listener.unusableTLSMessage
+                )
+                listener.denyAllClients(removingTLS: tls)
+            }
+            // If a listener's authentication setting was removed as invalid, fail closed and deny all requests.
+            let lostAuth = Self.authSettingNames.contains { settingPath.hasPrefix($0) && listener.settings[$0] == nil }
+            if lostAuth { listener.routes = [.responding(withStatus: 403)] }
+            return
+        }
+        let key = String(settingPath[settingPath.index(after: end)...].drop { $0 == "." })
+        guard listener.kind == .http else {
+            return removeSetting(causing: error, key: key, ofStreamRouteAt: index, from: &listener)
+        }
+        if key.hasPrefix("match") {
+            return removeSetting(causing: error, key: key, ofRouteAt: index, from: &listener.routes)
+        }
+        var route = listener.routes[index]
+        let comment =
+            route.origin.map {
+                diagnostics.add(.notImported, $0.directive, at: $0.position, "\(key): \(error.message)")
+            }
+            ?? self.reportAndMakeComment(for: error)
+        if key.isEmpty {
+            // The error concerns the route as a whole. Keep a deny route, without its `match`, so that it fails closed.
+            // Drop any other route, because only the operator knows where its requests should go.
+            guard route.deniesRequests, !route.match.matchesAllRequests else {
+                listener.routes.remove(at: index)
+                listener.comments.append(comment)
+                return
+            }
+            route.match.removeCondition(at: key)
+        } else if ["pool", "pools", "redirect", "respond", "files"].contains(where: key.hasPrefix) {
+            route.actionSettings = ImportedRoute.responding(withStatus: 501).actionSettings
+            route.settings = Settings()
+        } else {
+            // If a route's authentication setting is removed as invalid, fail closed and deny all requests.
+            if Self.authSettingNames.contains(where: key.hasPrefix) {
+                route.actionSettings = ImportedRoute.responding(withStatus: 403).actionSettings
+            }
+            removeSetting(atKeyPath: key, from: &route.settings)
+        }
+        route.comments.append(comment)
+        listener.routes[index] = route
+    }
+
+    /// Removes an invalid condition from an HTTP route without letting its requests fall through.
+    private func removeSetting(
+        causing error: ConfigurationError,
+        key: String,
+        ofRouteAt index: Int,
+        from routes: inout [ImportedRoute]
+    ) {
+        var route = routes[index]
+        let origin =
+            route.origin ?? .init(directive: error.keyPath, position: FilePosition(file: firstInputFile, line: 1))
+        func addDiagnostic(_ kind: ImportDiagnostic.Severity) -> String {
+            diagnostics.add(kind, origin.directive, at: origin.position, "\(key): \(error.message)")
+        }
+        let host = key.wholeMatch(of: #/match\.host\[(\d+)\]/#).flatMap { Int($0.output.1) }
+        if let host, route.match.hosts.count > 1, route.match.hosts.indices.contains(host) {
+            // Remove only the invalid hostname, which no client can request, and keep the route for its other hosts.
+            route.match.hosts.remove(at: host)
+            route.comments.append(addDiagnostic(.notImported))
+        } else if key.hasPrefix("match.host"), !route.deniesRequests || route.actionSettings["respond.status"] == "404"
+        {
+            _ = addDiagnostic(.notImported)
+            routes.remove(at: index)
+            return
+        } else {
+            route.match.removeCondition(at: key)
+            route.comments.append(
+                addDiagnostic(
+                    route.deniesRequests && route.actionSettings["respond.status"] != "501" ? .denied : .returns501
+                )
+            )
+            if !route.deniesRequests {
+                (route.actionSettings, route.settings) = (
+                    ImportedRoute.responding(withStatus: 501).actionSettings, Settings()
+                )
+            }
+        }
+        routes[index] = route
+    }
+
+    /// Removes a TCP or UDP route and all later routes, which would otherwise receive its traffic.
+    private func removeSetting(
+        causing error: ConfigurationError,
+        key: String,
+        ofStreamRouteAt index: Int,
+        from listener: inout ImportedConfig.Listener
+    ) {
+        let origin =
+            listener.routes[index].origin
+            ?? .init(directive: error.keyPath, position: FilePosition(file: firstInputFile, line: 1))
+        let problem = "\(key): \(error.message)"
+        let name = key.wholeMatch(of: #/match\.sni\[(\d+)\]/#).flatMap { Int($0.output.1) }
+        let names = listener.routes[index].match.serverNames
+        if let name, names.count > 1, names.indices.contains(name) {
+            // Remove only the invalid server name, which no client can request, and keep the route for its other names.
+            listener.routes[index].match.serverNames.remove(at: name)
+            listener.routes[index].comments.append(
+                diagnostics.add(.notImported, origin.directive, at: origin.position, problem)
+            )
+        } else if key.hasPrefix("match.sni") {
+            listener.routes.remove(at: index)
+            listener.comments.append(diagnostics.add(.notImported, origin.directive, at: origin.position, problem))
+        } else {
+            listener.routes.removeSubrange(index...)
+            let advice = "\(problem); the later routes of this listener are also omitted"
+            listener.comments.append(diagnostics.add(.returns501, origin.directive, at: origin.position, advice))
+        }
+    }
+
+    /// The keys that configure authentication.
+    static let authSettingNames = ["basic_auth", "forward_auth", "jwt"]
+
+    private static func relativePath(of path: String, below parentPath: String) -> String? {
+        guard path.hasPrefix(parentPath) else { return nil }
+        let rest = path.dropFirst(parentPath.count)
+        return rest.isEmpty ? "" : rest.first == "." ? String(rest.dropFirst()) : nil
+    }
+
+    /// Removes the setting at a key path, or its nearest ancestor if that setting does not exist.
+    private func removeSetting(atKeyPath path: String, from settings: inout Settings) {
+        var keys = path.split(separator: ".").map(String.init)
+        while let last = keys.last {
+            let name = String(last.prefix { $0 != "[" })
+            let above = keys.dropLast() + [name]
+            if let value = settings[Array(above)] {
+                let index = Int(last.dropFirst(name.count + 1).prefix { $0.isNumber })
+                if let index, case .list(var elements) = value, elements.indices.contains(index) {
+                    elements.remove(at: index)
+                    settings[Array(above)] = elements.isEmpty ? nil : .list(elements)
+                } else {
+                    settings[Array(above)] = nil
+                }
+                return
+            }
+            keys.removeLast()
+        }
+    }
+}
+
+extension GeneratedRouteMatch {
+    /// Removes the condition at a key path such as `match.host[0]`.
+    fileprivate mutating func removeCondition(at settingPath: String) {
+        let keys = settingPath.split(separator: ".").map { $0.prefix { $0 != "[" } }
+        switch keys.dropFirst().first {
+        case "host": hosts = []
+        case "path", "path_prefix", "path_regex": self.path = .any
+        case "methods": methods = []
+        case "client": clientAddressCondition = nil
+        case "headers", "cookies", "query", "maps": valueConditions.removeAll { $0.sectionKey == String(keys[1]) }
+        default: self = Self()
+        }
+    }
+}

@@ -1,0 +1,196 @@
+import ApusConfiguration
+
+/// Translates strings with nginx variables into Apus templates.
+struct NginxVariableTranslator {
+    let scope: NginxScope
+    /// Whether regex captures such as `$1` are available in this string even if the nginx scope defines none.
+    var assumesRegexCapturesExist = false
+
+    init(scope: NginxScope) { self.scope = scope }
+
+    /// The nginx variables that have an equivalent in route templates.
+    private static let routeVariablesByNginxName = [
+        "remote_addr": "client_ip", "binary_remote_addr": "client_ip", "realip_remote_addr": "client_ip",
+        "proxy_add_x_forwarded_for": "client_ip", "remote_port": "client_port", "scheme": "scheme", "host": "host",
+        "http_host": "host", "server_port": "port", "uri": "path", "document_uri": "path", "args": "query",
+        "query_string": "query", "request_id": "request_id", "ssl_client_s_dn": "certificate_subject",
+    ]
+    /// The nginx variables that have an Apus equivalent only in access log formats.
+    private static let logVariablesByNginxName = [
+        "status": "status", "request": "request", "request_method": "method", "request_uri": "target",
+        "server_protocol": "protocol", "time_local": "time_clf", "time_iso8601": "time", "request_time": "total_s",
+        "body_bytes_sent": "bytes_out", "bytes_sent": "bytes_out", "request_length": "bytes_in",
+        "upstream_addr": "backend",
+        "upstream_response_time": "answered_s", "upstream_connect_time": "sent_s",
+        "upstream_header_time": "answered_s", "ssl_protocol": "tls_version",
+        "http_user_agent": "user_agent", "http_referer": "referer", "upstream_status": "status",
+        "remote_user": "user",
+    ]
+    /// The nginx variables without an Apus equivalent that are written as `-` in an imported access log format.
+    private static let alwaysEmptyVariables: Set = ["connection", "connection_requests", "msec", "pipe", "gzip_ratio"]
+
+    /// Converts nginx variables to Apus variables.
+    ///
+    /// Returns nil if one is unsupported.
+    func translateVariables(in text: String, isForAccessLog: Bool = false) -> String? {
+        guard let text = scope.uniqueExpansion(text, keepsMapVariables: true) else { return nil }
+        var written = ""
+        var rest = text[...]
+        while let match = rest.firstMatch(of: #/\$(?:\{(\w+)\}|(\w+))/#) {
+            written += rest[..<match.range.lowerBound]
+            let variable = String(match.output.1 ?? match.output.2 ?? "")
+            guard let value = translateVariable(named: variable, isForAccessLog: isForAccessLog) else { return nil }
+            written += value
+            rest = rest[match.range.upperBound...]
+        }
+        return written + rest
+    }
+
+    /// The string as a hash or rate limit key, or nil if it is not usable as one.
+    func hashKeyTemplate(_ text: String) -> String? {
+        // Approximate the raw request URI with the path and query.
+        let text = text.replacing(#/\$\{?request_uri\}?/#) { _ in "$uri?$args" }
+        return translateVariables(in: text).flatMap { $0.contains("${") && !$0.contains("${request_id}") ? $0 : nil }
+    }
+
+    private func translateVariable(named variable: String, isForAccessLog: Bool) -> String? {
+        if isForAccessLog, let name = Self.logVariablesByNginxName[variable] { return "${\(name)}" }
+        if isForAccessLog, Self.alwaysEmptyVariables.contains(variable) { return "-" }
+        if let name = Self.routeVariablesByNginxName[variable] { return "${\(name)}" }
+        if variable == "server_name" { return scope.lastDirective("server_name")?.firstArgument }
+        if let map = scope.mapName(of: variable) { return "${map:\(map)}" }
+        if variable.count == 1, variable.first?.isNumber ?? false { return captureGroupTemplate(variable) }
+        if variable == "request_uri" { return "${path}\(emulateVariableWithMap("is_args") ?? "")${query}" }
+        if let generatedMaps = emulateVariableWithMap(variable) { return generatedMaps }
+        // A header from the auth response is copied to the request under the same name.
+        if let set = scope.allDirectives("auth_request_set").last(where: { $0.firstArgument == "$\(variable)" }),
+            let header = Self.authResponseHeader(readBy: set)
+        {
+            return "${header:\(header)}"
+        }
+        switch NginxBuiltinVariables.conditionSubject(forVariable: variable) {
+        case .header(let name) where variable.hasPrefix("http_"): return "${header:\(name)}"
+        case .cookie(let name): return "${cookie:\(name)}"
+        case .query(let name): return "${query:\(name)}"
+        default: return nil
+        }
+    }
+
+    /// A template for a capture group, or nil if there is no regex match in scope.
+    private func captureGroupTemplate(_ groupNumber: String) -> String? {
+        if assumesRegexCapturesExist { return "${\(groupNumber)}" }
+        guard let groups = scope.captureGroups else { return nil }
+        if case .path = groups { return "${\(groupNumber)}" }
+        return "${map:\(groups.mapName(of: groupNumber, in: scope.generatedMaps))}"
+    }
+
+    /// Emulates an nginx variable that Apus lacks, by generating a map that computes it from another variable.
+    private func emulateVariableWithMap(_ variable: String) -> String? {
+        let generatedMaps = scope.generatedMaps
+        let name: String? =
+            switch variable {
+            case "is_args":
+                generatedMaps.registerMap(key: "${query}", matching: ".", value: "?", preferredName: "is-args")
+            case "https":
+                generatedMaps.registerMap(key: "${scheme}", matching: "^https$", value: "on", preferredName: "https")
+            case "ssl_client_verify": generatedMaps.clientCertificateStatusMapName
+            default: nil
+            }
+        return name.map { "${map:\($0)}" }
+    }
+
+    /// The auth response header that an `auth_request_set` reads, if any.
+    static func authResponseHeader(readBy authRequestSet: NginxDirective) -> String? {
+        let name = authRequestSet.arguments.last?.wholeMatch(of: #/\$\{?upstream_http_(\w+)\}?/#)?.output.1
+        return name.flatMap { $0 == "set_cookie" ? nil : String($0).replacing("_", with: "-") }
+    }
+
+    // MARK: Redirects
+
+    /// Returns a route that redirects to the target of an nginx `return` or `rewrite`, or nil if the target is unsupported.
+    ///
+    /// With `keepsQuery`, the request's query string is kept unless the target ends with `?`.
+    func redirect(to target: String, status: Int, keepsQuery: Bool) -> ImportedRoute? {
+        guard let target = scope.uniqueExpansion(target, keepsMapVariables: true) else { return nil }
+        // A redirect target that starts with a `map` variable may expand to a complete URL, so it cannot be split into
+        // scheme, host and path.
+        if let first = NginxBuiltinVariables.firstVariable(in: target, where: { scope.mapName(of: $0) != nil }),
+            first.range.lowerBound == target.startIndex
+        {
+            return literalRedirect(target, status, keepsQuery: keepsQuery)
+        }
+        var settings = Settings()
+        let (scheme, host, port, written) = Self.urlComponents(of: target)
+        if let scheme, scheme != "$scheme" { settings["scheme"] = .text(scheme) }
+        if let host, !["$host", "$http_host"].contains(host) {
+            guard let host = translateVariables(in: host) else { return nil }
+            settings["host"] = .text(host)
+        }
+        if let port, port != "$server_port" { settings["port"] = .text(port) }
+        var rest = written
+        var hasQuery = keepsQuery
+        for ending in ["$is_args$args", "?$args", "?$query_string", "$is_args$query_string"]
+        where rest.hasSuffix(ending) {
+            rest.removeLast(ending.count)
+            hasQuery = true
+        }
+        if rest.hasSuffix("$request_uri") {
+            rest = "\(rest.dropLast("$request_uri".count))$uri"
+            hasQuery = true
+        }
+        // A trailing `?` in a `rewrite` target drops the original query string.
+        if rest.hasSuffix("?") {
+            rest.removeLast()
+            hasQuery = false
+        }
+        if rest.isEmpty { rest = "/" }
+        guard let path = translateVariables(in: rest) else { return nil }
+        if path != "${path}" { settings["path"] = .text(path) }
+        if !hasQuery { settings["strip_query"] = "true" }
+        let isPlain = !path.contains("?") && !path.contains("#") && (path.hasPrefix("/") || path.hasPrefix("${"))
+        let leadsElsewhere = settings.entries.contains { $0.key != "strip_query" }
+        guard isPlain, leadsElsewhere, [301, 302, 303, 307, 308].contains(status) else {
+            return literalRedirect(target, status, keepsQuery: keepsQuery)
+        }
+        if status != 301 { settings["status"] = .text("\(status)") }
+        var route = ImportedRoute(actionSettings: Settings())
+        route.actionSettings["redirect"] = .mapping(settings)
+        return route
+    }
+
+    /// Splits a URL or path into components, each of which may contain variables.
+    private static func urlComponents(of target: String) -> (
+        scheme: String?, host: String?, port: String?, path: String
+    ) {
+        let target = target.replacing("${request_uri}", with: "$request_uri")
+        guard let sign = target.firstRange(of: "://"),
+            ["http", "https", "$scheme"].contains(String(target[..<sign.lowerBound]))
+        else { return (nil, nil, nil, target) }
+        let rest = target[sign.upperBound...]
+        var end = rest.firstIndex { $0 == "/" || $0 == "?" } ?? rest.endIndex
+        for variable in ["$request_uri", "$uri", "$is_args", "$args"] {
+            if let found = rest.firstRange(of: variable), found.lowerBound < end { end = found.lowerBound }
+        }
+        let authority = rest[..<end].split(separator: ":", maxSplits: 1).map(String.init)
+        let port = authority.count == 2 ? authority[1] : nil
+        return (String(target[..<sign.lowerBound]), authority.first, port, String(rest[end...]))
+    }
+
+    /// A response whose Location header is the target as written.
+    private func literalRedirect(_ target: String, _ status: Int, keepsQuery: Bool) -> ImportedRoute? {
+        var target = target.replacing("$request_uri", with: "$uri?$args").replacing("$is_args", with: "?")
+        var query = ""
+        if keepsQuery, target.hasSuffix("?") {
+            target.removeLast()
+        } else if keepsQuery {
+            let value = target.contains("?") ? "&${1}" : "?${1}"
+            query =
+                "${map:\(scope.generatedMaps.registerMap(key: "${query}", matching: "^(.+)$", value: value, preferredName: "query"))}"
+        }
+        return translateVariables(in: target).map { location in
+            var route = ImportedRoute.responding(withStatus: status)
+            route.actionSettings["respond.headers.location"] = .text(location + query)
+            return route
+        }
+    }
+}

@@ -1,0 +1,82 @@
+import ApusConfiguration
+import Base
+import Control
+import Dispatch
+import Gossip
+import Logging
+import NIOConcurrencyHelpers
+import Synchronization
+
+/// Applies an operator's command to drain this Apus instance or all instances on its host.
+///
+/// A host drain is recorded as a marker file in the state directory, which all instances poll.
+final class NodeDrainController: Sendable {
+    private struct State {
+        var isInstanceDrained = false
+        var hostDrainedAt: ContinuousClock.Instant?
+    }
+
+    private let hostDrainMarker: FileBackedFlag
+    private let readiness: NodeReadiness
+    private let logger: Logger
+    private let state = NIOLockedValueBox(State())
+    private let isRefreshing = Atomic(false)
+    /// Serializes the blocking file operations.
+    private let queue = DispatchQueue(label: "host drain")
+
+    /// Reads the host's drain marker file, so that an instance that starts on a drained host never reports ready.
+    init(_ context: Node.ClusterContext, readiness: NodeReadiness) {
+        let name = "drained-\(PercentEncoding.encode(Node.memberMetadata(context).host))"
+        self.hostDrainMarker = FileBackedFlag(directory: context.configuration.node.stateDirectory, name: name)
+        (self.readiness, self.logger) = (readiness, context.logger)
+        self.readHostDrainMarker()
+    }
+
+    /// When this node noticed the host's drain, or nil if the host is not drained.
+    var hostDrainedAt: ContinuousClock.Instant? { self.state.withLockedValue { $0.hostDrainedAt } }
+
+    func setInstanceDrained(_ isDrained: Bool) { self.update { $0.isInstanceDrained = isDrained } }
+
+    func setHostDrained(_ isDrained: Bool) async -> AdminCommandOutcome {
+        await self.runOnQueue {
+            do {
+                try self.hostDrainMarker.setExists(isDrained)
+            } catch {
+                return .unavailable(
+                    "cannot change \(self.hostDrainMarker.path) (\(error)); make node.state_directory a writable directory"
+                )
+            }
+            self.readHostDrainMarker()
+            return .done
+        }
+    }
+
+    /// Rereads the host's drain marker file, which another instance may have changed, without blocking on the disk.
+    func refreshHostDrain() {
+        guard !self.isRefreshing.exchange(true, ordering: .relaxed) else { return }
+        self.queue.async {
+            self.readHostDrainMarker()
+            self.isRefreshing.store(false, ordering: .relaxed)
+        }
+    }
+
+    private func readHostDrainMarker() {
+        let isDrained = self.hostDrainMarker.exists
+        guard isDrained != (self.hostDrainedAt != nil) else { return }
+        self.update { $0.hostDrainedAt = isDrained ? .now : nil }
+        self.logger.notice(
+            isDrained ? "the host is drained; to undo this, run 'apus node undrain --host'" : "the host is undrained"
+        )
+    }
+
+    private func update(_ change: (inout State) -> Void) {
+        self.state.withLockedValue { state in
+            change(&state)
+            self.readiness.setOperatorDrain(state.isInstanceDrained || state.hostDrainedAt != nil)
+        }
+    }
+
+    private func runOnQueue<Value: Sendable>(_ body: @escaping @Sendable () -> Value) async -> Value {
+        await withCheckedContinuation { continuation in self.queue.async { continuation.resume(returning: body()) } }
+    }
+}

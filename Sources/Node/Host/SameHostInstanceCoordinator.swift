@@ -1,0 +1,166 @@
+import Backends
+import Control
+import NIOConcurrencyHelpers
+import Proxy
+import Systemd
+
+/// Shares this node's state with the other Apus instances on its host, and reports on the host as a whole.
+///
+/// State travels in two ways. Flags attached to the shared listening sockets work without gossip, for example while a
+/// rolling restart changes the cluster address. Gossip reaches instances that run older releases or share no sockets.
+final class SameHostInstanceCoordinator: Sendable {
+    /// How often the node checks for a host drain and exchanges state with the other instances on its host.
+    static let updateInterval = Duration.milliseconds(100)
+    /// How long a drained instance must go without clients before it counts as idle.
+    private static let timeWithoutClientsUntilIdle = Duration.seconds(2)
+
+    private struct Activity {
+        var acceptedCount: UInt64 = 0
+        var lastClientAt = ContinuousClock.now
+        /// The reasons why this draining Apus instance is still in use; empty once it is idle.
+        var busyReasons = ["the drain has just begun"]
+    }
+
+    private let drainController: NodeDrainController
+    private let nodeName: String
+    private let proxy: ProxyServer
+    private let readiness: NodeReadiness
+    private let instanceFlags: InterprocessStatusFlags
+    private let clientActivity = NIOLockedValueBox(Activity())
+    private let probeRateTracker = NIOLockedValueBox(ReadinessProbeRateTracker())
+
+    init(_ part: Node.ClusterContext, proxy: ProxyServer, readiness: NodeReadiness, sockets: [InheritedSocket]) {
+        (self.nodeName, self.proxy, self.readiness) = (part.name, proxy, readiness)
+        self.drainController = NodeDrainController(part, readiness: readiness)
+        self.instanceFlags = InterprocessStatusFlags(on: sockets)
+        self.instanceFlags.set(.inUse, to: true)
+    }
+
+    /// Checks whether the host is drained, and exchanges state flags with the other instances; `drainNotice` is the current
+    /// `drain.notice`.
+    func refreshHostState(drainNotice: Duration) async {
+        self.drainController.refreshHostDrain()
+        if let drainedAt = self.drainController.hostDrainedAt {
+            let clients = await self.proxy.clientConnectionCounts()
+            self.clientActivity.withLockedValue { activity in
+                if clients.open > 0 || clients.accepted != activity.acceptedCount { activity.lastClientAt = .now }
+                activity.acceptedCount = clients.accepted
+                activity.busyReasons = .now < drainedAt + drainNotice ? ["drain.notice has not elapsed"] : []
+                if clients.open > 0 {
+                    activity.busyReasons.append(
+                        "client connections and UDP sessions on \(self.nodeName): \(clients.open)"
+                    )
+                } else if .now < activity.lastClientAt + Self.timeWithoutClientsUntilIdle {
+                    activity.busyReasons.append(
+                        "\(self.nodeName) is not idle until it has had no clients for \(Self.timeWithoutClientsUntilIdle)"
+                    )
+                }
+            }
+        } else {
+            self.clientActivity.withLockedValue { $0 = Activity() }
+        }
+        self.syncInstanceFlags()
+    }
+
+    /// Publishes this instance's state flags, such as readiness, and passes those of the host's other instances to the
+    /// data plane.
+    func syncInstanceFlags() {
+        // The lock keeps concurrent callers from publishing an outdated state.
+        self.clientActivity.withLockedValue { activity in
+            let isHostDrained = self.drainController.hostDrainedAt != nil
+            let isReady = self.readiness.report.ready
+            self.proxy.sharedSocketPolicy.recordOtherInstanceStatus(
+                isAccepting: self.instanceFlags.isSetByOthersOnAllSockets(.accepting),
+                isPreferred: !isReady && self.instanceFlags.isSetByOthersOnAllSockets(.ready)
+            )
+            self.instanceFlags.set(.ready, to: isReady)
+            self.instanceFlags.set(.accepting, to: self.proxy.isAcceptingOnSharedSockets)
+            self.instanceFlags.set(.inUse, to: !activity.busyReasons.isEmpty)
+            self.instanceFlags.set(.hostDrained, to: isHostDrained)
+        }
+    }
+
+    // MARK: Probes
+
+    /// The host's readiness, as reported on the health socket that its instances share.
+    var readinessReport: HostReadinessReport {
+        var siblings = Dictionary(self.readiness.sameHostInstances.map { ($0.name, $0.readinessCheck) }) { first, _ in
+            first
+        }
+        if !siblings.values.contains(where: \.ok), let process = self.instanceFlags.pidOfOtherProcess(withFlag: .ready)
+        {
+            siblings["process \(process)"] = .init(ok: true, detail: "ready")
+        }
+        return HostReadinessReport(
+            instance: self.nodeName,
+            instanceReadiness: self.readiness.report,
+            siblingReadiness: siblings
+        )
+    }
+
+    /// Whether this instance accepts readiness probes on the host's shared health socket.
+    ///
+    /// False while it is stopping and another, ready instance can respond instead.
+    var shouldAcceptProbes: Bool {
+        !self.readiness.isShuttingDown || !self.instanceFlags.isSetByOthersOnAllSockets(.ready)
+    }
+
+    func recordProbe(from address: String?, isSocketShared: Bool) {
+        let instances = isSocketShared ? self.readiness.sameHostInstances.count(where: \.isAlive) + 1 : 1
+        self.probeRateTracker.withLockedValue {
+            $0.recordProbe(from: address, instancesSharingSocket: instances, at: .now)
+        }
+    }
+
+    /// The longest readiness probe interval among the layer 4 load balancers in front of this host, if known.
+    var probeInterval: Duration? { self.probeRateTracker.withLockedValue { $0.longestInterval(at: .now) } }
+
+    // MARK: Admin API
+
+    /// Adds the host's status and the drain commands to the admin handlers.
+    func extendAdminHandlers(_ base: AdminHandlers) -> AdminHandlers {
+        var handlers = base
+        handlers.setNodeDrain = { isDrained in
+            self.drainController.setInstanceDrained(isDrained)
+            self.syncInstanceFlags()
+            return .done
+        }
+        handlers.setHostDrain = { isDrained in
+            defer { self.syncInstanceFlags() }
+            return await self.drainController.setHostDrained(isDrained)
+        }
+        handlers.status = {
+            var status = await base.status()
+            status.host = await self.status(members: base.members)
+            return status
+        }
+        return handlers
+    }
+
+    private func status(members: () async -> [MemberReport]) async -> HostStatus {
+        let (isReady, isDrained) = (self.readinessReport.ready, self.drainController.hostDrainedAt != nil)
+        var pending: [String] = []
+        if isDrained {
+            pending =
+                await self.reasonsNotIdle(members: members())
+                + (isReady ? ["an instance on this host still reports ready"] : [])
+        } else if let process = self.instanceFlags.pidOfOtherProcess(withFlag: .hostDrained) {
+            pending = ["the instance with PID \(process) is still drained"]
+        }
+        var status = HostStatus(ready: isReady, drained: isDrained, idle: isDrained && pending.isEmpty)
+        if !pending.isEmpty { status.pendingReasons = pending }
+        return status
+    }
+
+    private func reasonsNotIdle(members: [MemberReport]) -> [String] {
+        var reasons = self.clientActivity.withLockedValue { $0.busyReasons }
+        if let process = self.instanceFlags.pidOfOtherProcess(withFlag: .inUse) {
+            reasons.append("the instance with PID \(process) still has clients or may receive new ones")
+        }
+        let siblings = Set(self.readiness.sameHostInstances.map(\.name))
+        for member in members where siblings.contains(member.name) && member.inFlight > 0 {
+            reasons.append("\(member.name) has \(member.inFlight) in flight (requests or connections)")
+        }
+        return reasons
+    }
+}

@@ -1,0 +1,335 @@
+import ApusConfiguration
+import Backends
+import Control
+import Kubernetes
+import NIOConcurrencyHelpers
+import Proxy
+
+/// Tracks the node's readiness and liveness.
+final class NodeReadiness: Sendable {
+    /// The time after which the node is ready even without initial health results or backend lists.
+    ///
+    /// It may then respond with 503, but a layer 4 load balancer with no ready node could do no better.
+    static let startupTimeout = Duration.seconds(10)
+    /// A heartbeat older than this means that an event loop hangs.
+    static let maxHeartbeatAge = Duration.seconds(10)
+
+    private struct State {
+        var areListenersOpen = false
+        /// Whether systemd has been notified of startup.
+        var isStartupNotified = false
+        var isDraining = false
+        var isDrainedByOperator = false
+        /// The result of the last reload, as shown in the `configuration` check of the readiness report.
+        var configurationDetail = "applied"
+        /// Whether this node has pulled the cluster state from another member.
+        var isJoined = false
+        /// Whether the cluster's state cannot be pulled because no member responds.
+        var isClusterUnreachable = false
+        /// The node's replacement name after a name conflict, if any.
+        var nameAfterConflict: String?
+        /// Whether this node has synced certificates from the other members.
+        var areCertificatesSynced = false
+        /// The domain names that have no certificate yet, or nil if ACME is not used.
+        var domainsWithoutCertificate: [String]?
+        /// The domain names whose last ACME order failed.
+        var domainsWithFailedOrder: [String] = []
+        /// The readiness check that passes once the node has applied the configuration distributed by a rollout.
+        ///
+        /// Nil if the host does not use rollouts.
+        var rolloutCheck: ReadinessReport.Check?
+        /// Describes the bans, OIDC sessions or blocklists that are still loading, if any.
+        ///
+        /// Nil once the node has loaded them for its first configuration.
+        var pendingSharedState: (@Sendable () -> String?)?
+        /// When the listeners were bound; nil before.
+        var listenersBoundAt: ContinuousClock.Instant?
+        var lastHeartbeat = ContinuousClock.now
+    }
+
+    private let proxy: ProxyServer
+    /// How long startup waits for the cluster's state before serving with the backend overrides saved on disk.
+    ///
+    /// Nil on a standalone node.
+    private let joinTimeout: Duration?
+    private let hasClusterSeeds: Bool
+    private let unloadedBackendLists: @Sendable () -> [String]?
+    private let ingressController: IngressController?
+    private let state = NIOLockedValueBox(State())
+
+    /// Creates the state of a node that is not ready yet.
+    ///
+    /// - Parameters:
+    ///   - proxy: The data plane.
+    ///   - context: Determines whether to wait for the cluster's state and for Kubernetes objects.
+    ///   - unloadedBackendLists: Returns the backend lists that were never loaded, or nil if no pool uses any.
+    init(proxy: ProxyServer, _ context: Node.ClusterContext, unloadedBackendLists: @escaping @Sendable () -> [String]?)
+    {
+        self.ingressController = context.ingressController
+        self.proxy = proxy
+        self.joinTimeout = context.configuration.cluster?.joinTimeout
+        self.hasClusterSeeds = context.configuration.cluster?.seedAddresses.isEmpty == false
+        self.unloadedBackendLists = unloadedBackendLists
+    }
+
+    /// Records that the cluster's state was pulled, or that there is no member to pull it from.
+    func markClusterJoined() {
+        self.state.withLockedValue { $0.isJoined = true }
+    }
+
+    /// Records that no member responds, so the node stops waiting for the cluster's state.
+    func markClusterUnreachable() {
+        self.state.withLockedValue { $0.isClusterUnreachable = true }
+    }
+
+    /// Records the name that this node took after a name conflict.
+    func recordNodeNameAfterConflict(_ name: String) {
+        self.state.withLockedValue { $0.nameAfterConflict = name }
+    }
+
+    /// Records that certificates have been synced from the other members.
+    func markCertificatesSynchronized() {
+        self.state.withLockedValue { $0.areCertificatesSynced = true }
+    }
+
+    /// Records the names without a certificate (nil if ACME is not used) and those whose last order failed.
+    func recordPendingCertificates(domains: [String]?, failedDomains: [String]) {
+        self.state.withLockedValue {
+            ($0.domainsWithoutCertificate, $0.domainsWithFailedOrder) = (domains, failedDomains)
+        }
+    }
+
+    /// Records whether the node serves the rolled-out configuration.
+    ///
+    /// Once it has, this check keeps passing.
+    func recordRolloutReadiness(servesRevision: Bool, detail: String) {
+        self.state.withLockedValue {
+            $0.rolloutCheck = .init(ok: servesRevision || $0.rolloutCheck?.ok == true, detail: detail)
+        }
+    }
+
+    /// Delays startup for as long as the closure reports bans, OIDC sessions or blocklists that are still loading.
+    func delayStartupForSharedState(_ describePendingState: @escaping @Sendable () -> String?) {
+        self.state.withLockedValue { $0.pendingSharedState = describePendingState }
+    }
+
+    /// Whether the node has joined its cluster or has stopped waiting for it.
+    var isJoinFinished: Bool { self.isDoneWaitingForCluster(self.state.withLockedValue { $0 }) }
+
+    private func sharedStateCheck(_ state: State) -> ReadinessReport.Check {
+        if let pending = state.pendingSharedState?() { return .init(ok: false, detail: "loading \(pending)") }
+        // Stop checking once the initial configuration's state has loaded, so that a blocklist added later cannot make
+        // a serving node unready.
+        if state.rolloutCheck?.ok != false { self.state.withLockedValue { $0.pendingSharedState = nil } }
+        return .init(ok: true, detail: "not waiting")
+    }
+
+    /// Records that all listeners are bound but not yet accepting.
+    func markListenersBound() {
+        self.state.withLockedValue {
+            $0.listenersBoundAt = .now
+            $0.lastHeartbeat = .now
+        }
+    }
+
+    func markListenersOpen() {
+        self.state.withLockedValue { $0.areListenersOpen = true }
+    }
+
+    /// Records that graceful shutdown has begun.
+    func markDraining() {
+        self.state.withLockedValue { $0.isDraining = true }
+    }
+
+    /// Drains or undrains the node on an operator's command.
+    func setOperatorDrain(_ isDraining: Bool) {
+        self.state.withLockedValue { $0.isDrainedByOperator = isDraining }
+    }
+
+    /// Records that every event loop has responded to the periodic liveness check.
+    func recordHeartbeat() {
+        self.state.withLockedValue { $0.lastHeartbeat = .now }
+    }
+
+    /// Records the result of a reload, which is reported but does not affect readiness.
+    func recordReload(_ outcome: ReloadOutcome) {
+        let detail = outcome == .applied ? "applied" : "the last reload \(outcome.summary); see the node's log"
+        self.state.withLockedValue { $0.configurationDetail = detail }
+    }
+
+    /// Whether the node is shutting down or drained by an operator.
+    var isDraining: Bool { self.state.withLockedValue { $0.isDraining || $0.isDrainedByOperator } }
+
+    /// The other instances of this host as the cluster knows them.
+    var sameHostInstances: [SameHostInstance] { self.proxy.clusterBridge.sameHostInstances }
+
+    var isShuttingDown: Bool { self.state.withLockedValue { $0.isDraining } }
+
+    /// Whether every event loop has responded recently.
+    var isLive: Bool {
+        self.state.withLockedValue { $0.listenersBoundAt == nil || .now - $0.lastHeartbeat < Self.maxHeartbeatAge }
+    }
+
+    /// The current results of all readiness checks.
+    var report: ReadinessReport {
+        let state = self.state.withLockedValue { $0 }
+        let unchecked = self.proxy.pendingFirstHealthCheckCount
+        let isDeadlineOver = Self.hasElapsed(Self.startupTimeout, since: state.listenersBoundAt)
+        let criticalDown = self.proxy.criticalPoolsDown
+        let broken = self.proxy.failedListenerNames
+        var checks: [String: ReadinessReport.Check] = [
+            "configuration": .init(ok: true, detail: state.configurationDetail),
+            "listeners": .init(
+                ok: state.areListenersOpen && broken.isEmpty,
+                detail: !state.areListenersOpen
+                    ? "not open yet" : broken.isEmpty ? "open" : "broken: \(broken.joined(separator: ", "))"
+            ),
+            "health_results": .init(
+                ok: unchecked == 0 || isDeadlineOver,
+                detail: unchecked == 0 ? "complete" : "\(unchecked) backends not checked yet"
+            ),
+            "draining": .init(
+                ok: !state.isDraining && !state.isDrainedByOperator,
+                detail: state.isDraining ? "draining" : state.isDrainedByOperator ? "drained by an operator" : "no"
+            ),
+            "critical_pools": .init(
+                ok: criticalDown.isEmpty,
+                detail: criticalDown.isEmpty
+                    ? "usable" : "no usable backend: \(criticalDown.joined(separator: ", "))"
+            ),
+        ]
+        if let unread = self.unloadedBackendLists() {
+            checks["backend_lists"] = .init(
+                ok: unread.isEmpty || isDeadlineOver,
+                detail: unread.isEmpty ? "read" : "never read: \(Self.truncatedList(unread))"
+            )
+        }
+        // Wait for Kubernetes without a timeout. A node without its routes would respond with 404, which the load
+        // balancer in front does not treat as a failure.
+        checks["kubernetes"] = self.ingressController.map(\.readiness).map { .init(ok: $0.isReady, detail: $0.detail) }
+        checks["shared_state"] = self.sharedStateCheck(state)
+        checks["rollout"] = state.rolloutCheck
+        if self.joinTimeout != nil {
+            // A node that loses the cluster later stays ready, and so does one that never finds it.
+            checks["cluster"] = .init(
+                ok: self.isDoneWaitingForCluster(state),
+                detail: state.isJoined ? "joined" : "no member has sent the cluster's state yet"
+            )
+            checks["name"] = .init(
+                ok: true,
+                detail: state.nameAfterConflict.map {
+                    "another node has this name, so this node runs as \($0): rename one of them"
+                }
+                    ?? "unique"
+            )
+        }
+        if let pending = state.domainsWithoutCertificate {
+            let failing =
+                state.domainsWithFailedOrder.isEmpty
+                ? "" : "; the last order failed: \(Self.truncatedList(state.domainsWithFailedOrder))"
+            let detail = (pending.isEmpty ? "all issued" : "pending: \(Self.truncatedList(pending))") + failing
+            checks["certificates"] = .init(ok: self.hasSyncedCertificates(state), detail: detail)
+        }
+        return ReadinessReport(checks: checks)
+    }
+
+    /// A warning with a remedy for each startup wait that timed out.
+    var startupWarnings: [String] {
+        let state = self.state.withLockedValue { $0 }
+        var warnings: [String] = []
+        // Warn only if the join timed out. If it ended earlier because no member responded, the cluster service has already logged that.
+        if self.hasClusterSeeds, !state.isJoined,
+            Self.hasElapsed(self.joinTimeout ?? .zero, since: state.listenersBoundAt)
+        {
+            warnings.append(
+                "no member sent the cluster's state within cluster.join_timeout, so overrides may be outdated: "
+                    + "check that the members run and that the cluster port is open for TCP"
+            )
+        }
+        if self.hasClusterSeeds, state.isJoined, state.domainsWithoutCertificate?.isEmpty == false,
+            !state.areCertificatesSynced
+        {
+            warnings.append("no certificates received from members within cluster.join_timeout: see apus certificates")
+        }
+        guard Self.hasElapsed(Self.startupTimeout, since: state.listenersBoundAt) else { return warnings }
+        let unchecked = self.proxy.pendingFirstHealthCheckCount
+        if unchecked > 0 {
+            warnings.append("stopped waiting for the first health checks of \(unchecked) backends: see apus pools")
+        }
+        if let unread = self.unloadedBackendLists(), !unread.isEmpty {
+            warnings.append("stopped waiting for backend lists (\(Self.truncatedList(unread))): see apus pools")
+        }
+        return warnings
+    }
+
+    private static func truncatedList(_ names: [String]) -> String {
+        names.prefix(5).joined(separator: ", ") + (names.count > 5 ? " and \(names.count - 5) more" : "")
+    }
+
+    /// Whether certificates have been synced from other members.
+    ///
+    /// A certificate that no member has does not block readiness.
+    private func hasSyncedCertificates(_ state: State) -> Bool {
+        state.domainsWithoutCertificate == nil || state.areCertificatesSynced
+            || Self.hasElapsed(self.joinTimeout ?? .zero, since: state.listenersBoundAt)
+    }
+
+    /// Whether the node has received the cluster's state, including backend overrides, or has stopped waiting for it.
+    private func isDoneWaitingForCluster(_ state: State) -> Bool {
+        guard let joinTimeout = self.joinTimeout else { return true }
+        return state.isJoined || state.isClusterUnreachable
+            || Self.hasElapsed(joinTimeout, since: state.listenersBoundAt)
+    }
+
+    private static func hasElapsed(_ duration: Duration, since start: ContinuousClock.Instant?) -> Bool {
+        start.map { .now - $0 > duration } ?? false
+    }
+
+    /// Waits until requests can be served, or the startup deadlines have passed.
+    ///
+    /// Accepting earlier would produce 503s, whereas clients can wait in the listen backlog or be served by other
+    /// instances on the same socket.
+    func waitUntilServing() async throws {
+        while true {
+            let state = self.state.withLockedValue { $0 }
+            let canServe = self.proxy.areAllPoolsReady && self.unloadedBackendLists()?.isEmpty != false
+            let hasResults = canServe || Self.hasElapsed(Self.startupTimeout, since: state.listenersBoundAt)
+            if hasResults, self.isDoneWaitingForCluster(state), self.hasSyncedCertificates(state),
+                self.sharedStateCheck(state).ok
+            {
+                return
+            }
+            try await Task.sleep(for: .milliseconds(5))
+        }
+    }
+
+    /// Waits until the listeners are open and the first health results are in, or their deadline has passed.
+    func waitUntilStarted() async throws {
+        while !self.report.passesStartupChecks { try await Task.sleep(for: .milliseconds(10)) }
+    }
+
+    /// Records that systemd has been notified of startup.
+    func markSystemdNotifiedOfStartup() {
+        self.state.withLockedValue { $0.isStartupNotified = true }
+    }
+
+    /// Waits until systemd has been notified of startup, or until shutdown begins.
+    func waitForStartupOrShutdown() async {
+        while self.state.withLockedValue({ !$0.isDraining && !$0.isStartupNotified }) {
+            guard (try? await Task.sleep(for: .milliseconds(10))) != nil else { return }
+        }
+    }
+
+    func waitUntilReady() async throws {
+        while !self.report.ready { try await Task.sleep(for: .milliseconds(10)) }
+    }
+}
+
+extension ReadinessReport {
+    /// Whether all startup checks pass.
+    fileprivate var passesStartupChecks: Bool {
+        ["configuration", "listeners", "health_results", "backend_lists", "cluster"].allSatisfy {
+            self.checks[$0]?.ok ?? true
+        }
+    }
+}

@@ -1,0 +1,83 @@
+import Control
+import Proxy
+import Rollouts
+import ServiceLifecycle
+
+/// The cluster-wide services other than balancing: bans, request inspection, OIDC sessions, rollouts and moving
+/// client connections between hosts.
+struct AuxiliaryClusterServices: Sendable {
+    private let rpc: MemberRPC
+    private let proxy: ProxyServer
+    private let banService: BanService
+    private let requestInspection: RequestInspectionService
+    private let oidcSessions: OIDCSessionService
+    private let startupSyncBarrier: StartupStateSyncBarrier
+    private let rolloutService: RolloutService
+    private let drainAndRebalancingServices: [any Service]
+
+    init(_ part: Node.ClusterContext, _ parts: NodeComponents, lists: AddressListDownloader) {
+        let (proxy, reloader) = (parts.proxy, parts.reloader)
+        self.banService = BanService(proxy.bans, part, client: lists) { reloader.effectiveConfiguration }
+        let history = parts.rolloutLoader?.checkpoint.history ?? RolloutHistory()
+        self.rolloutService = RolloutService(
+            RolloutAgent(part, parts, banService: self.banService),
+            history: history,
+            rpc: part.rpc,
+            logger: part.logger
+        )
+        (self.rpc, self.proxy) = (part.rpc, proxy)
+        self.drainAndRebalancingServices = [
+            ClientConnectionDrainService(components: parts), ConnectionRebalancingService(part, parts),
+        ]
+        self.requestInspection = RequestInspectionService(of: proxy, rpc: part.rpc)
+        self.oidcSessions = OIDCSessionService(proxy.oidcSessions, part)
+        self.startupSyncBarrier = StartupStateSyncBarrier(
+            banService: self.banService,
+            sessions: self.oidcSessions,
+            readiness: parts.readiness,
+            part
+        )
+    }
+
+    /// Loads persisted state before the node accepts requests.
+    func restorePersistedState() async {
+        await self.banService.loadSavedBansAndBlocklists()
+        await self.oidcSessions.replicator.restore()
+    }
+
+    var services: [any Service] {
+        [self.banService, self.requestInspection, self.oidcSessions, self.startupSyncBarrier, self.rolloutService]
+            + self.drainAndRebalancingServices
+    }
+
+    func shutDown() { self.rpc.shutDown() }
+
+    /// Adds these services' reports and commands to the admin handlers.
+    func extendAdminHandlers(_ adminHandlers: AdminHandlers) -> AdminHandlers {
+        var extended = adminHandlers
+        extended.banCommandHandler = self.banService
+        extended.requestInspector = self.requestInspection
+        extended.rolloutCommandHandler = self.rolloutService
+        extended.explainRequest = { try await self.proxy.explain($0) }
+        extended.clusterOverview = { query in
+            async let rollouts = self.rolloutService.dashboardReport()
+            var overview = await adminHandlers.clusterOverview(query)
+            overview?.rollouts = await rollouts
+            return overview
+        }
+        extended.metrics = { await adminHandlers.metrics() + NodeMetricCatalog.families(of: self.banService) }
+        return extended
+    }
+}
+
+/// The node components that admin API reports and commands operate on.
+struct NodeComponents: Sendable {
+    /// The loader of the rolled-out configuration.
+    ///
+    /// Nil, like `rolloutValidator`, if the node does not use rollouts.
+    let rolloutLoader: RolloutConfigurationLoader?
+    let rolloutValidator: RolloutValidator?
+    let proxy: ProxyServer
+    let reloader: ConfigurationReloader
+    let readiness: NodeReadiness
+}

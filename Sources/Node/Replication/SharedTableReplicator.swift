@@ -1,0 +1,152 @@
+import ApusConfiguration
+import Base
+import Logging
+import NIOConcurrencyHelpers
+import NIOPosix
+import SharedTables
+
+/// Runs a shared table's replica on the real network, disk and clock.
+final class SharedTableReplicator: Sendable {
+    /// The interval for fetching shared table changes from another cluster member, and for saving changes to disk.
+    private static let syncInterval = Duration.seconds(5)
+    /// The number of sync intervals between deletions of expired entries.
+    private static let syncIntervalsPerExpirySweep = 12
+    /// The bytes of state file size that add one sync interval to the minimum time between compactions.
+    ///
+    /// Larger files are thus rewritten less often.
+    private static let fileBytesPerCompactionDelayStep = 1 << 20
+
+    private struct Environment: TableReplicaEnvironment {
+        let tableName: String
+        let rpc: MemberRPC
+        let saveRequests = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
+        let start = ContinuousClock.now
+
+        var localName: String { self.rpc.localNodeName }
+        var peerNames: [String] { self.rpc.membersWithEncryptedRPC }
+        var now: UInt64 { WallClock.unixMilliseconds }
+        var uptime: Duration { .now - self.start }
+
+        func topic(_ topic: ReplicationRequestKind) -> MemberRPC.Topic { .init("\(self.tableName) \(topic.rawValue)") }
+
+        func sendRequest<Response: BinaryPackable & Sendable>(
+            _ kind: ReplicationRequestKind,
+            _ request: some BinaryPackable & Sendable,
+            to members: [String]
+        ) async -> [String: Response] {
+            await self.rpc.call(self.topic(kind), request, on: members, expecting: Response.self)
+        }
+
+        func requestSave() { self.saveRequests.continuation.yield() }
+
+        func sleep(for duration: Duration) async throws { try await Task.sleep(for: duration) }
+    }
+
+    private struct State {
+        var isCompactionDue = false
+        var lastWriteFailed = false
+    }
+
+    let replica: TableReplica
+    private let environment: Environment
+    private let path: String
+    private let logger: Logger
+    private let state = NIOLockedValueBox(State())
+
+    /// Creates a replicator.
+    ///
+    /// `name`, such as `bans`, names both the file and the RPC topics.
+    init(_ table: SharedTable, name: String, _ context: Node.ClusterContext) {
+        (self.environment, self.logger) = (Environment(tableName: name, rpc: context.rpc), context.logger)
+        self.path = "\(context.configuration.node.stateDirectory)/\(name)-\(PercentEncoding.encode(context.name)).bin"
+        let store = SharedTablePersister(table, file: SharedTableStateFile(path: self.path))
+        self.replica = TableReplica(store, environment: self.environment)
+        context.rpc.registerHandler(for: self.environment.topic(.push), self.replica.handlePush)
+        context.rpc.registerHandler(for: self.environment.topic(.pull), self.replica.handlePull)
+    }
+
+    /// Responds to other members' lookups of single keys.
+    func setLookupHandler(_ handler: @escaping @Sendable (SharedTableKey) -> SharedTablePage) {
+        self.environment.rpc.registerHandler(for: self.environment.topic(.lookup), handler)
+    }
+
+    /// Restores the table from its state file before the node accepts requests.
+    func restore() async {
+        let error = try? await NIOThreadPool.singleton.runIfActive {
+            self.replica.persister.restore(now: WallClock.unixMilliseconds)
+        }
+        guard let error else { return }
+        self.logger.warning(
+            "damaged state file moved aside",
+            metadata: ["file": "\(self.path)", "reason": "\(error.message)"]
+        )
+        await self.save()
+    }
+
+    /// Replicates the table until cancelled.
+    ///
+    /// `onEachPush` is called whenever changes are pushed to the other members, so that the caller can send related
+    /// data.
+    func run(onEachPush: @escaping @Sendable () async -> Void = {}) async {
+        await withDiscardingTaskGroup { group in
+            group.addTask { await self.pushChanges(onEachPush) }
+            group.addTask { await self.pullChanges() }
+            group.addTask { await self.scheduleSaves() }
+            for await _ in self.environment.saveRequests.stream { await self.save() }
+        }
+        // Save in a new task, because the current task is cancelled and so cannot wait for the file write.
+        await Task { await self.save() }.value
+    }
+
+    // MARK: Members
+
+    private func pushChanges(_ onEachPush: @escaping @Sendable () async -> Void) async {
+        await withDiscardingTaskGroup { group in
+            for await _ in self.replica.persister.table.localChangeSignals {
+                // An unresponsive member must not delay updates to the others.
+                group.addTask { await self.replica.pushLocalChanges() }
+                group.addTask { await onEachPush() }
+                // Each push needs a connection per member, so larger clusters batch for longer.
+                try? await Task.sleep(for: .milliseconds(max(200, 4 * self.environment.peerNames.count)))
+            }
+        }
+    }
+
+    private func pullChanges() async {
+        // Poll more often while no other member is known, so that the table is synced soon after one appears.
+        while (try? await Task.sleep(for: self.environment.peerNames.isEmpty ? .milliseconds(500) : Self.syncInterval))
+            != nil
+        {
+            await self.replica.pullChangesFromNextPeer()
+        }
+    }
+
+    // MARK: Persistence
+
+    private func scheduleSaves() async {
+        let store = self.replica.persister
+        var (intervals, hasGarbage) = (0, false)
+        while (try? await Task.sleep(for: Self.syncInterval)) != nil {
+            intervals += 1
+            if intervals.isMultiple(of: Self.syncIntervalsPerExpirySweep) {
+                hasGarbage = self.replica.removeExpired() || store.hasAppendedSinceCompaction || hasGarbage
+                if hasGarbage, intervals > store.fileSize / Self.fileBytesPerCompactionDelayStep {
+                    self.state.withLockedValue { $0.isCompactionDue = true }
+                    (intervals, hasGarbage) = (0, false)
+                }
+            }
+            self.environment.requestSave()
+        }
+    }
+
+    private func save() async {
+        let compacts = self.state.withLockedValue { exchange(&$0.isCompactionDue, with: false) }
+        let error = try? await NIOThreadPool.singleton.runIfActive { self.replica.persister.save(compacting: compacts) }
+        let hadFailed = self.state.withLockedValue { exchange(&$0.lastWriteFailed, with: error != nil) }
+        guard let error, !hadFailed else { return }
+        self.logger.warning(
+            "cannot write state file; its entries are persisted only on other members",
+            metadata: ["reason": "\(error.message)"]
+        )
+    }
+}

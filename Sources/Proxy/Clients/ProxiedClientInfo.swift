@@ -1,0 +1,37 @@
+import HTTPWire
+
+/// The real client of a connection that has a PROXY header or comes from a trusted proxy.
+final class ProxiedClientInfo: Sendable {
+    let proxyHeader: ProxyProtocolHeader?
+    /// The client named in the PROXY header, or else the socket's peer.
+    let proxyHeaderClientOrSocketPeer: EffectiveClientInfo
+    /// Whether the PROXY header has no addresses, so the sender connects on its own behalf.
+    var isProxyProtocolLocal: Bool { self.proxyHeader.map { $0.endpoints == nil } ?? false }
+    let peerAddressString: String
+
+    /// Identifies the client behind a proxy, or returns nil if there is no PROXY header and the peer is not a trusted proxy.
+    ///
+    /// `listener` supplies the trusted proxies.
+    init?(_ socketPeer: EffectiveClientInfo, proxyHeader: ProxyProtocolHeader?, at listener: PerLoopListenerState) {
+        var peer = socketPeer
+        peer.trustedHeaders = []
+        if let source = proxyHeader?.endpoints?.source {
+            peer.address = source.address
+            peer.port = source.port
+        }
+        if proxyHeader?.clientUsedTLS == true { peer.isSecure = true }
+        if listener.settings.peerPolicy.infersHTTPSFromProxyPort, proxyHeader?.endpoints?.destination.port == 443 {
+            peer.isSecure = true
+        }
+        if !listener.settings.peerPolicy.trustedProxies.isEmpty,
+            listener.settings.peerPolicy.trustedProxies.contains(peer.address)
+        {
+            peer.trustedHeaders = listener.settings.peerPolicy.trustedForwardingHeaders
+        }
+        // A direct client that is not a trusted proxy needs only the socket address.
+        guard proxyHeader != nil || !peer.trustedHeaders.isEmpty else { return nil }
+        self.proxyHeader = proxyHeader
+        self.proxyHeaderClientOrSocketPeer = peer
+        self.peerAddressString = peer.addressString
+    }
+}

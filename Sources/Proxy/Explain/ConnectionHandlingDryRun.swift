@@ -1,0 +1,137 @@
+import ApusConfiguration
+import Backends
+import Base
+import Certificates
+import ClientLimits
+import HTTPWire
+import Routing
+import Statistics
+
+/// Reports for `apus explain` how a listener handles a connection: admission, TLS, and TCP or UDP routing.
+struct ConnectionHandlingDryRun {
+    private let request: SimulatedRequest
+    private let listener: PerLoopListenerState
+    private(set) var explanation: RequestDryRunReport
+
+    init(_ request: SimulatedRequest, at listener: PerLoopListenerState) {
+        (self.request, self.listener) = (request, listener)
+        self.explanation = RequestDryRunReport(listener: listener.name, client: request.clientAddress.text)
+    }
+
+    /// Returns whether the simulated connection gets as far as HTTP processing.
+    ///
+    /// If not, records its outcome in the explanation.
+    mutating func connectionReachesHTTPLayer() throws(InvalidDryRunQueryError) -> Bool {
+        let (settings, hello) = (self.listener.settings, self.request.clientHello)
+        if !settings.peerPolicy.proxyProtocolPeers.isEmpty {
+            self.explanation.notes.append("the client address is assumed to come from a PROXY protocol header")
+        }
+        if let reason = self.rejectionReason {
+            (self.explanation.outcome, self.explanation.reason) = (.close, reason)
+        } else if let sessions = settings.udpSessionSettings {
+            self.routeUDP(using: sessions)
+        } else if let router = settings.tcpRouter {
+            self.routeTCP(by: router)
+        } else if let index = self.listener.passthroughPoolIndex(for: hello) {
+            let origin = self.listener.pools[index].shared.configuration.origin
+            self.recordForwarding(toPoolAt: index, isTrafficSplit: false)
+            self.explanation.reason = "TLS passthrough" + (origin.map { " of \($0)" } ?? "")
+        } else if !self.request.scheme.isHTTP {
+            throw InvalidDryRunQueryError("listener \(settings.name) serves HTTP; use an http or https URL")
+        } else if let name = hello?.serverName, settings.tls?.snapshot.clientVerifiers?[name] != nil {
+            self.explanation.reason = "the routes of \(name) depend on the client certificate"
+        } else {
+            if settings.requestsClientCertificates {
+                self.explanation.notes.append("client certificates are not checked, and their variables are empty")
+            }
+            return true
+        }
+        return false
+    }
+
+    /// Why the listener closes the connection before routing it, if it does.
+    private var rejectionReason: String? {
+        let (settings, client, hello) = (self.listener.settings, self.request.clientAddress, self.request.clientHello)
+        let isHTTP = settings.tcpRouter == nil && settings.udpSessionSettings == nil
+        let isDirect = settings.peerPolicy.proxyProtocolPeers.isEmpty
+        if isDirect || !isHTTP, settings.banEnforcer?.rejectsConnection(client) == true {
+            return "the client is banned"
+        }
+        if isDirect, self.listener.rejectIfDeniedOrBanned(client) {
+            return "the client is not in the listener's accept_from list"
+        }
+        guard let tls = settings.tls else {
+            return isHTTP && isDirect && hello != nil ? "the listener has no TLS" : nil
+        }
+        guard let hello else { return isHTTP ? nil : "the listener requires TLS" }
+        guard self.listener.passthroughPoolIndex(for: hello) == nil else { return nil }
+        if tls.snapshot.rejectsServerName(hello.serverName) { return "no certificate matches the SNI name" }
+        return tls.rejectsALPNProtocols(of: hello) ? "the listener supports none of the client's ALPN protocols" : nil
+    }
+
+    private mutating func routeTCP(by router: TCPRouter) {
+        let (hello, client) = (self.request.clientHello, self.request.clientAddress)
+        let routes = self.listener.settings.routes.baseListenerConfiguration.tcpRoutes ?? []
+        let pools = self.listener.pools.map(\.settings.name)
+        var matched: Int?
+        let pool = router.poolIndex(for: hello, from: client) { matched = $0 }
+        self.recordRoutes(count: routes.count, matchedIndex: matched) { index in
+            RequestDryRunReport.Route(routes[index], number: index + 1, pools: pools)
+        } skipReason: { index in
+            "\((router.failedCondition(ofRoute: index, for: hello, from: client) ?? .sni).rawValue) does not match"
+        }
+        self.recordForwarding(
+            toPoolAt: pool,
+            isTrafficSplit: (matched.flatMap { routes[$0].weightedTargets?.count } ?? 1) > 1
+        )
+    }
+
+    private mutating func routeUDP(using sessionSettings: UDPSessionSettings) {
+        let (routes, client) = (
+            self.listener.settings.routes.baseListenerConfiguration.routes, self.request.clientAddress
+        )
+        let pools = self.listener.pools.map(\.settings.name)
+        let matched = sessionSettings.routeIndex(for: client)
+        self.recordRoutes(count: routes.count, matchedIndex: matched) { index in
+            RequestDryRunReport.Route(routes[index], number: index + 1, pools: pools)
+        } skipReason: { index in
+            RouteCondition.client.failureText(in: routes[index].match)
+        }
+        self.recordForwarding(
+            toPoolAt: matched.flatMap { sessionSettings.poolIndex(ofRoute: $0, hash: client.hashValue) },
+            isTrafficSplit: matched.map { routes[$0].splitsTrafficRandomly } ?? false
+        )
+    }
+
+    private mutating func recordRoutes(
+        count: Int,
+        matchedIndex: Int?,
+        describe: (Int) -> RequestDryRunReport.Route,
+        skipReason: (Int) -> String
+    ) {
+        self.explanation.route = matchedIndex.map(describe)
+        self.explanation.skippedRouteCount = matchedIndex ?? count
+        self.explanation.skippedRoutes = (0..<(matchedIndex ?? count)).suffix(RequestDryRunReport.maxSkippedRoutes).map
+        { index in
+            var route = describe(index)
+            route.reason = skipReason(index)
+            return route
+        }
+    }
+
+    private mutating func recordForwarding(toPoolAt index: Int?, isTrafficSplit: Bool) {
+        if isTrafficSplit { self.explanation.notes.append(RequestDryRunReport.randomSplitNote) }
+        guard let index else {
+            (self.explanation.outcome, self.explanation.reason) = (.close, "\(LocalResponseReason.noRoute.name)")
+            return
+        }
+        let pool = self.listener.pools[index]
+        if self.listener.settings.l4ClientLimits != nil {
+            self.explanation.notes.append("apus explain does not evaluate per-client limits")
+        }
+        // TCP and UDP routes from a Kubernetes Gateway do not record where they were defined, so use their pool's
+        // origin.
+        if self.explanation.route?.source == nil { self.explanation.route?.source = pool.shared.configuration.origin }
+        (self.explanation.outcome, self.explanation.pool) = (.forward, pool.settings.name)
+    }
+}

@@ -1,0 +1,145 @@
+import ApusConfiguration
+import Backends
+import ClientLimits
+import HTTPWire
+import Routing
+import TLS
+
+/// Builds a listener's filter chains, and is the only place that defines the order of filters.
+struct FilterChainBuilder {
+    let listener: Listener
+    let limiterFactory: LimiterFactory
+    let resources: ListenerSettings.SharedResources
+
+    /// The listener-wide filters that run on every request before routing.
+    private func filtersBeforeRouting(_ routes: ListenerRoutes) -> FilterChain? {
+        let (listener, resources, derived) = (self.listener, self.resources, routes.settingsDerivedFromRoutes)
+        let limits = self.limiterFactory.makeLimits(listener.rateLimit, listener.clientLimit, bans: listener.banRules)
+        var filters: [(any HTTPFilter)?] = [
+            listener.cors.map(CORSFilter.init),
+            QueryAuthTokenRedactionFilter(parameters: derived.tokenQueryParameters),
+            // ACME challenges bypass bans and limits, or certificate issuance could fail.
+            ACMEChallengeFilter(
+                resources.issuedCertificates,
+                listener: listener,
+                hasChallengeRoute: derived.hasACMEChallengeRoute
+            ),
+            self.limiterFactory.banEnforcer.map { AddressBanFilter($0, limits: limits) },
+        ]
+        filters += Self.filters(
+            for: limits,
+            awaiting: IdentityHeadersAwaitingAuth(headerNames: HeaderNameSet(derived.identityHeaders))
+        )
+        filters += [
+            listener.maxRequests == nil
+                ? nil : MaxConcurrentRequestsFilter(resources.concurrencyLimits.inFlightRequestSemaphore),
+            resources.nodeRequestCounter.map(MaxConcurrentRequestsFilter.init),
+            listener.tls == nil ? nil : MisdirectedRequestFilter(),
+            routes.oidcAuthenticators.map(OIDCCookieAndEndpointFilter.init),
+        ]
+        return FilterChain(filters)
+    }
+
+    /// Builds the filter chains of a route that does more than forward to a pool, one for each destination of its
+    /// traffic split.
+    ///
+    /// Throws if a password or key file is invalid.
+    func addChains(
+        for route: Route,
+        _ actions: RouteActions,
+        to chains: inout RouteFilterChains,
+        oidc: inout OIDCAuthenticatorSet?
+    ) throws {
+        let limits = self.limiterFactory.makeLimits(for: route, routeIndex: actions.routePosition.indexInGroup)
+        var identity = IdentityHeadersAwaitingAuth(
+            headerNames: HeaderNameSet(route.authentication?.identityHeaders ?? [])
+        )
+        if route.cors != nil { identity.skipsAuthentication = { CORSFilter.isPreflight($0) } }
+        let defersLimits = !identity.headerNames.isEmpty && (self.hasListenerLimits || !limits.isEmpty)
+        var filters: [(any HTTPFilter)?] = [
+            route.authentication?.tokenParameter.map(QueryAuthTokenExtractionFilter.init),
+            route.cors.map(CORSFilter.init),
+            self.hasListenerLimits ? PostAuthLimitsFilter(awaiting: identity) : nil,
+        ]
+        filters += Self.filters(for: limits, awaiting: identity)
+        filters += [
+            // A preflight counts against limits, but skips authentication because browsers send it without credentials.
+            route.cors == nil ? nil : CORSPreflightFilter(),
+            try self.authenticationFilter(for: route, identityHeaders: identity.headerNames, oidc: &oidc),
+            // Limits that are keyed by the user's identity run here, including the listener's.
+            defersLimits ? PostAuthLimitsFilter() : nil,
+        ]
+        for share in [actions] + actions.splitTargetActions {
+            let contentFilters: [(any HTTPFilter)?] = [
+                // The compression filter must precede the static file filter so that files are compressed. It also
+                // restores the backend's ETags in conditional headers, which must happen before the request is
+                // mirrored.
+                CompressionFilter(share.settings.responseSettings),
+                StaticFileFilter(share),
+                share.mirror.map(MirrorFilter.init),
+            ]
+            chains[share] = FilterChain(filters + contentFilters)
+        }
+    }
+
+    /// Combines the filter chains of the compiled routes with the listener's own chains.
+    func chains(for routes: ListenerRoutes, responsePolicy: CompiledResponseSettings?) -> ListenerFilterChains {
+        let derived = routes.settingsDerivedFromRoutes
+        let deferredLimits = self.hasListenerLimits && !derived.identityHeaders.isEmpty ? PostAuthLimitsFilter() : nil
+        // If all routes use the listener's CORS rules, also respond to preflights that match no route. The browser then
+        // sends the actual request, and the script can read its error response.
+        let preflight = self.listener.cors != nil && !derived.hasRouteSpecificCORS ? CORSPreflightFilter() : nil
+        return ListenerFilterChains(
+            preRoutingChain: self.filtersBeforeRouting(routes),
+            forwardOnlyRouteChain: FilterChain([deferredLimits, CompressionFilter(responsePolicy)]),
+            noRouteChain: FilterChain([deferredLimits, preflight]),
+            chainsByRouteGroup: routes.filterChains
+        )
+    }
+
+    private var hasListenerLimits: Bool {
+        self.listener.rateLimit != nil || self.listener.clientLimit != nil || !self.listener.banRules.isEmpty
+    }
+
+    private static func filters(for limits: [RequestLimit], awaiting identity: IdentityHeadersAwaitingAuth) -> [(
+        any HTTPFilter
+    )?] {
+        limits.map { limit in
+            let filter: any HTTPFilter =
+                switch limit {
+                case .ban(let rule): BanRuleFilter(rule)
+                case .rate(let limiter): RateLimitFilter(limiter)
+                case .clients(let limiter): ClientConcurrencyLimitFilter(limiter)
+                }
+            return identity.headerNames.isEmpty
+                ? filter : IdentityAwareLimitFilter(filter, for: limit, awaiting: identity)
+        }
+    }
+
+    private func authenticationFilter(
+        for route: Route,
+        identityHeaders: HeaderNameSet,
+        oidc: inout OIDCAuthenticatorSet?
+    )
+        throws -> (any HTTPFilter)?
+    {
+        let (cache, verdicts) = (
+            self.resources.authCache, AuthToFilterResultConverter(identityHeaderNames: identityHeaders)
+        )
+        switch route.authentication {
+        case .basicAuth(let passwords)?:
+            return BasicOrJWTAuthFilter(try BasicAuthenticator(passwords, authCache: cache), verdictHandler: verdicts)
+        case .token(let tokens)?:
+            return BasicOrJWTAuthFilter(try JWTAuthenticator(tokens, authCache: cache), verdictHandler: verdicts)
+        case .forwardAuth(let service)?:
+            let variants = HeaderNameSpellingMatcher(route.requestHeaders)
+            return ForwardAuthFilter(try ForwardAuthService(service, withholding: variants), verdictHandler: verdicts)
+        case .oidc(let rules)?:
+            guard let authenticator = try oidc?.authenticator(rules, authCache: cache) else {
+                throw TLSFileError("openid", "has no cookie encryption keys")
+            }
+            return OIDCSessionFilter(authenticator, verdictHandler: verdicts)
+        case .open?, nil: return nil
+        }
+    }
+}

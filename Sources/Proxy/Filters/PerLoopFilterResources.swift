@@ -1,0 +1,9 @@
+import NIOCore
+
+/// The caches and schedulers that filters keep on each event loop.
+struct PerLoopFilterResources {
+    let fileCache = EventLoopIterationFileCache()
+    let compressionScheduler: CompressionScheduler
+
+    init(eventLoop: any EventLoop) { self.compressionScheduler = CompressionScheduler(eventLoop: eventLoop) }
+}

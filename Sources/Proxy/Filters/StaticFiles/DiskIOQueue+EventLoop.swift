@@ -1,0 +1,16 @@
+import Files
+import NIOCore
+
+extension DiskIOQueue {
+    /// Runs `work` on one of the threads, then passes its result to `then` on the event loop.
+    func run<Value: Sendable>(
+        on eventLoop: any EventLoop,
+        _ work: @escaping @Sendable () -> Value,
+        then: @escaping @Sendable (Value) -> Void
+    ) {
+        self.submit {
+            let value = work()
+            eventLoop.execute { then(value) }
+        }
+    }
+}

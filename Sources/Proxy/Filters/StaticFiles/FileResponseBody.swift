@@ -1,0 +1,120 @@
+import EventLoops
+import Files
+import NIOCore
+
+/// Streams a file range as a response body, with back-pressure.
+///
+/// Confined to its event loop, which makes the unchecked conformance sound.
+final class FileResponseBody: ResponseBodySource, @unchecked Sendable {
+    /// The maximum number of file bytes sent to the client or prefetched from disk at a time.
+    private static let maxChunkSize = 262_144
+    /// The number of bytes passed to a body filter at a time.
+    private static let maxChunkSizeForBodyFilter = 65_536
+    /// The number of chunks sent before yielding to other connections.
+    private static let maxChunksPerEventLoopIteration = 4
+
+    private let file: OpenFile
+    /// The unsent file range.
+    private var remainingRange: Range<Int>
+    /// The offset up to which the file has been read into the page cache.
+    private var prefetchedEndOffset = 0
+    private(set) var isWaitingForData = false
+    /// The stream to the client, or nil until the response starts.
+    private var stream: ResponseBodyStream?
+
+    init(_ file: OpenFile, _ part: Range<Int>) {
+        self.file = file
+        self.remainingRange = part
+    }
+
+    var remainingLength: Int { self.remainingRange.count }
+
+    func sendMore(to stream: ResponseBodyStream) {
+        guard !self.isWaitingForData else { return }
+        self.stream = stream
+        stream.restartIdleTimeout()
+        let filter = stream.filter
+        for _ in 0..<Self.maxChunksPerEventLoopIteration {
+            // Wait for the body filter first, since it may still hold data after the whole file has been read.
+            guard filter?.hasPendingWork != true else { return }
+            guard !self.remainingRange.isEmpty else { return stream.finish() }
+            guard stream.isWritable else { return }
+            let chunk = self.remainingRange.prefix(filter == nil ? Self.maxChunkSize : Self.maxChunkSizeForBodyFilter)
+            guard !self.file.isOnNetworkFileSystem else { return self.sendFromDiskQueue(chunk, to: stream) }
+            guard chunk.upperBound <= self.prefetchedEndOffset || self.file.isInPageCache(upTo: chunk.upperBound) else {
+                return self.prefetch(chunk, for: stream)
+            }
+            if filter != nil {
+                guard self.send(Self.read(chunk, of: self.file), to: stream) else { return }
+                continue
+            }
+            switch stream.send(self.file, chunk) {
+            case .sent(let count): self.remainingRange = self.remainingRange.dropFirst(count)
+            case .full: return
+            // The file is now shorter than the Content-Length already sent.
+            case .failed: return stream.abort()
+            }
+        }
+        stream.worker.eventLoop.execute { self.resumeIfOpen() }
+    }
+
+    /// Reads a chunk, or returns nil if the file was truncated or cannot be read.
+    private static func read(_ chunk: Range<Int>, of file: OpenFile) -> ByteBuffer? {
+        var bytes = ByteBufferAllocator().buffer(capacity: chunk.count)
+        return file.read(chunk, into: &bytes) ? bytes : nil
+    }
+
+    /// Sends the result of a read, and returns false if the response has failed or its body filter continues later.
+    private func send(_ bytes: ByteBuffer?, to stream: ResponseBodyStream) -> Bool {
+        guard let bytes else {
+            stream.abort()
+            return false
+        }
+        self.remainingRange = self.remainingRange.dropFirst(bytes.readableBytes)
+        guard let filter = stream.filter else {
+            stream.write(bytes)
+            stream.flush()
+            return stream.isStillSupplied(by: self)
+        }
+        filter.add(bytes)
+        if self.remainingRange.isEmpty { filter.inputEnded() }
+        var output = ByteBuffer()
+        filter.process(into: &output)
+        stream.write(output)
+        return !filter.hasPendingWork
+    }
+
+    /// Reads a chunk on a disk thread and then sends it, so that a hung file server cannot block the event loop.
+    private func sendFromDiskQueue(_ chunk: Range<Int>, to stream: ResponseBodyStream) {
+        self.isWaitingForData = true
+        stream.flush()
+        let file = self.file
+        file.diskQueue.run(on: stream.worker.eventLoop) {
+            Self.read(chunk, of: file)
+        } then: { bytes in
+            self.isWaitingForData = false
+            guard let stream = self.stream, stream.isStillSupplied(by: self), self.send(bytes, to: stream) else {
+                return
+            }
+            self.sendMore(to: stream)
+        }
+    }
+
+    private func prefetch(_ chunk: Range<Int>, for stream: ResponseBodyStream) {
+        self.isWaitingForData = true
+        stream.flush()
+        let file = self.file
+        file.diskQueue.run(on: stream.worker.eventLoop) {
+            file.prefetch(from: chunk.lowerBound, count: chunk.count)
+        } then: {
+            self.isWaitingForData = false
+            self.prefetchedEndOffset = chunk.upperBound
+            self.resumeIfOpen()
+        }
+    }
+
+    private func resumeIfOpen() {
+        guard let stream = self.stream, stream.isStillSupplied(by: self) else { return }
+        self.sendMore(to: stream)
+    }
+}

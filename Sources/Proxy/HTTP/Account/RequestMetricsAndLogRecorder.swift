@@ -1,0 +1,127 @@
+import Backends
+import EventLoops
+import HTTPWire
+import NIOCore
+import Routing
+import Tracing
+
+/// Records requests in metrics and the access log.
+enum RequestMetricsAndLogRecorder {
+    static func beginLogLine(of exchange: Exchange, in log: PerLoopAccessLogBuffer) -> ByteBuffer {
+        let connection = exchange.connection
+        var line = exchange.worker.buffers.take()
+        log.beginLine(
+            &line,
+            client: connection.clientAddressString,
+            listener: connection.listener.name,
+            tls: connection.clientTLS
+        )
+        return line
+    }
+
+    /// Starts an access log line with values from the request head, while its bytes are still available.
+    static func beginLogLine(of exchange: Exchange, _ rawHead: UnsafeRawBufferPointer, in log: PerLoopAccessLogBuffer)
+        -> ByteBuffer
+    {
+        var line = self.beginLogLine(of: exchange, in: log)
+        let version = exchange.connection.stream?.clientInfo.version
+        let requestID = exchange.rarelyUsedState?.renderedTemplates?.requestID
+        RequestHeadEdit.withRedactedHead(rawHead, of: exchange) {
+            log.writeRequestFields(&line, exchange.requestView($0), version: version, requestID: requestID)
+        }
+        return line
+    }
+
+    /// Rewrites the log fields that depend on the authenticated identity, which was unknown when the line began.
+    static func updateIdentityInAccessLog(_ exchange: Exchange, _ rawHead: UnsafeRawBufferPointer) {
+        guard let log = exchange.rarelyUsedState?.accessLog ?? exchange.worker.accessLog,
+            var line = exchange.accessLogLine.take()
+        else { return }
+        log.updateIdentityFields(&line, exchange.requestView(rawHead))
+        exchange.accessLogLine = line
+    }
+
+    /// Returns the user name, or else the client certificate's subject, or an empty string.
+    private static func userNameForAccessLog(of exchange: Exchange) -> String {
+        if !exchange.identity.userName.isEmpty { return exchange.identity.userName }
+        return exchange.connection.clientTLS?.subject ?? ""
+    }
+
+    /// Completes and writes the access log line of a finished exchange.
+    static func finishLogLine(
+        _ line: consuming ByteBuffer,
+        of exchange: Exchange,
+        _ lazyState: RarelyUsedExchangeState?,
+        _ reason: LocalResponseReason?,
+        trace: TraceContext?,
+        now: UInt64
+    ) {
+        let worker = exchange.worker
+        guard let log = lazyState?.accessLog ?? worker.accessLog else { return }
+        var line = line
+        var record = exchange.timingsAndOutcome
+        record.grpcStatus = exchange.connection.stream?.grpcStatus
+        log.finishLine(
+            &line,
+            record: record,
+            user: self.userNameForAccessLog(of: exchange),
+            reason: reason,
+            errorDetail: lazyState?.errorDetail,
+            failedAttempts: lazyState?.failedAttemptsLogValue ?? "",
+            trace: trace,
+            pool: exchange.pool,
+            backend: exchange.backend?.shared,
+            requestBytes: exchange.requestBodyReader.payloadBytes,
+            now: now
+        )
+        worker.buffers.recycle(line)
+    }
+
+    /// Calls `onComplete` on the request's active filter states, and deactivates them.
+    static func notifyFiltersOfCompletion(of exchange: Exchange, _ reason: LocalResponseReason?) {
+        let completed = CompletedRequest(
+            status: exchange.timingsAndOutcome.status,
+            error: reason,
+            wasBackendPicked: exchange.backend != nil
+        )
+        // Iterate by index: one filter state's `onComplete` may activate another state, which must be completed too.
+        var index = 0
+        while index < exchange.filterStates.activeStates.count {
+            exchange.filterStates.activeStates[index].onComplete(completed, FilterContext(exchange))
+            index += 1
+        }
+        exchange.filterStates.deactivateAll()
+    }
+
+    static func recordMetrics(
+        _ exchange: Exchange,
+        _ reason: LocalResponseReason?,
+        _ errorDetail: InvalidResponseError?,
+        now: UInt64
+    ) {
+        let listener = exchange.connection.listener
+        if let reason { exchange.worker.unloggedFailures.add(reason, errorDetail, of: exchange) }
+        guard let own = exchange.pool else {
+            if let reason { listener.metrics.errorsByReason[Int(reason.rawValue)] &+= 1 }
+            return
+        }
+        // If a reload replaced the pool, count the request in the new one, since only current pools appear in metrics.
+        let pool = own.replacementOrSelf
+        if let reason { pool.metrics.errorsByReason.increment(Int(reason.rawValue)) }
+        if let errorDetail { pool.metrics.invalidResponsesByViolation[errorDetail.violatedRule, default: 0] &+= 1 }
+        if exchange.stateMachine.isTunnel {
+            listener.metrics.openTunnels -= 1
+        } else {
+            if exchange.timingsAndOutcome.status != 0 {
+                pool.metrics.countResponse(status: exchange.timingsAndOutcome.status)
+            }
+            pool.metrics.requestDurations.record(nanoseconds: now &- exchange.timingsAndOutcome.startedAt)
+            exchange.backend?.recordDuration(nanoseconds: now &- exchange.timingsAndOutcome.startedAt)
+            if reason == nil, 100..<500 ~= exchange.timingsAndOutcome.status {
+                exchange.backend?.counts.lastSuccessTime = now
+            }
+        }
+        pool.metrics.requestBytes &+= exchange.requestBodyReader.payloadBytes
+        pool.metrics.responseBytes &+= exchange.timingsAndOutcome.bytesOut
+    }
+}

@@ -1,0 +1,52 @@
+import Backends
+import EventLoops
+import Routing
+
+/// Selects and handles the timeout for an exchange's next step, on either side.
+enum ExchangeTimeoutHandler {
+    /// Returns the timeout for the current state, in nanoseconds.
+    static func timeoutNanoseconds(of exchange: Exchange, _ pool: PerLoopPoolState) -> UInt64 {
+        switch (exchange.stateMachine.response, exchange.stateMachine.request) {
+        case (.pending, .complete): RetryHandler.attemptTimeout(for: exchange, pool)
+        case (.pending, _) where exchange.upstream?.isWritable != false: exchange.bodyReadTimeout
+        // Tunnels use the tunnel timeout, unless the HTTP/2 client has half-closed its connection. Such a client sends
+        // no window updates, so it gets the idle timeout below.
+        case (.tunnel, _) where exchange.connection.stream?.isConnectionHalfClosed != true:
+            exchange.routeSettings?.tunnelTimeout ?? pool.settings.tunnelTimeout
+        default: exchange.routeSettings?.idleTimeout ?? pool.settings.idleTimeout
+        }
+    }
+
+    /// Restarts the timeout of a response that involves no backend.
+    static func startIdleTimeout(of exchange: Exchange) {
+        let timeout =
+            exchange.routeSettings?.idleTimeout ?? exchange.connection.listener.settings.limitsAndTimeouts.idleTimeout
+        exchange.connection.setDeadline(.exchange, now: exchange.worker.now, after: timeout)
+    }
+
+    /// Returns the action for an expired timeout.
+    static func handleExpiry(of exchange: Exchange, now: UInt64) -> BackendFailover.Step {
+        if exchange.rarelyUsedState?.isWaitingForFilter == true { return .fail(.responseTimeout) }
+        if let waiter = exchange.rarelyUsedState?.queuedRequest, waiter.isQueued {
+            return .fail(waiter.queueTimeoutReason)
+        }
+        if exchange.stateMachine.isTunnel {
+            return SlowClientGuard.extendDeadlineIfOutputProgressed(exchange.connection, now: now)
+                ? .wait : .finish(.tunnelIdle)
+        }
+        if exchange.stateMachine.response == .receivingBody {
+            if !exchange.connection.isWritable {
+                return SlowClientGuard.extendDeadlineIfClientIsReading(exchange.connection, now: now)
+                    ? .wait : .fail(.clientStalled)
+            }
+            // A response without Content-Length may be an idle event stream, which is not a backend failure.
+            let isFailure = exchange.responseBodyReader.remainingContentLength != nil
+            return isFailure ? BackendFailover.backendFailed(exchange, .responseStalled) : .fail(.responseStalled)
+        }
+        if exchange.stateMachine.request == .receivingBody, exchange.upstream?.isWritable != false {
+            return .fail(.bodyTimeout)
+        }
+        return RetryHandler.attemptTimedOut(exchange, now: now)
+            ?? BackendFailover.backendFailed(exchange, .responseTimeout)
+    }
+}

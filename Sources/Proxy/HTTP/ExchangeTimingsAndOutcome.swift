@@ -1,0 +1,37 @@
+/// The timings and results of an exchange, for metrics and the access log.
+///
+/// Times are monotonic nanoseconds.
+struct ExchangeTimingsAndOutcome {
+    /// When the request head was fully received, in monotonic nanoseconds.
+    var startedAt: UInt64 = 0
+    /// When the request was sent to the backend that responded, in monotonic nanoseconds.
+    var requestSentAt: UInt64 = 0
+    /// When the first response byte arrived, in monotonic nanoseconds.
+    var responseStartedAt: UInt64 = 0
+    /// The status that was sent to the client; 0 when none was.
+    var status = 0
+    /// The gRPC status, or nil for other requests.
+    var grpcStatus: Int?
+    /// Bytes of the response sent to the client, head included.
+    var bytesOut: UInt64 = 0
+    /// The number of backend attempts that failed before the last one.
+    var retries = 0
+    /// The 1-based position of the matched route in its listener; 0 if none matched or there is no access log.
+    var routeNumber = 0
+
+    /// Returns the nanoseconds from the start of the exchange to a timestamp, or nil if that is unset.
+    func elapsedNanoseconds(until timestamp: UInt64) -> UInt64? {
+        timestamp > 0 && timestamp >= self.startedAt ? timestamp - self.startedAt : nil
+    }
+
+    /// Resets the record for a new exchange.
+    mutating func begin(now: UInt64) {
+        self.startedAt = now
+        self.requestSentAt = 0
+        self.responseStartedAt = 0
+        self.status = 0
+        self.bytesOut = 0
+        self.retries = 0
+        self.routeNumber = 0
+    }
+}

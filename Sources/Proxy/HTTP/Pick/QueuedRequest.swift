@@ -1,0 +1,209 @@
+import Backends
+import Balancing
+import EventLoops
+import Routing
+
+/// Holds a request in its pool's queue until a backend has free capacity or recovers.
+final class QueuedRequest: PoolWaiter {
+    let exchange: Exchange
+    var isQueued = false
+    var nextWaiter: (any PoolWaiter)?
+    unowned(unsafe) var previousWaiter: (any PoolWaiter)?
+    /// The state of the request's wait for a backend to recover, or nil if it is not waiting.
+    ///
+    /// It is kept while backend selection is retried.
+    private(set) var recoveryWait: BackendRecoveryWait?
+    /// Why earlier attempts failed before the request was queued.
+    private var failureBeforeQueueing: LocalResponseReason?
+    private var queuedAt: UInt64 = 0
+
+    private init(_ exchange: Exchange) { self.exchange = exchange }
+
+    /// Returns the request's waiter, which is created when the request first has to wait.
+    static func findOrCreate(for exchange: Exchange) -> QueuedRequest {
+        let extras = exchange.ensureRarelyUsedState()
+        let waiter = extras.queuedRequest ?? QueuedRequest(exchange)
+        extras.queuedRequest = waiter
+        return waiter
+    }
+
+    var arrivalTime: UInt64 { self.exchange.timingsAndOutcome.startedAt }
+    var triedBackends: TriedBackends { self.exchange.pickContext.triedBackends }
+
+    func retryBackendPick() -> Bool {
+        guard let pool = self.exchange.pool, self.isQueued else { return true }
+        let now = self.exchange.worker.now
+        guard !self.isWaitingForBackendRecovery else {
+            self.leaveQueue()
+            self.exchange.pickContext.triedBackends = TriedBackends()
+            self.exchange.pickBackend(from: pool, now: now)
+            return true
+        }
+        if self.hasClientDisconnected(now: now) {
+            pool.dequeue(self)
+            self.exchange.abort(.clientGone, now: now)
+            return true
+        }
+        if !self.triedBackends.isEmpty { self.allowRetryOnRecoveredBackends(of: pool) }
+        switch self.exchange.pickContext.acquireBackend(from: pool, for: self.exchange.connection, now: now) {
+        case .backend(let lease):
+            pool.dequeue(self)
+            self.exchange.sendRequest(using: lease, of: pool, now: now)
+            return true
+        case .awaitingGrant:
+            return false
+        case .full:
+            return false
+        case .none:
+            pool.dequeue(self)
+            self.handleNoBackend(in: pool, because: self.failureBeforeQueueing ?? .noBackend, now: now)
+            return true
+        }
+    }
+
+    /// Removes recovered backends from a queued request's list of tried backends, so that its retry may use them again.
+    ///
+    /// Backends that are marked down are removed too, because they are not picked until they pass their health checks.
+    private func allowRetryOnRecoveredBackends(of pool: PerLoopPoolState) {
+        guard self.exchange.stateMachine.canWaitForBackendRecovery else { return }
+        let isChanged = self.exchange.pickContext.triedBackends.removeAll { backend in
+            backend.counts.lastSuccessTime > self.queuedAt
+                || backend.indexInPool.map { pool.currentSnapshot.isDownByBackend[$0] } == true
+        }
+        if isChanged { pool.publishQueuedRequestDemand() }
+    }
+
+    var preferredBackend: PerLoopBackendState? {
+        self.exchange.pickContext.stickySession?.stickyBackend
+            ?? self.exchange.pool.flatMap { self.exchange.connection.pinnedConnections?.pinnedBackend(in: $0) }
+    }
+
+    /// Whether the request is queued for lack of a free backend, and not just awaiting its share of a cluster-wide limit.
+    var isQueuedAtFullPool: Bool {
+        self.isWaitingForBackendRecovery
+            || self.isQueued && self.exchange.pool?.shared.queuedDemand.isAwaitingClusterConnectionSlot != true
+    }
+
+    /// Whether the client of a queued request has closed or half-closed its connection.
+    private func hasClientDisconnected(now: UInt64) -> Bool {
+        // Some clients half-close right after sending a request, so do not treat that as a disconnect during the first
+        // second of waiting for cluster-wide quota.
+        guard now > self.arrivalTime &+ 1_000_000_000 || self.isQueuedAtFullPool else { return false }
+        return self.exchange.connection.input.isHalfClosed
+            || self.exchange.connection.input.isStalled && self.exchange.connection.connection?.hasPeerClosed == true
+    }
+
+    /// Ends a queued request when its client half-closes, since the client may be gone and the queue space is better
+    /// freed.
+    func clientHalfClosed(now: UInt64) {
+        if self.isWaitingForBackendRecovery, self.exchange.stateMachine.request == .complete {
+            self.exchange.respond(self.queueTimeoutReason, now: now)
+        } else {
+            self.exchange.abort(.clientGone, now: now)
+        }
+    }
+
+    func rejectAsQueueFull() {
+        self.leaveQueue()
+        self.exchange.respond(.queueFull, now: self.exchange.worker.now)
+    }
+
+    func move(to replacementPool: PerLoopPoolState?) {
+        guard self.isQueued else { return }
+        self.leaveQueue()
+        let now = self.exchange.worker.now
+        guard let replacementPool else {
+            self.exchange.respond(.noBackend, now: now)
+            return
+        }
+        self.exchange.changePool(to: replacementPool)
+        self.exchange.stateMachine.upstreamDetached()
+        self.exchange.pickBackend(from: replacementPool, now: now)
+    }
+
+    /// Queues the request, or rejects it if the queue is full.
+    ///
+    /// `reason` is why earlier attempts failed.
+    func enterQueue(of pool: PerLoopPoolState, after reason: LocalResponseReason = .noBackend, now: UInt64) {
+        guard !self.exchange.connection.input.isHalfClosed || pool.shared.queuedDemand.isAwaitingClusterConnectionSlot
+        else {
+            self.exchange.abort(.clientGone, now: now)
+            return
+        }
+        guard pool.enqueue(self) else {
+            self.exchange.respond(.queueFull, now: now)
+            return
+        }
+        self.recoveryWait = nil
+        self.queuedAt = now
+        if reason != .noBackend { self.failureBeforeQueueing = reason }
+        self.exchange.stateMachine.requestQueued()
+        self.exchange.connection.setDeadline(.exchange, now: now, after: pool.settings.queueTimeout)
+        if pool.isReplacedByReload {
+            self.move(to: pool.replacementPool)
+            return
+        }
+        // A backend may have gained capacity just before this request was queued, and nothing else would wake the
+        // request.
+        pool.dispatchQueuedRequests()
+    }
+
+    // MARK: Waiting for recovery when all backends are down or refuse connections
+
+    /// The deadline for a backend to recover, and the error to report if none does.
+    struct BackendRecoveryWait {
+        /// When the request stops waiting for a backend to recover, in monotonic nanoseconds.
+        let deadline: UInt64
+        let reason: LocalResponseReason
+    }
+
+    /// Whether the request waits for a backend to recover rather than for free capacity.
+    var isWaitingForBackendRecovery: Bool { self.isQueued && self.recoveryWait != nil }
+
+    /// Waits for a backend to recover if that is possible; otherwise sends an error response.
+    func handleNoBackend(in pool: PerLoopPoolState, because latestReason: LocalResponseReason, now: UInt64) {
+        let awaited = self.recoveryWait
+        // The last connect error is more informative than "no backend".
+        let reason = latestReason == .noBackend ? awaited?.reason ?? latestReason : latestReason
+        guard pool.currentSnapshot.hasRecoverableBackend || latestReason != .noBackend,
+            let until = awaited?.deadline ?? self.recoveryDeadline(in: pool, after: reason, now: now), until > now,
+            self.exchange.stateMachine.canWaitForBackendRecovery, !self.exchange.connection.input.isHalfClosed,
+            pool.enqueueUntilBackendRecovers(self, hasWaitedBefore: awaited != nil, now: now)
+        else {
+            self.exchange.respond(reason, now: now)
+            return
+        }
+        self.recoveryWait = BackendRecoveryWait(deadline: until, reason: reason)
+        self.exchange.stateMachine.backendRecoveryWaitBegan()
+        self.exchange.connection.setDeadline(.exchange, now: now, after: until - now)
+        if pool.isReplacedByReload { self.move(to: pool.replacementPool) }
+    }
+
+    /// Returns the deadline for a backend to recover after this failure, or nil if waiting cannot help.
+    private func recoveryDeadline(in pool: PerLoopPoolState, after reason: LocalResponseReason, now: UInt64) -> UInt64?
+    {
+        let end =
+            now
+            &+ (RetryHandler.policy(for: self.exchange, pool)?.backendRecoveryTimeout
+                ?? RetryPolicy.defaultBackendRecoveryTimeout)
+        switch reason {
+        case .noBackend, .connectionRefused, .backendUnreachable: return end
+        // Shorten the wait by the connect timeout that has already elapsed.
+        case .connectTimeout: return end - min(end, pool.settings.connectTimeout)
+        default: return nil
+        }
+    }
+
+    /// The error to report if the request times out while queued for a backend.
+    var queueTimeoutReason: LocalResponseReason {
+        self.isWaitingForBackendRecovery ? self.recoveryWait?.reason ?? .noBackend : .queueTimeout
+    }
+
+    func leaveQueue() {
+        if self.isWaitingForBackendRecovery {
+            self.exchange.pool?.recoveryQueue?.remove(self)
+        } else {
+            self.exchange.pool?.dequeue(self)
+        }
+    }
+}

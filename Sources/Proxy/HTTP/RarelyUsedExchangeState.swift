@@ -1,0 +1,118 @@
+import ApusConfiguration
+import Backends
+import EventLoops
+import HTTPWire
+import NIOCore
+import Routing
+
+/// Rarely needed exchange state, allocated on demand.
+///
+/// Direct responses, body inspection, retries and upgrades use it. It holds only state that outlives a phase;
+/// anything else is passed as an argument.
+final class RarelyUsedExchangeState {
+    /// The route's templates rendered for this request, if it has any.
+    var renderedTemplates: RouteInterpolationTemplates.Expansion?
+    /// The request data saved for error pages, or nil if they can be rendered from the head sent to the backend.
+    var errorPageContext: ErrorPageContext?
+    var responseHeaderChanges = PerRequestResponseHeaderChanges()
+    /// Produces the body of a streamed local response.
+    var bodySource: (any ResponseBodySource)?
+    /// Transforms the response body.
+    var bodyFilter: (any ResponseBodyFilter)?
+    /// Set while the request is suspended before a backend is picked.
+    var suspensionReason: RequestSuspensionReason?
+    /// The number of body bytes inspected but not yet forwarded.
+    var bufferedBodyBytes = 0
+    /// The JSON body fields that may supply the load balancing hash key, in order of preference.
+    var bodyHashKeySources: ArraySlice<Pool.JSONHashKey> = []
+    /// Whether the request uses connection-based authentication, such as NTLM.
+    var usesConnectionBasedAuth = false
+    var requestBodyObservers: [any RequestBodyObserver] = []
+    /// Why the request or the backend's response was rejected.
+    var errorDetail: InvalidResponseError?
+    /// The backends that failed this request and why, formatted for the access log.
+    var failedAttemptsLogValue = ""
+    /// The access log that was active when the request began, set only if a reload has since replaced it.
+    var accessLog: PerLoopAccessLogBuffer?
+    /// Tracks the client's upload rate, if a minimum applies.
+    var uploadRateTracker: MinimumTransferRateTracker?
+    /// Tracks the client's download rate once it causes back-pressure, if a minimum applies.
+    var downloadRateTracker: MinimumTransferRateTracker?
+    /// The first attempt of a hedged request (``RequestHedging``).
+    var hedgedFirstAttempt: UpstreamAttempt?
+    /// Whether the request is in flight at two backends because of hedging.
+    var isHedged: Bool { self.hedgedFirstAttempt != nil }
+    /// The request's entry for the pool's queue, or nil if it has never had to wait for a backend.
+    var queuedRequest: QueuedRequest?
+    var requestTimer: RequestTimer?
+    /// Enforces the route's `timeouts.attempt`.
+    var attemptTimer: RequestTimer?
+    var retryPermits = AcquiredRetryPermits()
+    /// The requested upgrade protocol, in the client's spelling.
+    var upgradeProtocol: [UInt8]?
+    /// The names of hop-by-hop response trailers, which are not forwarded.
+    var droppedResponseTrailers = HeaderNameSet()
+    /// The names of the request trailers that are not forwarded: hop-by-hop fields and those that carry a user
+    /// identity.
+    var droppedRequestTrailers = HeaderNameSet()
+
+    /// The memory charged to the event loop's buffer limit, in bytes.
+    var bufferedBytes: Int {
+        (self.suspensionReason?.bufferedBytes ?? 0) + self.bufferedBodyBytes
+    }
+
+    /// Whether the request or its response is waiting for a filter's asynchronous operation.
+    var isWaitingForFilter: Bool {
+        self.suspensionReason?.purpose == .filter || self.bodySource?.isWaitingForData == true
+    }
+
+    /// Releases buffer memory, retry slots and the body filter's resources.
+    func releaseResources(on worker: Worker) {
+        worker.requestBufferUsage.bufferedBytes -= self.bufferedBytes
+        self.retryPermits.releaseAll()
+        if let timer = self.requestTimer { worker.timers.remove(timer) }
+        if let timer = self.attemptTimer { worker.timers.remove(timer) }
+        self.bodyFilter?.exchangeEnded()
+    }
+
+    /// Moves the body inspector out, so that appending to it does not trigger copy-on-write.
+    func takeBodyInspector() -> RoutingBodyInspector? {
+        guard case .route(let suspended)? = self.suspensionReason else { return nil }
+        self.suspensionReason = nil
+        return suspended
+    }
+}
+
+/// The reason a request is suspended before a backend is picked, with the state needed to resume it.
+enum RequestSuspensionReason {
+    /// The request is waiting for its body, which is needed to choose a route.
+    case route(RoutingBodyInspector)
+    /// A filter is waiting for an asynchronous operation.
+    case filter(SuspendedRequest)
+    /// The request is waiting for its body, because the pool buffers whole bodies or takes its hash key from the body.
+    case body(BodyReader)
+
+    /// Why the request is suspended, without the associated state.
+    enum Purpose { case route, filter, body }
+
+    var purpose: Purpose {
+        switch self {
+        case .route: .route
+        case .filter: .filter
+        case .body: .body
+        }
+    }
+
+    /// The request that a filter has suspended, or nil if the request is waiting for its body instead.
+    var suspendedRequest: SuspendedRequest? {
+        switch self {
+        case .filter(let suspended): suspended
+        case .route, .body: nil
+        }
+    }
+
+    var bufferedBytes: Int {
+        if case .route(let suspended) = self { return suspended.bufferedBytes }
+        return self.suspendedRequest?.bufferedBytes ?? 0
+    }
+}

@@ -1,0 +1,133 @@
+import Backends
+import Balancing
+import EventLoops
+import HTTPWire
+import NIOCore
+import Routing
+
+/// Extracts the parts of a request head that are needed to pick a backend and to forward the request.
+enum UpstreamRequestBuilder {
+    /// Rewrites the head for the pool, or returns another destination if the request must not be forwarded.
+    static func prepareHead(
+        _ exchange: Exchange,
+        _ rawHead: UnsafeRawBufferPointer,
+        for pool: PerLoopPoolState,
+        _ routeOptions: ForwardingOptions
+    )
+        -> RequestDestination
+    {
+        let upgrade = exchange.parser.request.hasUpgrade ? Tunnel.requestedProtocol(of: exchange, rawHead) : nil
+        if let upgrade {
+            exchange.ensureRarelyUsedState().upgradeProtocol = upgrade
+            exchange.stateMachine.upgradeRequested()
+        } else if Tunnel.isExtendedConnect(exchange) {
+            return .rejection(RequestRejection(.notImplemented))
+        }
+        let maxForwards: UInt64?
+        switch ForwardingLoopGuard.checkLoopAndMaxForwards(
+            exchange.parser,
+            rawHead,
+            ForwardingLoopGuard.loopToken(of: exchange, pool)
+        ) {
+        case .forwarded(let left): maxForwards = left
+        case .loopDetected: return .rejection(RequestRejection(.proxyLoopDetected))
+        case .finalRecipient(let response): return .response(response)
+        }
+        switch pool.settings.hashKeySource {
+        case .none: exchange.pickContext.hashKey = 0
+        case .list(let sources): BodyHashKeyExtractor.setHashKeyFromHead(exchange, rawHead, sources: sources)
+        case let source: exchange.pickContext.hashKey = source.hashKey(for: exchange.requestView(rawHead))
+        }
+        exchange.pickContext.stickySession = pool.backendList.stickyTable.map {
+            SessionAffinity(
+                of: exchange.requestView(rawHead),
+                in: $0,
+                of: pool,
+                countsSession: exchange.explainCommandDryRun == nil
+            )
+        }
+        var forwarding = routeOptions
+        if let identityHeaders = exchange.identityHeaders {
+            forwarding.requestChanges = self.requestChanges(of: exchange, adding: identityHeaders, rawHead)
+        }
+        forwarding.handlesExpectContinue =
+            exchange.parser.request.expectsContinue && RequestBuffering.buffersBody(of: exchange, pool)
+        if exchange.parser.request.usesNTLMOrNegotiateAuth {
+            exchange.ensureRarelyUsedState().usesConnectionBasedAuth = true
+        }
+        exchange.requestHead = UpstreamRequestHeadWriter.write(
+            exchange,
+            rawHead,
+            pool,
+            forwarding,
+            upgrade: upgrade,
+            maxForwards: maxForwards
+        )
+        if exchange.parser.request.framing == .chunked {
+            self.configureTrailerForwarding(of: exchange, rawHead, for: pool)
+        }
+        if let plan = RetryHandler.policy(for: exchange, pool), exchange.explainCommandDryRun == nil {
+            exchange.stateMachine.apply(plan.rules)
+            pool.retryBudget.requestBegan(now: exchange.timingsAndOutcome.startedAt)
+        }
+        if !exchange.filterStates.activeStates.isEmpty { self.notifyFilters(of: exchange, rawHead) }
+        return .pool(forwarding)
+    }
+
+    private static func notifyFilters(of exchange: Exchange, _ rawHead: UnsafeRawBufferPointer) {
+        guard var head = exchange.requestHead.take() else { return }
+        let request = exchange.requestView(rawHead)
+        for state in exchange.filterStates.activeStates {
+            state.onUpstreamRequest(&head, original: request, FilterContext(exchange))
+        }
+        exchange.requestHead = head
+    }
+
+    /// Returns the route's request changes plus the identity headers, or nil if the route's changes suffice.
+    ///
+    /// Identity headers sent by the client are replaced with the authenticated values.
+    private static func requestChanges(
+        of exchange: Exchange,
+        adding identity: IdentityHeaders,
+        _ rawHead: UnsafeRawBufferPointer
+    ) -> UpstreamRequestChanges? {
+        let parser = exchange.parser
+        var sent: [String] = []
+        for index in 0..<parser.headerCount {
+            let name = parser.header(index).name.slice(of: rawHead)
+            if identity.ignoredClientHeaderNames.contains(name) { sent.append(String(decoding: name, as: UTF8.self)) }
+        }
+        let changes = exchange.requestChanges
+        let all = identity.lines.headers
+        if changes == nil, sent.isEmpty { return all.isEmpty ? nil : identity.lines.requestChanges }
+        // Omit the identity headers that the route sets itself. Its values take precedence, and their templates can
+        // refer to the identity.
+        let lines = changes.map { changes in all.filter { !changes.replacesHeader($0.name) } } ?? all
+        guard !sent.isEmpty || !lines.isEmpty else { return nil }
+        let isAsPrepared = sent.isEmpty && lines.count == all.count
+        let headers =
+            isAsPrepared
+            ? identity.lines.headerEdits : HeaderEdits(nil, dropping: sent + lines.map(\.name), adding: lines)
+        return UpstreamRequestChanges(changes, followedBy: headers)
+    }
+
+    /// Decides which trailers of a chunked request are forwarded.
+    private static func configureTrailerForwarding(
+        of exchange: Exchange,
+        _ rawHead: UnsafeRawBufferPointer,
+        for pool: PerLoopPoolState
+    ) {
+        var rules = TrailerRules()
+        rules.limits = exchange.connection.listener.settings.limitsAndTimeouts.headLimits
+        rules.receiverKeepsTrailersSeparate = pool.settings.isHTTP2
+        exchange.requestBodyReader.setTrailerRules(rules)
+        let identity = exchange.identityHeaders?.ignoredClientHeaderNames ?? HeaderNameSet()
+        guard exchange.parser.request.listsHopByHopHeaders || !identity.isEmpty else { return }
+        exchange.ensureRarelyUsedState().droppedRequestTrailers = exchange.parser.namesListedInConnectionHeader(
+            in: rawHead
+        )
+        .union(
+            identity
+        )
+    }
+}

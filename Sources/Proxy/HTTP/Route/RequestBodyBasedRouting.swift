@@ -1,0 +1,103 @@
+import HTTPWire
+import NIOCore
+import Routing
+
+/// Routes requests by their body, which is buffered until it is complete or exceeds the inspection limit.
+enum RequestBodyBasedRouting {
+    /// Suspends a request whose route depends on its body.
+    static func suspend(_ exchange: Exchange, _ rawHead: UnsafeRawBufferPointer) -> RequestDestination {
+        let listener = exchange.connection.listener
+        let parser = exchange.parser
+        var inspector = RoutingBodyInspector(
+            head: ByteBuffer(bytes: UnsafeRawBufferPointer(rebasing: rawHead[..<parser.headLength])),
+            headLimits: listener.settings.limitsAndTimeouts.headLimits,
+            framing: parser.request.framing,
+            maxPayloadBytes: listener.settings.router.maxInspectedBodySize,
+            spentMatchBudget: exchange.worker.routeMatchBudget.usedNanoseconds
+        )
+        inspector.handlesExpectContinue = parser.request.expectsContinue
+        exchange.ensureRarelyUsedState().suspensionReason = .route(inspector)
+        exchange.worker.requestBufferUsage.bufferedBytes += inspector.bufferedBytes
+        return .suspended
+    }
+
+    /// Scans the request body received so far in order to choose a route.
+    ///
+    /// Returns false if more is needed or the exchange has ended. New data does not extend the timeout, so a slow
+    /// client cannot hold buffer memory for long.
+    static func tryRouteByReceivedBody(of exchange: Exchange) -> Bool {
+        guard let waiting = exchange.connection.input.unprocessedBytes,
+            let (inspector, progress) = self.scanBody(waiting, of: exchange)
+        else { return false }
+        let worker = exchange.worker
+        switch progress {
+        case .needsMore:
+            if !worker.requestBufferUsage.isBelowLimit { exchange.respond(.resourcesExhausted, now: worker.now) }
+            return false
+        case .failed:
+            exchange.respond(.malformedBody, now: worker.now)
+            return false
+        case .complete, .tooLong:
+            self.route(exchange, using: inspector, isBodyComplete: progress == .complete, now: worker.now)
+            return true
+        }
+    }
+
+    /// Passes all body bytes received so far to the exchange's inspector; returns nil if it has none.
+    static func scanBody(_ receivedBytes: ByteBuffer, of exchange: Exchange) -> (
+        RoutingBodyInspector, RoutingBodyInspector.Progress
+    )? {
+        guard let extras = exchange.rarelyUsedState, var inspector = extras.takeBodyInspector() else { return nil }
+        let before = inspector.bufferedBytes
+        let progress = inspector.scan(input: receivedBytes)
+        exchange.worker.requestBufferUsage.bufferedBytes += inspector.bufferedBytes - before
+        extras.suspensionReason = .route(inspector)
+        return (inspector, progress)
+    }
+
+    /// Stops counting a request body that was buffered for routing against the memory limit, once it has been
+    /// forwarded.
+    static func releaseBodyMemory(_ exchangeState: RarelyUsedExchangeState, of worker: Worker) {
+        worker.requestBufferUsage.bufferedBytes -= exchangeState.bufferedBodyBytes
+        exchangeState.bufferedBodyBytes = 0
+    }
+
+    /// Routes a request that was waiting for its body.
+    ///
+    /// Returns nil if its saved head cannot be parsed.
+    static func destination(of exchange: Exchange, using inspector: RoutingBodyInspector, isBodyComplete: Bool)
+        -> RequestDestination?
+    {
+        // The scanned body bytes stay in the client connection's input buffer until they are forwarded, so they still
+        // count as buffered.
+        let waiting = inspector.scannedBytes
+        exchange.rarelyUsedState?.suspensionReason = nil
+        exchange.rarelyUsedState?.bufferedBodyBytes = waiting
+        exchange.worker.requestBufferUsage.bufferedBytes -= inspector.bufferedBytes - waiting
+        return inspector.head.withUnsafeReadableBytes { raw -> RequestDestination? in
+            guard case .complete = exchange.parser.parseRequest(raw, limits: inspector.headLimits) else { return nil }
+            return inspector.decodedBody.withUnsafeReadableBytes { payload in
+                let body = isBodyComplete ? RequestBodyView.whole(payload) : .unusable
+                let context = RoutingContext(
+                    body: body,
+                    routeMatchingCPUNanoseconds: inspector.routeMatchingCPUNanoseconds
+                )
+                return RequestPipeline(exchange, raw).findRoute(context)
+            }
+        }
+    }
+
+    private static func route(
+        _ exchange: Exchange,
+        using inspector: RoutingBodyInspector,
+        isBodyComplete: Bool,
+        now: UInt64
+    ) {
+        guard let destination = self.destination(of: exchange, using: inspector, isBodyComplete: isBodyComplete) else {
+            exchange.respond(.internalError, now: now)
+            return
+        }
+        if exchange.pool == nil, exchange.routeSettings == nil { exchange.discardBodyIfComplete() }
+        exchange.start(destination, now: now)
+    }
+}

@@ -1,0 +1,76 @@
+import Backends
+import EventLoops
+import HTTPWire
+import Multiplexing
+import NIOCore
+
+/// One stream of an HTTP/2 connection to a backend, which serves one exchange.
+final class UpstreamHTTP2Stream: StreamConnectionAdapter, @unchecked Sendable {
+    /// How long to wait for END_STREAM after a complete response.
+    private static let endStreamTimeout = TimeAmount.seconds(5)
+
+    private let connection: UpstreamHTTP2Connection
+    private var endStreamTimer: Scheduled<Void>?
+
+    init(connection: UpstreamHTTP2Connection) {
+        self.connection = connection
+        super.init(connection.session.makeStream(), of: connection)
+        self.stream.delegate = self
+    }
+
+    override func streamChanged(_ events: StreamEvents) {
+        if events.contains(.extendedConnectUnsupported) { self.fail(.tunnelingUnsupported) }
+        if !self.stream.sensitiveHeaderNames.isEmpty {
+            (self.delegate as? UpstreamConnection)?.setNeverIndexedHeaders(self.stream.sensitiveHeaderNames)
+        }
+        // Deliver the response data received before the error.
+        super.streamChanged(events.subtracting(.closed))
+        if events.contains(.malformed), let failure = self.stream.violation {
+            self.fail(.malformed(InvalidResponseError(failure.rule.message, header: failure.field)))
+        }
+        if events.contains(.closed) { super.streamChanged(.closed) }
+    }
+
+    private func fail(_ failure: HTTP2BackendError) {
+        // Keep the first failure, which is the cause.
+        self.failure = self.failure ?? failure
+        self.cancel()
+    }
+
+    /// Whether the backend has finished sending through a tunnel.
+    override var hasInputEnded: Bool { self.stream.isTunnel && self.stream.isInboundMessageComplete }
+
+    override func handleMalformedOutboundMessage() { self.fail(.reset) }
+
+    override func cancel() {
+        // The body is complete, but END_STREAM may follow in a separate frame. Wait for it, since backends limit how
+        // many RST_STREAM frames they accept.
+        guard self.stream.isOutboundMessageSent, self.stream.hasReceivedFullBody, !self.stream.isInboundMessageComplete,
+            self.isOpen
+        else {
+            super.cancel()
+            return
+        }
+        guard self.endStreamTimer == nil else { return }
+        self.endStreamTimer = self.connection.worker.eventLoop.assumeIsolated().scheduleTask(in: Self.endStreamTimeout)
+        {
+            self.stream.resetIfStillOpen()
+            self.connection.scheduleFlush()
+        }
+    }
+
+    override func willNotifyDelegateOfClose() {
+        self.endStreamTimer?.cancel()
+        self.endStreamTimer = nil
+        if !self.stream.isInboundMessageComplete, self.stream.violation == nil {
+            if let failure = self.connection.connectionError {
+                // Report the HTTP/2 connection's error unless the stream has already failed.
+                self.failure = self.failure ?? failure
+            } else if !self.connection.isClosed {
+                let isRefused = self.stream.closeErrorCode == .refusedStream
+                self.failure = self.failure ?? (isRefused ? HTTP2BackendError.refused : .reset)
+            }
+        }
+        self.connection.streamEnded()
+    }
+}

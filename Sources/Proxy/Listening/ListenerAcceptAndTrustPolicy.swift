@@ -1,0 +1,45 @@
+import ApusConfiguration
+import Base
+import HTTPWire
+import Routing
+
+/// The peers that may connect to a listener, and those that are trusted to report client addresses.
+struct ListenerAcceptAndTrustPolicy: Sendable {
+    /// The peer addresses that may connect.
+    ///
+    /// If empty, all may.
+    let allowedPeers: AddressSet
+    /// Load balancers in front of this node whose connections begin with a PROXY header.
+    let proxyProtocolPeers: AddressSet
+    let infersHTTPSFromProxyPort: Bool
+    /// The proxies whose forwarding headers are trusted.
+    let trustedProxies: AddressSet
+    let trustedForwardingHeaders: TrustedForwardingHeaders
+    /// Whether `accept_proxy` or trusted proxies are configured.
+    let isBehindTrustedProxies: Bool
+
+    init(_ listener: Listener) {
+        self.allowedPeers = AddressSet(listener.allowedPeers)
+        self.proxyProtocolPeers = AddressSet(listener.proxyProtocolSenders)
+        self.infersHTTPSFromProxyPort = listener.infersHTTPSFromPROXYHeaderPort
+        self.trustedProxies = AddressSet(listener.trustedProxies)
+        self.trustedForwardingHeaders = TrustedForwardingHeaders(listener)
+        self.isBehindTrustedProxies = !self.proxyProtocolPeers.isEmpty || !self.trustedProxies.isEmpty
+    }
+}
+
+extension TrustedForwardingHeaders {
+    /// Creates the set of forwarding headers that a listener accepts from its trusted proxies.
+    init(_ listener: Listener) {
+        self = .forwarded
+        // If this listener requests client certificates, never trust a proxy's `X-Forwarded-Client-Cert`.
+        if listener.tls?.clientCertificates == nil { self.insert(.clientCertificate) }
+        for field in listener.trustedHeaders {
+            switch field {
+            case .port: self.insert(.xForwardedPort)
+            case .prefix: self.insert(.xForwardedPrefix)
+            case .realIP: self.insert(.xRealIP)
+            }
+        }
+    }
+}

@@ -1,0 +1,28 @@
+import ApusConfiguration
+import Backends
+import Base
+import HTTPWire
+import Routing
+
+/// A listener's limits on the size and duration of requests and connections, with times in nanoseconds.
+struct ListenerLimitsAndTimeouts: Sendable {
+    let headLimits: HeadLimits
+    let maxBodySize: UInt64
+    let requestHeadTimeout: UInt64
+    let bodyReadTimeout: UInt64
+    let idleTimeout: UInt64
+    let connectionLifetimeLimits: ConnectionLifetime.Limits
+    /// The minimum client transfer rate in bytes per second, or 0 for none.
+    let minTransferRate: UInt64
+
+    init(_ listener: Listener) {
+        let head = listener.limits
+        self.headLimits = HeadLimits(headerSize: head.maxHeadBytes, headerCount: head.maxHeaderCount)
+        self.maxBodySize = listener.limits.maxBodyBytes.map { UInt64($0) } ?? .max
+        self.requestHeadTimeout = listener.timeouts.requestHead.nanoseconds
+        self.bodyReadTimeout = listener.timeouts.body.nanoseconds
+        self.idleTimeout = listener.timeouts.idle.nanoseconds
+        self.connectionLifetimeLimits = ConnectionLifetime.Limits(listener.limits)
+        self.minTransferRate = UInt64(listener.limits.minBytesPerSecond)
+    }
+}

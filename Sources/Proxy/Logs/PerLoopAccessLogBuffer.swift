@@ -1,0 +1,358 @@
+import Backends
+import Base
+import EventLoops
+import HTTPWire
+import Logs
+import NIOCore
+import Routing
+import Tracing
+
+/// One event loop's access log buffer, which is passed to the log thread when it is full or on a timer.
+///
+/// Lines are JSON unless a template is configured. Confined to its event loop.
+final class PerLoopAccessLogBuffer: @unchecked Sendable {
+    /// The number of buffered bytes that triggers a flush.
+    private static let flushThresholdBytes = 32_768
+
+    let log: AccessLog
+    private let template: AccessLogTemplate?
+    private var bufferedLines: [UInt8] = []
+    private var clock = WallClock()
+    /// Whether a reload has replaced this log, so that only earlier exchanges still write to it.
+    private var isReplacedByReload = false
+
+    init(_ log: AccessLog) {
+        self.log = log
+        self.template = log.template
+    }
+
+    // MARK: A request's line
+
+    /// Begins a line, with the time, the client and the listener.
+    func beginLine(_ line: inout ByteBuffer, client: String, listener: String, tls: (any ClientTLSInfo)? = nil) {
+        let milliseconds = self.clock.refreshReturningMilliseconds()
+        guard self.template == nil else {
+            self.beginTemplateLine(
+                &line,
+                millisecondOfSecond: milliseconds,
+                client: client,
+                listener: listener,
+                tls: tls
+            )
+            return
+        }
+        line.writeStaticString("{\"time\":\"")
+        line.writeString(self.clock.rfc3339Timestamp)
+        line.write(maxLength: 40) { writer in
+            writer.write(milliseconds < 10 ? ".00" : milliseconds < 100 ? ".0" : ".")
+            writer.write(UInt64(milliseconds))
+            writer.write("Z\",\"listener\":\"")
+        }
+        line.writeJSONEscaped(listener)
+        line.writeStaticString("\",\"client\":\"")
+        line.writeJSONEscaped(client)
+        line.writeStaticString("\"")
+        if let version = tls?.version {
+            line.write(maxLength: 40) { writer in
+                writer.write(",\"tls_version\":\"")
+                writer.write(version)
+                writer.write("\"")
+            }
+        }
+    }
+
+    private func beginTemplateLine(
+        _ line: inout ByteBuffer,
+        millisecondOfSecond: Int,
+        client: String,
+        listener: String,
+        tls: (any ClientTLSInfo)?
+    ) {
+        self.template?.captureConnectionFields(
+            into: &line,
+            time: "\(self.clock.rfc3339Timestamp).\("\(1_000 + millisecondOfSecond)".dropFirst())Z",
+            commonLogTime: self.clock.commonLogTimestamp,
+            client: client,
+            listener: listener,
+            tls: tls
+        )
+    }
+
+    /// Writes the values from the request head while it is available.
+    ///
+    /// A nil `version` uses the head's. A nil `requestID` uses the client's `X-Request-ID`.
+    func writeRequestFields(
+        _ line: inout ByteBuffer,
+        _ request: RequestView,
+        version: HTTPVersion? = nil,
+        requestID: String? = nil
+    ) {
+        let (head, bytes) = (request.parser.request, request.headBytes)
+        let version = (version ?? (head.minorVersion == 0 ? .http10 : .http11)).name
+        if let template = self.template {
+            let forwardedID = request.header("x-request-id").map { String(decoding: $0, as: UTF8.self) }
+            template.captureRequestFields(
+                into: &line,
+                from: request,
+                version: version,
+                requestID: requestID ?? forwardedID ?? ""
+            )
+            return
+        }
+        line.writeStaticString(",\"method\":\"")
+        line.writeJSONEscaped(head.methodName.slice(of: bytes))
+        line.writeStaticString("\",\"host\":\"")
+        line.writeJSONEscaped(head.authority.slice(of: bytes))
+        line.writeStaticString("\",\"target\":\"")
+        self.write(url: head.target.slice(of: bytes), hasQuery: head.hasQuery, to: &line)
+        line.write(maxLength: 40) { writer in
+            writer.write("\",\"protocol\":\"")
+            writer.write(version)
+            writer.write("\"")
+        }
+        self.writeJSONField(",\"user_agent\":\"", request.header("user-agent"), to: &line)
+        if let referer = request.header("referer"), !referer.isEmpty {
+            line.writeStaticString(",\"referer\":\"")
+            self.write(url: referer, to: &line)
+            line.writeStaticString("\"")
+        }
+        if let requestID {
+            line.writeStaticString(",\"request_id\":\"")
+            line.writeJSONEscaped(requestID)
+            line.writeStaticString("\"")
+        } else {
+            self.writeJSONField(",\"request_id\":\"", request.header("x-request-id"), to: &line)
+        }
+    }
+
+    /// Rewrites the values that may depend on the authenticated identity.
+    func updateIdentityFields(_ line: inout ByteBuffer, _ request: RequestView) {
+        self.template?.updateIdentityFields(&line, request)
+    }
+
+    private func write(url: UnsafeRawBufferPointer, hasQuery: Bool = true, to line: inout ByteBuffer) {
+        if hasQuery, self.log.redactsURLs {
+            URLRedactor.forEachRedactedSlice(of: url) { line.writeJSONEscaped($0) }
+        } else {
+            line.writeJSONEscaped(url)
+        }
+    }
+
+    private func writeJSONField(_ keyPrefix: StaticString, _ value: UnsafeRawBufferPointer?, to line: inout ByteBuffer)
+    {
+        guard let value, !value.isEmpty else { return }
+        line.writeStaticString(keyPrefix)
+        line.writeJSONEscaped(value)
+        line.writeStaticString("\"")
+    }
+
+    /// Completes the access log line with the exchange's result, and buffers it for the log thread.
+    func finishLine(
+        _ line: inout ByteBuffer,
+        record: ExchangeTimingsAndOutcome,
+        user: String = "",
+        reason: LocalResponseReason?,
+        errorDetail: InvalidResponseError? = nil,
+        failedAttempts: String = "",
+        trace: TraceContext? = nil,
+        pool: PerLoopPoolState?,
+        backend: SharedBackendState?,
+        requestBytes: UInt64,
+        now: UInt64
+    ) {
+        let total = now &- record.startedAt
+        if let template = self.template {
+            let outcome = AccessLogResultFields(
+                user: user,
+                status: record.status,
+                grpcStatus: record.grpcStatus,
+                routeNumber: record.routeNumber,
+                pool: pool,
+                backend: backend,
+                failureReason: reason,
+                errorDetail: errorDetail,
+                failedAttemptsLogValue: failedAttempts,
+                trace: trace,
+                retries: record.retries,
+                byteCounts: (requestBytes, record.bytesOut),
+                timeToRequestSent: record.elapsedNanoseconds(until: record.requestSentAt),
+                timeToFirstByte: record.elapsedNanoseconds(until: record.responseStartedAt),
+                totalDuration: total
+            )
+            self.appendTemplateLine(line, template, outcome)
+            return
+        }
+        if !user.isEmpty {
+            line.writeStaticString(",\"user\":\"")
+            line.writeJSONEscaped(user)
+            line.writeStaticString("\"")
+        }
+        line.write(maxLength: 80) { writer in
+            writer.write(",\"status\":")
+            writer.write(UInt64(record.status))
+            guard let status = record.grpcStatus else { return }
+            writer.write(",\"grpc_status\":")
+            writer.write(UInt64(clamping: status))
+        }
+        self.writeUpstreamFields(pool: pool, backend: backend, reason: reason, to: &line)
+        if let errorDetail {
+            line.writeStaticString(",\"cause\":\"")
+            line.writeJSONEscaped(errorDetail.message)
+            line.writeStaticString("\"")
+        }
+        self.write(failedAttempts: failedAttempts, to: &line)
+        if let trace { line.writeTraceLogFields(trace) }
+        Self.writeNumericFields(record, requestBytes: requestBytes, totalDuration: total, to: &line)
+        self.append(line)
+    }
+
+    /// Writes the numeric fields that end a line.
+    ///
+    /// `totalDuration` is the duration in nanoseconds.
+    private static func writeNumericFields(
+        _ record: ExchangeTimingsAndOutcome,
+        requestBytes: UInt64,
+        totalDuration: UInt64,
+        to line: inout ByteBuffer
+    ) {
+        line.write(maxLength: 288) { writer in
+            if record.routeNumber > 0 {
+                writer.write(",\"route\":")
+                writer.write(UInt64(record.routeNumber))
+            }
+            writer.write(",\"retries\":")
+            writer.write(UInt64(record.retries))
+            writer.write(",\"bytes_in\":")
+            writer.write(requestBytes)
+            writer.write(",\"bytes_out\":")
+            writer.write(record.bytesOut)
+            if let sent = record.elapsedNanoseconds(until: record.requestSentAt) {
+                writer.write(",\"sent_ms\":")
+                writer.writeAsMilliseconds(nanoseconds: sent)
+            }
+            if let timeToFirstByte = record.elapsedNanoseconds(until: record.responseStartedAt) {
+                writer.write(",\"answered_ms\":")
+                writer.writeAsMilliseconds(nanoseconds: timeToFirstByte)
+            }
+            writer.write(",\"total_ms\":")
+            writer.writeAsMilliseconds(nanoseconds: totalDuration)
+            writer.write("}\n")
+        }
+    }
+
+    /// Appends the pool, the backend and any failure reason to an access log line.
+    func writeUpstreamFields(
+        pool: PerLoopPoolState?,
+        backend: SharedBackendState?,
+        reason: LocalResponseReason?,
+        to line: inout ByteBuffer
+    ) {
+        if let pool {
+            line.writeStaticString(",\"pool\":\"")
+            line.writeJSONEscaped(pool.settings.name)
+            if let backend {
+                line.writeStaticString("\",\"backend\":\"")
+                line.writeJSONEscaped(backend.name)
+            }
+            line.writeStaticString("\"")
+        }
+        if let reason {
+            line.writeStaticString(",\"error\":\"")
+            line.writeStaticString(reason.proxyStatusErrorType)
+            line.writeStaticString("\",\"reason\":\"")
+            line.writeStaticString(reason.name)
+            line.writeStaticString("\"")
+        }
+    }
+
+    /// Writes the log field that lists each failed backend attempt and its reason.
+    func write(failedAttempts: String, to line: inout ByteBuffer) {
+        guard !failedAttempts.isEmpty else { return }
+        line.writeStaticString(",\"failed_attempts\":\"")
+        line.writeJSONEscaped(failedAttempts)
+        line.writeStaticString("\"")
+    }
+
+    // MARK: Whole lines
+
+    /// Writes the access log line of a TCP stream or UDP session using the log template.
+    ///
+    /// Returns false if the format is JSON.
+    ///
+    /// `line` holds the values captured by ``beginLine(_:client:listener:tls:)``.
+    func finishL4TemplateLine(
+        _ line: inout ByteBuffer,
+        protocolName: StaticString,
+        serverName: String? = nil,
+        outcome: @autoclosure () -> AccessLogResultFields
+    ) -> Bool {
+        guard let template = self.template else { return false }
+        template.captureL4Fields(into: &line, protocolName: protocolName, serverName: serverName)
+        self.appendTemplateLine(line, template, outcome())
+        return true
+    }
+
+    private func appendTemplateLine(
+        _ capturedValues: ByteBuffer,
+        _ template: AccessLogTemplate,
+        _ resultFields: AccessLogResultFields
+    ) {
+        template.writeLine(
+            capturedValues: capturedValues,
+            resultFields,
+            maxLineLength: self.log.maxLineLength,
+            into: &self.bufferedLines
+        )
+        self.lineAppended()
+    }
+
+    /// Buffers a complete access log line for the log thread.
+    func append(_ line: ByteBuffer) {
+        if self.bufferedLines.capacity < Self.flushThresholdBytes {
+            self.bufferedLines.reserveCapacity(Self.flushThresholdBytes + 2_048)
+        }
+        if line.readableBytes <= self.log.maxLineLength {
+            line.withUnsafeReadableBytes { self.bufferedLines.append(contentsOf: $0) }
+        } else {
+            self.bufferedLines += LogLineTruncator(object: Array(line.readableBytesView)).truncated(
+                to: self.log.maxLineLength
+            )
+        }
+        self.lineAppended()
+    }
+
+    private func lineAppended() {
+        if self.bufferedLines.count >= Self.flushThresholdBytes || self.isReplacedByReload { self.flush() }
+    }
+
+    /// Passes the buffered access log lines to the log thread.
+    func flush() {
+        guard !self.bufferedLines.isEmpty else { return }
+        if self.bufferedLines.count >= Self.flushThresholdBytes / 2 {
+            self.log.output.write(self.bufferedLines)
+            self.bufferedLines = []
+        } else {
+            // Copy to an exact-size array, so that a few queued lines do not retain the capacity of a full batch.
+            self.log.output.write(self.bufferedLines.withUnsafeBytes { [UInt8]($0) })
+            self.bufferedLines.removeAll(keepingCapacity: true)
+        }
+    }
+
+    /// Flushes each line immediately from now on, since ``flush()`` is no longer called periodically.
+    func flushAndStopBuffering() {
+        self.isReplacedByReload = true
+        self.flush()
+    }
+}
+
+extension RequestView {
+    /// Returns a header's raw value.
+    ///
+    /// `name` must be lowercase.
+    func header(_ name: StaticString) -> UnsafeRawBufferPointer? {
+        let lowercase = UnsafeRawBufferPointer(name)
+        return self.parser.firstHeaderIndex(named: lowercase, in: self.headBytes).map {
+            self.parser.header($0).value.slice(of: self.headBytes)
+        }
+    }
+}

@@ -1,0 +1,25 @@
+import EventLoops
+import NIOCore
+
+/// Opens connections to backends.
+///
+/// Tests subclass it.
+class BackendConnector {
+    /// Starts connecting on the worker's event loop, and reports the result to the connection's delegate.
+    ///
+    /// - Parameters:
+    ///   - address: The backend address.
+    ///   - tls: The TLS state, or nil for plaintext.
+    ///   - proxyHeader: Bytes to send before the TLS handshake, if any.
+    ///   - worker: The worker that owns the connection.
+    /// - Returns: The connection, which has no delegate yet.
+    func connect(
+        to address: SocketAddress,
+        tls: TLSConnectionState?,
+        proxyHeader: ByteBuffer? = nil,
+        for worker: Worker
+    ) -> Connection {
+        guard let tls else { return SocketConnection(to: address, on: worker.epollLoop) }
+        return Connection.connect(to: address, tls: tls, proxyHeader: proxyHeader, on: worker.epollLoop)
+    }
+}

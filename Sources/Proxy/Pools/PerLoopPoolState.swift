@@ -1,0 +1,383 @@
+import Backends
+import Balancing
+import EventLoops
+import Health
+import NIOCore
+import NIOPosix
+
+/// A pool's state on one event loop: its load balancing table, idle connections, request queue and metrics.
+///
+/// Confined to its event loop.
+final class PerLoopPoolState: @unchecked Sendable {
+    /// The worker whose event loop owns this pool.
+    let worker: Worker
+    let shared: SharedPoolState
+    let settings: PoolSettings
+    /// The pool's latest backend list and load balancing table, replaced as a whole by ``applySnapshot(_:)``.
+    private var snapshot: PoolSnapshot
+    /// The pool's latest backend list and load balancing table, for read-only use by other types.
+    var currentSnapshot: PoolSnapshot { self.snapshot }
+    /// The pool's backend list as last published to this event loop.
+    var backendList: PoolBackendList { self.snapshot.backendList }
+    /// The per-backend state on this event loop.
+    ///
+    /// It is created on first use, because there may be thousands of pools that get no traffic.
+    private var perLoopBackendList: PerLoopBackendList?
+    /// Whether all backends were in service at the last state update.
+    ///
+    /// While they stay so, updates skip the search for connections to close and requests to fail over.
+    private var areAllBackendsInService = false
+    var metrics: PoolMetrics
+    var retryBudget: RetryBudget
+    let inFlightCounter: PerLoopPoolInFlightCounter
+    let waitQueue = PoolWaitQueue()
+    /// The queued requests whose backend accepts only existing sticky sessions.
+    ///
+    /// They may overtake older requests.
+    var waitersForStickyOnlyBackends: [any PoolWaiter] = []
+    /// The number of queued UDP sessions, mirrored requests and retries that await a share of a cluster-wide connection limit.
+    var clusterQuotaWaiterCount: Int = 0
+    /// The arrival time of the queued request that is being dispatched, or nil if the queue is not being dispatched.
+    var dispatchingRequestArrivalTime: UInt64?
+    /// The requests waiting for a backend to recover; created on first use.
+    var recoveryQueue: RequestsAwaitingBackendRecovery?
+    /// Sends requests mirrored to this pool; created on first use.
+    private var mirrorSender: MirrorSender?
+    /// The HTTP/2 connections, or nil if the pool uses only HTTP/1.1.
+    private(set) var http2Pool: HTTP2ConnectionPool?
+
+    /// Whether idle connections may be dedicated to a client or host, by configuration or by NTLM pinning.
+    var mayHavePerClientOrHostConnections: Bool
+
+    /// Whether a reload has replaced this pool.
+    ///
+    /// It finishes its requests and keeps no idle connections.
+    private(set) var isReplacedByReload = false
+
+    /// Creates a pool, carrying over the metrics of the `previous` pool of that name.
+    init(worker: Worker, shared: SharedPoolState, snapshot: PoolSnapshot, previous: PerLoopPoolState? = nil) {
+        self.worker = worker
+        self.shared = shared
+        self.settings = shared.settings
+        self.mayHavePerClientOrHostConnections = shared.settings.limitsReuseToSameClientOrHost
+        self.snapshot = snapshot
+        // Share the backend counters with the pool that the reload replaced, so that its in-flight requests still
+        // count.
+        self.perLoopBackendList = previous.map {
+            PerLoopBackendList(snapshot.backendList, previous: $0.perLoopBackendList ?? $0.makePerLoopBackendList())
+        }
+        self.inFlightCounter = previous?.inFlightCounter ?? PerLoopPoolInFlightCounter()
+        self.inFlightCounter.applyReloadedLimit(of: shared)
+        self.metrics = previous?.metrics ?? PoolMetrics()
+        self.retryBudget = RetryBudget(
+            retryPercent: shared.settings.retryBudgetPercent,
+            eventLoopCount: worker.loopCount
+        )
+        if shared.settings.isHTTP2 || shared.settings.negotiatesProtocol {
+            self.http2Pool = HTTP2ConnectionPool(pool: self)
+        }
+    }
+
+    /// The current backends, in order.
+    var backends: [PerLoopBackendState] { self.perLoopBackendList?.backends ?? self.makePerLoopBackendList().backends }
+
+    /// The current backends, or none if this loop has never used the pool.
+    var backendsIfCreated: [PerLoopBackendState] { self.perLoopBackendList?.backends ?? [] }
+
+    @inline(never)
+    private func makePerLoopBackendList() -> PerLoopBackendList {
+        let loopBackends = PerLoopBackendList(self.snapshot.backendList)
+        for (index, backend) in loopBackends.backends.enumerated() {
+            (backend.didFailOverRequests, backend.didCloseTCPStreams) = (
+                self.snapshot.shouldFailOver(fromBackend: index), self.snapshot.shouldCloseTCPStreamsByBackend[index]
+            )
+        }
+        self.perLoopBackendList = loopBackends
+        return loopBackends
+    }
+
+    /// The accumulated counters of removed backends.
+    var removedBackendCounts: BackendTrafficCounts {
+        self.perLoopBackendList?.removedBackendCounts ?? BackendTrafficCounts()
+    }
+
+    /// Installs the pool's new backend state, and retries backend selection for queued requests.
+    func applySnapshot(_ snapshot: PoolSnapshot) {
+        let backendList = self.snapshot.backendList
+        self.snapshot = snapshot
+        if snapshot.backendList !== backendList {
+            for backend in self.perLoopBackendList?.updateReturningRemoved(to: snapshot.backendList) ?? [] {
+                self.cleanUpRemovedBackend(backend)
+            }
+        }
+        let wasSteady = self.areAllBackendsInService
+        self.areAllBackendsInService = snapshot.areAllBackendsInService
+        if !wasSteady || !self.areAllBackendsInService { self.moveTrafficOffOutOfServiceBackends() }
+        if self.waitQueue.first != nil { self.publishQueuedRequestDemand() }
+        self.dispatchQueueOrWakeOtherLoop()
+        if snapshot.isUsableByBackend.contains(true) { self.recoveryQueue?.retryOldestRequest() }
+    }
+
+    /// Closes the idle connections and TCP streams of out-of-service backends and fails over their requests, as needed.
+    private func moveTrafficOffOutOfServiceBackends() {
+        for (index, backend) in self.backendsIfCreated.enumerated()
+        where !self.snapshot.keepsIdleConnectionsByBackend[index] {
+            self.closeIdleConnections(backend)
+        }
+        self.failOverFromDownBackends()
+        for (index, backend) in self.backendsIfCreated.enumerated() {
+            let isEnd = self.snapshot.shouldCloseTCPStreamsByBackend[index]
+            let isNew = isEnd && !backend.didCloseTCPStreams
+            backend.didCloseTCPStreams = isEnd
+            if isNew { self.worker.tcpStreams.endStreams(to: backend.shared) }
+        }
+    }
+
+    /// Whether TCP streams to a backend must be closed.
+    ///
+    /// A stream must also check this when it finishes connecting, or it could miss the closure and stay open.
+    func shouldCloseTCPStreams(at backend: PerLoopBackendState) -> Bool {
+        backend.indexInPool.map { self.snapshot.shouldCloseTCPStreamsByBackend[$0] } ?? true
+    }
+
+    /// Cleans up after a removed backend.
+    ///
+    /// Its active requests run to completion.
+    private func cleanUpRemovedBackend(_ backend: PerLoopBackendState) {
+        self.closeIdleConnections(backend)
+        for listener in self.worker.listeners { listener.tcpCounters.retireCounter(ofRemovedBackend: backend.shared) }
+    }
+
+    /// Fails over exchanges from newly down backends, since a hung backend would hold them until they time out.
+    func failOverFromDownBackends() {
+        for (index, backend) in self.backendsIfCreated.enumerated() {
+            let isLeft = self.snapshot.shouldFailOver(fromBackend: index)
+            let isNew = isLeft && !backend.didFailOverRequests
+            backend.didFailOverRequests = isLeft
+            if isNew { self.worker.clients.failOverExchanges(from: backend, of: self, now: self.worker.now) }
+        }
+    }
+
+    /// Retires the pool after a reload, moving queued requests to its successor, if any.
+    func retire(successor: PerLoopPoolState?) {
+        self.isReplacedByReload = true
+        self.closeAllIdleConnections()
+        while let client = self.waitQueue.first ?? self.recoveryQueue?.oldestWaiter { client.move(to: successor) }
+        // Wake queued requests in the replacement pool. Other event loops may have switched to it earlier, and were not
+        // notified of requests that finished in the old pool since.
+        self.backendSlotFreed()
+    }
+
+    // MARK: Connections
+
+    /// Takes the most recently used idle connection to a backend, if any.
+    func takeIdleConnection(backend: PerLoopBackendState) -> UpstreamConnection? {
+        while let upstream = backend.idleConnections.popLast() {
+            self.stopCountingAsOverKeepAliveLimit(upstream)
+            if upstream.isOpen {
+                self.worker.timers.clearDeadline(upstream)
+                return upstream
+            }
+        }
+        return nil
+    }
+
+    /// Takes the most recently used idle connection that matches a condition.
+    func takeIdleConnection(backend: PerLoopBackendState, where matches: (UpstreamConnection) -> Bool)
+        -> UpstreamConnection?
+    {
+        guard let index = backend.idleConnections.lastIndex(where: matches) else { return nil }
+        return self.stopCountingAsOverKeepAliveLimit(backend.idleConnections.remove(at: index))
+    }
+
+    /// Takes the least recently used idle connection.
+    func takeOldestIdleConnection(backend: PerLoopBackendState) -> UpstreamConnection? {
+        backend.idleConnections.isEmpty
+            ? nil : self.stopCountingAsOverKeepAliveLimit(backend.idleConnections.removeFirst())
+    }
+
+    /// Updates the count of idle connections in excess of the `keepalive` limit when `upstream` stops being idle.
+    @discardableResult
+    private func stopCountingAsOverKeepAliveLimit(_ upstream: UpstreamConnection) -> UpstreamConnection {
+        if upstream.exceedsIdleConnectionLimit {
+            upstream.exceedsIdleConnectionLimit = false
+            self.worker.idleConnectionsOverKeepAliveLimit -= 1
+        }
+        return upstream
+    }
+
+    /// The idle timeout in nanoseconds for connections beyond the `keepalive` limit.
+    ///
+    /// They are kept briefly to absorb bursts.
+    private static let idleTimeoutOverKeepAliveLimit: UInt64 = 1_000_000_000
+
+    /// Keeps a connection alive for reuse, but only briefly if it exceeds the `keepalive` limit.
+    ///
+    /// A connection pinned to a client, as by NTLM, always gets the full idle timeout, since no other can replace it.
+    func keepIdleConnection(_ upstream: UpstreamConnection, now: UInt64) {
+        upstream.exchange = nil
+        if self.settings.limitsReuseToSameClientOrHost, !upstream.isHTTP2Stream {
+            self.evictOldestIdleConnection(toMakeRoomFor: upstream)
+        }
+        let backend = upstream.backend
+        let isExtra = backend.idleConnections.count >= self.settings.maxIdleConnections
+        guard upstream.isOpen, !upstream.isHTTP2Stream, self.http2ConnectionPool(to: backend) == nil,
+            upstream.backendGenerationAtConnect == backend.connectionGeneration, self.allowsKeepAlive(backend: backend),
+            backend.shared.allowsKeepAlive(now: now),
+            !isExtra || self.worker.canExceedKeepAliveLimit
+        else {
+            upstream.close()
+            return
+        }
+        upstream.isReused = true
+        if isExtra {
+            upstream.exceedsIdleConnectionLimit = true
+            self.worker.idleConnectionsOverKeepAliveLimit += 1
+        }
+        backend.idleConnections.append(upstream)
+        let isBrief = isExtra && upstream.pinnedConnectionSet == nil
+        let time =
+            isBrief
+            ? min(Self.idleTimeoutOverKeepAliveLimit, self.settings.keepaliveTimeout) : self.settings.keepaliveTimeout
+        self.worker.timers.setDeadline(upstream, now: now, after: time)
+        upstream.resumeReading()
+    }
+
+    /// Removes an idle connection that has closed.
+    func removeIdleConnection(_ upstream: UpstreamConnection) {
+        if let index = upstream.backend.idleConnections.lastIndex(where: { $0 === upstream }) {
+            self.stopCountingAsOverKeepAliveLimit(upstream.backend.idleConnections.remove(at: index))
+        }
+    }
+
+    /// Closes a backend's idle connections.
+    func closeIdleConnections(_ backend: PerLoopBackendState) {
+        let connections = backend.idleConnections
+        backend.idleConnections = []
+        for upstream in connections { self.stopCountingAsOverKeepAliveLimit(upstream).close() }
+        self.mirrorSender?.closeIdleConnections(backend)
+        self.http2Pool?.drainConnections(backend)
+        // Forget the ALPN result, since the backend may support HTTP/2 after a restart.
+        backend.negotiatedHTTP1 = false
+        backend.lacksExtendedConnect = false
+    }
+
+    func ensureMirrorSender() -> MirrorSender {
+        if let connectionPool = self.mirrorSender { return connectionPool }
+        let connectionPool = MirrorSender(pool: self)
+        self.mirrorSender = connectionPool
+        return connectionPool
+    }
+
+    func closeAllIdleConnections() {
+        for backend in self.backendsIfCreated { self.closeIdleConnections(backend) }
+    }
+
+    /// Prevents the reuse of all existing connections after the CA or client certificate changes.
+    func invalidateConnections() {
+        for backend in self.backendsIfCreated { self.invalidateConnections(to: backend) }
+    }
+
+    /// Prevents the reuse of existing connections to a backend, such as after an address change.
+    func invalidateConnections(to backend: PerLoopBackendState) {
+        backend.invalidateConnections()
+        self.closeIdleConnections(backend)
+    }
+
+    /// Returns the number of idle HTTP/1.1 and HTTP/2 connections to a backend.
+    func idleConnectionCount(of backend: PerLoopBackendState) -> Int {
+        backend.idleConnections.count + backend.http2Connections.count(where: \.isIdle)
+    }
+
+    /// Whether connections to a backend may be kept idle.
+    func allowsKeepAlive(backend: PerLoopBackendState) -> Bool {
+        guard let index = backend.indexInPool, self.settings.maxIdleConnections > 0 else { return false }
+        return self.snapshot.keepsIdleConnectionsByBackend[index] && !self.worker.isStopped && !self.isReplacedByReload
+    }
+
+    // MARK: Requests in flight
+
+    /// Chooses a backend and counts the request as in flight there.
+    func acquireBackend(hashKey: UInt64, tried: TriedBackends, now: UInt64) -> BackendPickResult {
+        guard self.acquirePoolWideSlot() else { return .full }
+        let pick = self.snapshot.selectionTable.acquire(key: hashKey, random: &self.worker.random, tried: tried.indices)
+        let result: BackendPickResult = self.makeLease(pick, now: now)
+        if result.isAwaitingClusterQuota, case .backend(let index) = pick {
+            self.snapshot.selectionTable.undoSelection(ofBackend: index, key: hashKey, tried: tried.indices)
+        }
+        return result
+    }
+
+    /// Counts a request against the pool's `max_connections`, or returns false if that limit is reached.
+    func acquirePoolWideSlot() -> Bool {
+        if self.inFlightCounter.requestSlots?.tryAcquire() ?? true { return true }
+        self.shared.queuedDemand.isAwaitingClusterConnectionSlot = false
+        return false
+    }
+
+    /// Converts the load balancing algorithm's choice into a ``BackendLease``, or the reason why there is none.
+    ///
+    /// The caller must already hold a slot in the pool's `max_connections`.
+    func makeLease(_ pick: BalancingAlgorithmResult, now: UInt64) -> BackendPickResult {
+        switch pick {
+        case .backend(let index):
+            let backend: PerLoopBackendState = self.backends[index]
+            if !self.shared.isClustered || self.acquireClusterQuota(at: backend, now: now) {
+                return .backend(BackendLease(backend, of: self, now: now))
+            }
+            backend.shared.load.decrementInFlight()
+            self.inFlightCounter.requestSlots?.release()
+            self.shared.queuedDemand.isAwaitingClusterConnectionSlot = true
+            return .awaitingGrant
+        case .full:
+            // The backends are full, so stop waiting for a larger share of the cluster-wide limit. Skip this for a
+            // retry that bypassed the queue, since queued requests may use backends that it has already tried.
+            if self.dispatchingRequestArrivalTime != nil || !self.hasQueuedRequests {
+                self.shared.queuedDemand.isAwaitingClusterConnectionSlot = false
+            }
+            self.inFlightCounter.requestSlots?.release()
+            return .full
+        case .none:
+            self.inFlightCounter.requestSlots?.release()
+            if self.backendList.mayBeMissingBackends { self.shared.requestDNSLookup(now: now) }
+            return .none
+        }
+    }
+
+    /// Counts a request against this node's share of both the backend's and the pool's cluster-wide limits.
+    ///
+    /// Returns false and counts nothing if either share is exhausted.
+    private func acquireClusterQuota(at backend: PerLoopBackendState, now: UInt64) -> Bool {
+        let arrival: UInt64 = self.dispatchingRequestArrivalTime ?? now
+        guard let poolQuota = self.inFlightCounter.clusterQuota else {
+            return backend.shared.load.connectionQuota.acquire(requestArrivedAt: arrival)
+        }
+        guard poolQuota.admits(requestArrivedAt: arrival),
+            backend.shared.load.connectionQuota.acquire(requestArrivedAt: arrival)
+        else {
+            return false
+        }
+        if poolQuota.acquire(requestArrivedAt: arrival) { return true }
+        if backend.shared.load.connectionQuota.release() { self.shared.queuedDemand.changeSignal.raise() }
+        return false
+    }
+
+    /// Stops counting a request as in flight at a backend.
+    ///
+    /// Only ``BackendLease`` calls this.
+    func leaseEnded(at backend: PerLoopBackendState, acquiredAt: UInt64) {
+        let load = backend.shared.load
+        var isWantedElsewhere: Bool = self.shared.isClustered && load.connectionQuota.release()
+        if self.inFlightCounter.releaseSlot() { isWantedElsewhere = true }
+        if self.backendList.usesClusterWideLoad {
+            let now = self.worker.now
+            load.recordCompletion(nanoseconds: now > acquiredAt ? now - acquiredAt : 0)
+        } else {
+            load.decrementInFlight()
+        }
+        self.backendSlotFreed()
+        if isWantedElsewhere { self.replacementOrSelf.shared.queuedDemand.changeSignal.raise() }
+        self.shared.inFlightChangeSignal.raise()
+    }
+
+}

@@ -1,0 +1,75 @@
+import Backends
+import EventLoops
+
+/// One event loop's requests that wait for a backend to recover, such as while the only backend restarts.
+///
+/// The oldest request tries to connect every 100 ms. If the connection survives until the next tick, all requests
+/// proceed. An unreachable backend therefore gets few connection attempts, however many requests wait. Confined to its
+/// event loop.
+final class RequestsAwaitingBackendRecovery: TimerWheelEntry {
+    /// The nanoseconds between two attempts to connect to a backend while requests wait for one to recover.
+    private static let retryInterval: UInt64 = 100_000_000
+
+    private unowned(unsafe) let pool: PerLoopPoolState
+    private let waiters = PoolWaitQueue()
+    private var waiterCount = 0
+    /// Whether the pool's last connection attempt succeeded.
+    var didLastConnectSucceed = false
+
+    init(of pool: PerLoopPoolState) { self.pool = pool }
+
+    /// The request that has waited the longest.
+    var oldestWaiter: (any PoolWaiter)? { self.waiters.first }
+
+    func insert(_ waiter: any PoolWaiter) {
+        self.waiters.insert(waiter)
+        self.waiterCount += 1
+        if self.waiterCount == 1 { self.scheduleRetry() }
+    }
+
+    func remove(_ waiter: any PoolWaiter) {
+        guard self.waiters.remove(waiter) else { return }
+        self.waiterCount -= 1
+        self.pool.shared.outageTracker.removeWaiter()
+        // The timer wheel does not retain its entries, so remove this one before it can be deallocated.
+        if self.waiterCount == 0 { self.pool.worker.timers.remove(self) }
+    }
+
+    override func deadlineReached(now: UInt64) {
+        // Retry all waiting requests if the last connection attempt succeeded, otherwise only the oldest. Loop a fixed
+        // number of times, since a request that finds no backend rejoins the queue.
+        for _ in 0..<(self.didLastConnectSucceed ? self.waiterCount : 1) { self.retryOldestRequest() }
+        if self.waiterCount > 0 { self.scheduleRetry() }
+    }
+
+    /// Retries backend selection for the oldest waiting request.
+    func retryOldestRequest() { _ = self.oldestWaiter?.retryBackendPick() }
+
+    private func scheduleRetry() {
+        let worker = self.pool.worker
+        worker.timers.setDeadline(self, now: worker.now, after: Self.retryInterval)
+    }
+}
+
+extension PerLoopPoolState {
+    /// Queues a request until a backend recovers.
+    ///
+    /// Returns false if the queue is full or the outage has lasted longer than a backend restart would.
+    func enqueueUntilBackendRecovers(_ waiter: any PoolWaiter, hasWaitedBefore: Bool, now: UInt64) -> Bool {
+        let outage = self.shared.outageTracker
+        outage.beginOutage(now: now)
+        guard hasWaitedBefore || outage.isWithinRestartGracePeriod(now: now),
+            outage.tryAddWaiter(limit: self.settings.maxQueuedRequests - self.shared.queuedRequestCount)
+        else { return false }
+        let queue = self.recoveryQueue ?? RequestsAwaitingBackendRecovery(of: self)
+        self.recoveryQueue = queue
+        queue.insert(waiter)
+        return true
+    }
+
+    /// Records that a backend connection succeeded, so that the requests waiting for a recovery can be retried.
+    func markBackendReachable() {
+        self.shared.outageTracker.endOutage()
+        self.recoveryQueue?.didLastConnectSucceed = true
+    }
+}

@@ -1,0 +1,84 @@
+import ApusConfiguration
+import Certificates
+import EventLoops
+import NIOCore
+import NIOSSL
+import Routing
+import TLS
+
+/// The connection that performs a TLS handshake.
+///
+/// It is notified if the concurrent handshake limit evicts the handshake.
+protocol TLSHandshakeDelegate: AnyObject {
+    func failHandshake(_ failure: TLSHandshakeFailure)
+}
+
+extension ClientConnection: TLSHandshakeDelegate {}
+
+/// A client's TLS details, for requests and logs.
+protocol ClientTLSInfo: ClientCertificateIdentity {
+    /// The server certificate that was presented, or nil if the listener has only one.
+    var serverCertificate: SNISelectedCertificate? { get set }
+    /// The negotiated TLS version; nil until the handshake completes.
+    var version: StaticString? { get }
+}
+
+final class DownstreamTLSState: TLSConnectionState, ClientTLSInfo {
+    var certificate: [UInt8] = []
+    var subject = ""
+    /// The verifier for the SNI name's client certificate policy, if any.
+    var clientVerifier: ClientCertificateVerifier?
+    var certificateVariables: [ClientCertificateVariable: String] = [:]
+    var serverCertificate: SNISelectedCertificate?
+    var version: StaticString?
+    /// The owning connection, set only during the handshake.
+    fileprivate(set) var handshakeDelegate: (any TLSHandshakeDelegate)?
+    /// Whether the handshake is in progress.
+    var isHandshaking: Bool { self.handshakeDelegate != nil }
+    fileprivate var nextHandshake: DownstreamTLSState?
+    fileprivate unowned(unsafe) var previousHandshake: DownstreamTLSState?
+}
+
+/// A listener's handshakes in progress on one event loop, oldest first.
+struct PendingTLSHandshakeQueue {
+    private var first: DownstreamTLSState?
+    private unowned(unsafe) var last: DownstreamTLSState?
+    private(set) var count = 0
+
+    /// Appends a connection to the queue of TLS handshakes in progress.
+    mutating func append(_ tls: DownstreamTLSState, delegate: any TLSHandshakeDelegate) {
+        tls.handshakeDelegate = delegate
+        tls.previousHandshake = self.last
+        if let last = self.last { last.nextHandshake = tls } else { self.first = tls }
+        self.last = tls
+        self.count += 1
+    }
+
+    /// Removes a connection's TLS handshake from the queue, if present.
+    mutating func remove(_ tls: DownstreamTLSState) {
+        guard tls.handshakeDelegate != nil else { return }
+        let (previous, next) = (tls.previousHandshake, tls.nextHandshake)
+        tls.handshakeDelegate = nil
+        tls.previousHandshake = nil
+        tls.nextHandshake = nil
+        if let next { next.previousHandshake = previous } else { self.last = previous }
+        if let previous { previous.nextHandshake = next } else { self.first = next }
+        self.count -= 1
+    }
+
+    /// The connection with the oldest TLS handshake in progress.
+    var oldest: (any TLSHandshakeDelegate)? { self.first?.handshakeDelegate }
+}
+
+extension PerLoopListenerState {
+    /// Registers a handshake, evicting the oldest at the limit.
+    ///
+    /// Otherwise silent clients could hold every slot until they time out. The limit is split equally between
+    /// `eventLoopCount` event loops.
+    func beginHandshake(_ tls: DownstreamTLSState, delegate: any TLSHandshakeDelegate, eventLoopCount: Int) {
+        if self.handshakeQueue.count >= max(1, self.settings.tlsHandshakeLimits.limit / eventLoopCount) {
+            self.handshakeQueue.oldest?.failHandshake(.limit)
+        }
+        self.handshakeQueue.append(tls, delegate: delegate)
+    }
+}

@@ -1,0 +1,92 @@
+import Glibc
+
+/// The CPU time budget for matching one request against a listener's routes, or for checking its response.
+///
+/// Each regex has its own limit. The budget bounds the total over all values and routes, and how long a body can block
+/// the event loop. Confined to one event loop.
+package final class RuleMatchingCPUBudget {
+    /// The CPU time limit in nanoseconds.
+    ///
+    /// A step in progress may overrun it by a few milliseconds.
+    static let maxCPUNanoseconds: Int64 = 20_000_000
+    /// The number of work steps (bytes read or values compared) between reads of the CPU clock, which cost a system call.
+    ///
+    /// That many steps take tens of microseconds.
+    private static let stepsPerClockCheck = 16_384
+    /// The amount of work charged for one regex match, which determines how soon the CPU clock is checked again.
+    ///
+    /// It is high because a match can take half a millisecond in rare cases.
+    private static let stepsPerRegexMatch = 2_048
+    /// The amount of work charged for each position at which a regex search in a short value tries to match.
+    ///
+    /// It makes these searches check the CPU clock at least as often as searches in long values do.
+    private static let stepsPerRegexStartOffset = stepsPerClockCheck / CostBoundedLongRegexSearch.maxOffsetsPerWindow
+
+    private var stepsSinceClockCheck = 0
+    private var startCPUNanoseconds: Int64?
+    private var previouslyUsedNanoseconds: Int64 = 0
+    /// How often the clock was read, for tests.
+    private(set) var clockCheckCount = 0
+    /// Whether the request's CPU time budget is used up, so that no further matching is attempted.
+    private(set) var isExhausted = false
+    /// Whether matching the request head against the routes was aborted as too expensive, so no route was chosen.
+    package var isRouteMatchAborted = false
+
+    /// PCRE2 state that is reused for regex searches in short values.
+    private(set) lazy var regexSearchForShortValues = StepLimitedRegexSearch()
+
+    package init() {}
+
+    /// Resets the CPU budget for a request that has already used `usedNanoseconds` of it.
+    package func reset(usedNanoseconds: Int64 = 0) {
+        self.stepsSinceClockCheck = 0
+        self.startCPUNanoseconds = nil
+        self.previouslyUsedNanoseconds = usedNanoseconds
+        self.isExhausted = usedNanoseconds > Self.maxCPUNanoseconds
+        self.isRouteMatchAborted = false
+    }
+
+    /// The CPU nanoseconds used so far.
+    ///
+    /// Work before the first clock check is not measured.
+    package var usedNanoseconds: Int64 {
+        self.previouslyUsedNanoseconds + (self.startCPUNanoseconds.map { Self.cpuTime() - $0 } ?? 0)
+    }
+
+    /// Charges one regex match to the request's CPU budget and returns whether the match may run.
+    func tryChargeRegexMatch() -> Bool { self.tryChargeSteps(Self.stepsPerRegexMatch) }
+
+    /// Charges the request's CPU budget for trying a regex at `startOffsetCount` positions, and returns whether the search may run.
+    func tryChargeRegexSearch(startOffsetCount: Int) -> Bool {
+        if self.startCPUNanoseconds == nil { self.checkCPUTimeLimit() }
+        return self.tryChargeSteps(startOffsetCount * Self.stepsPerRegexStartOffset)
+    }
+
+    /// Charges work steps (bytes read or values compared) to the CPU budget and returns whether the work may proceed.
+    func tryChargeSteps(_ steps: Int) -> Bool {
+        self.stepsSinceClockCheck += steps
+        if self.stepsSinceClockCheck >= Self.stepsPerClockCheck {
+            self.checkCPUTimeLimit()
+            // The work being charged runs after the clock check above, so count it toward the next check.
+            self.stepsSinceClockCheck = steps
+        }
+        return !self.isExhausted
+    }
+
+    /// Checks now whether the CPU time budget is exhausted.
+    ///
+    /// Called around expensive operations.
+    func checkCPUTimeLimit() {
+        self.stepsSinceClockCheck = 0
+        self.clockCheckCount += 1
+        if self.startCPUNanoseconds == nil { self.startCPUNanoseconds = Self.cpuTime() }
+        if self.usedNanoseconds > Self.maxCPUNanoseconds { self.isExhausted = true }
+    }
+
+    /// This thread's CPU time in nanoseconds, which is independent of machine load.
+    private static func cpuTime() -> Int64 {
+        var time = timespec()
+        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
+        return Int64(time.tv_sec) * 1_000_000_000 + Int64(time.tv_nsec)
+    }
+}

@@ -1,0 +1,30 @@
+import Control
+import Terminal
+
+extension BackendOverrideResponse {
+    /// Warns on stderr if a backend override, such as a drain or weight change, took effect but was not saved to disk.
+    func warnIfNotPersisted() { Console.warnIfNotPersisted(self.persistenceError) }
+
+    /// Prints a note if the drain or weight override will expire once service discovery no longer lists the backend.
+    func printOverrideExpiryNote() {
+        guard self.expiresWhenBackendLeavesPool == true else { return }
+        Console.print("this override ends 20 s after the backend leaves service discovery; use --keep to retain it")
+    }
+}
+
+extension AddRemoveBackendResponse {
+    /// Warns if the change was not saved to disk, or if some cluster members run a release too old to apply it.
+    func printWarnings() {
+        Console.warnIfNotPersisted(self.persistenceError)
+        guard !self.outdatedMembers.isEmpty else { return }
+        let names = self.outdatedMembers.joined(separator: ", ")
+        Console.printError("apus: members on an earlier release ignore this change until upgraded: \(names)")
+    }
+}
+
+extension Console {
+    fileprivate static func warnIfNotPersisted(_ reason: String?) {
+        guard let reason else { return }
+        self.printError("apus: the change is applied but not saved to disk, so a restart may undo it: \(reason)")
+    }
+}

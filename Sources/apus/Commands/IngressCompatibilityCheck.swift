@@ -1,0 +1,77 @@
+import ApusConfiguration
+import ArgumentParser
+import Base
+import Glibc
+import Kubernetes
+import Node
+import Terminal
+
+/// `apus import ingress`: reports the features of Kubernetes Ingress manifests that Apus does not support.
+///
+/// Nothing is converted, since Apus reads Ingresses directly.
+enum IngressCompatibilityCheck {
+    /// The maximum size of a manifest file in bytes, enough for all Ingresses of a large cluster.
+    private static let maxFileSize = 256 << 20
+    /// The differences from ingress-nginx that are reported once rather than for each Ingress.
+    private static let differencesFromIngressNginx = [
+        "where routing depends on the path, backends may get a normalized path: //a/b and /x/../a/b become /a/b",
+        "backends get headers with underscores or dots in their names, which nginx drops",
+        "Apus does not set X-Original-Forwarded-For or X-Original-Forwarded-Host; a client's values pass through",
+        "for auth-url, Apus does not set X-Auth-Request-Redirect or X-Sent-From; a client's values pass through",
+        "a Service behind auth-url gets the client's Host, not the host in the URL",
+        "rate and connection limits are cluster-wide, and return 429 instead of 503",
+        "request bodies are streamed unless proxy-request-buffering is explicitly set to 'on'",
+    ]
+
+    static func isFile(_ path: String) -> Bool { fileType(of: path) == S_IFREG }
+
+    private static func fileType(of path: String, followsLinks: Bool = true) -> mode_t? {
+        var status = stat()
+        return (followsLinks ? stat(path, &status) : lstat(path, &status)) == 0 ? status.st_mode & S_IFMT : nil
+    }
+
+    /// Prints the findings, and exits with 1 if an Ingress would not be fully served.
+    static func run(manifestPaths paths: [String]) throws {
+        guard !paths.isEmpty else { throw ValidationError("specify manifests or directories; - is standard input") }
+        var review = IngressCompatibilityChecker()
+        var errors: [String] = []
+        for path in paths.flatMap({ fileType(of: $0) == S_IFDIR ? manifestPaths(in: $0) : [$0] }) {
+            do throws(FileReadError) {
+                let file = try FileContents(path: path == "-" ? "/dev/stdin" : path, maxSize: maxFileSize)
+                errors += review.addManifestsReturningErrors(file.bytes, file: path)
+            } catch {
+                errors.append("\(path): error: \(error.reason)")
+            }
+        }
+        let findings = review.findings { Node.regularExpressionError($0) }
+        for finding in findings {
+            Console.print(
+                TextSanitizer.sanitize("\(finding.name): \(finding.diagnostics.isEmpty ? "compatible" : "differs")")
+            )
+            for failure in finding.diagnostics {
+                Console.print(
+                    TextSanitizer.sanitize("  \(failure.isWarning ? "warning" : "error"): \(failure.userMessage)")
+                )
+            }
+        }
+        for note in differencesFromIngressNginx where !findings.isEmpty { Console.print("note: \(note)") }
+        let refused = findings.count { $0.diagnostics.contains { !$0.isWarning } }
+        let same = findings.count(where: \.diagnostics.isEmpty)
+        Console.print(
+            "\(findings.count) Ingresses: \(same) compatible, \(findings.count - same - refused) with warnings, "
+                + "\(refused) with errors"
+        )
+        Console.printErrors(errors)
+        if !errors.isEmpty { throw ExitStatus.badConfiguration }
+        if refused > 0 { throw ExitStatus.failed }
+    }
+
+    private static func manifestPaths(in directory: String) -> [String] {
+        FileOperations.entryNames(in: directory).sorted().filter { !$0.hasPrefix(".") }.flatMap { name in
+            let path = "\(directory)/\(name)"
+            // Do not follow directory symlinks, which may form a cycle.
+            if fileType(of: path, followsLinks: false) == S_IFDIR { return manifestPaths(in: path) }
+            return [".yaml", ".yml", ".json"].contains(where: name.hasSuffix) ? [path] : []
+        }
+    }
+}

@@ -1,0 +1,144 @@
+import Base
+import Control
+import Glibc
+import Terminal
+
+/// Prints a rollout's progress until it ends.
+///
+/// The rollout continues without this process.
+struct RolloutProgressPrinter {
+    /// How long to tolerate an unreachable node, and how long to wait for nodes to converge after the rollout ends.
+    private static let timeouts = (silence: Duration.seconds(120), end: Duration.seconds(20))
+
+    /// The outcome of a rollout that has ended.
+    struct Outcome {
+        var rollout: RolloutReport
+        /// Whether all responding nodes serve the configuration revision in effect after the rollout.
+        var isServedByAllRespondingNodes: Bool
+        /// Whether a node responded on every host that is known to use rollouts.
+        var hasReachedAllHosts: Bool
+    }
+
+    let admin: AdminAddressOption
+
+    /// Follows the rollout and returns its outcome, or nil if another rollout superseded it.
+    func followRollout(from initialReport: RolloutsDocument) throws -> Outcome? {
+        let client = try admin.client(timeout: .seconds(10))
+        for member in initialReport.members where member.participation != .participating {
+            let node = "\(member.name) on \(member.host)"
+            // An unresponsive member may still be taking part in the rollout, so do not report it as skipped.
+            printLine(
+                member.participation == .unresponsive
+                    ? "no response yet from \(node)"
+                    : "skipped: \(node), which serves its \(ReportFormatter.servedRevisionLabel(of: member))"
+            )
+        }
+        var (report, printedSteps) = (initialReport, -1)
+        var (lastResponse, shown, ended) = (ContinuousClock.now, ContinuousClock.now, ContinuousClock.Instant?.none)
+        while true {
+            guard let rollout = report.rollouts.first(where: { $0.id == initialReport.affectedRolloutID }) else {
+                printLine("the rollout was superseded; see apus rollout list")
+                return nil
+            }
+            let startedStepCount = rollout.steps.count { $0.startedAt != nil }
+            if printedSteps < 0, rollout.state == "running" {
+                printLine("rollout \(rollout.revisionNumber): validating on all nodes")
+            }
+            for step in stride(from: max(printedSteps, 0), to: startedStepCount, by: 1) {
+                printLine(
+                    "rollout \(rollout.revisionNumber): step \(step + 1) of \(rollout.steps.count): \(rollout.steps[step].hosts.joined(separator: ", "))"
+                )
+            }
+            printedSteps = max(printedSteps, startedStepCount)
+            if rollout.state == "running", let other = report.rollouts.first, other.id != rollout.id {
+                printLine(
+                    "rollout \(rollout.revisionNumber): superseded by concurrent rollout \(other.revisionNumber) from \(other.author ?? "unknown")"
+                )
+                return nil
+            }
+            if rollout.state != "running" {
+                ended = ended ?? .now
+                let isSaving = report.members.contains { $0.hasUnsavedHistory == true && $0.storageError == nil }
+                if Self.membersOnOutdatedRevision(in: report).isEmpty && !isSaving
+                    || .now - (ended ?? .now) > Self.timeouts.end
+                {
+                    return printResult(of: rollout, startedStepCount: startedStepCount, in: report)
+                }
+            } else if let progress = report.progressDescription, .now - shown >= .seconds(5) {
+                printLine("rollout \(rollout.revisionNumber): \(progress)")
+                shown = .now
+            }
+            usleep(500_000)
+            if let next = try? client.read(RolloutsDocument.self, at: AdminClient.rolloutsPath) {
+                (report, lastResponse) = (next, .now)
+            }
+            guard .now - lastResponse < Self.timeouts.silence else {
+                Console.printError(
+                    "apus: the node is not responding; the rollout continues, see apus rollout list on another node"
+                )
+                throw ExitStatus.failed
+            }
+        }
+    }
+
+    /// Prints that the rollback command changed nothing, because the hosts were already rolled back.
+    func printAlreadyRolledBack(_ report: RolloutsDocument) {
+        printMemberProblems(in: report)
+        printLine(
+            "hosts are already rolled back to \(Self.stableRevisionDescription(in: report)); nothing changed. To go further back, run apus rollout back NUMBER"
+        )
+    }
+
+    private static func stableRevisionDescription(in report: RolloutsDocument) -> String {
+        report.stableRevision.map { "revision \($0)" } ?? "their local configuration files"
+    }
+
+    /// Returns the responding nodes that serve neither the last successfully deployed revision nor that of a newer rollout.
+    private static func membersOnOutdatedRevision(in report: RolloutsDocument) -> [RolloutsDocument.Member] {
+        let expected =
+            [report.stableRevision]
+            + report.rollouts.prefix(1).filter { $0.state == "running" }.map { Optional($0.revisionNumber) }
+        return report.members.filter { $0.participation == .participating && !expected.contains($0.servedRevision) }
+    }
+
+    private func printMemberProblems(in report: RolloutsDocument) {
+        var lines = Self.membersOnOutdatedRevision(in: report).map {
+            "\($0.name) is behind: \($0.errors?.first ?? "not yet updated")"
+        }
+        for member in report.members {
+            if member.participation == .unresponsive {
+                lines.append(
+                    "\(member.name) on \(member.host) was not reached; it keeps its configuration until it is back"
+                )
+            } else if member.hasUnsavedHistory == true {
+                lines.append("\(member.name) has not stored the change: \(member.storageError ?? "still writing")")
+            }
+        }
+        for line in lines { Console.printError(TextSanitizer.sanitize(line)) }
+    }
+
+    private func printResult(of rollout: RolloutReport, startedStepCount: Int, in report: RolloutsDocument) -> Outcome {
+        for reason in rollout.reasons ?? [] { Console.printError(TextSanitizer.sanitize(reason)) }
+        printMemberProblems(in: report)
+        let behind = Self.membersOnOutdatedRevision(in: report).map(\.host)
+        let unreached = Set(report.members.map(\.host))
+            .subtracting(report.members.filter { $0.participation != .unresponsive }.map(\.host))
+            .intersection(report.rollouts.flatMap(\.steps).flatMap(\.hosts))
+        let exceptions = unreached.union(behind).sorted().joined(separator: ", ")
+        let suffix = exceptions.isEmpty ? "" : ", except on \(exceptions)"
+        let end =
+            rollout.state == "done"
+            ? "done\(suffix)"
+            : startedStepCount == 0
+                ? "rejected; no host applied it"
+                : "rolled back\(suffix); hosts serve \(Self.stableRevisionDescription(in: report)) again"
+        printLine("rollout \(rollout.revisionNumber): \(end)")
+        return Outcome(
+            rollout: rollout,
+            isServedByAllRespondingNodes: behind.isEmpty,
+            hasReachedAllHosts: unreached.isEmpty
+        )
+    }
+
+    private func printLine(_ line: String) { _ = Console.tryPrintUnescaped(TextSanitizer.sanitize(line)) }
+}

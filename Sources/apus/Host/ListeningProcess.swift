@@ -1,0 +1,88 @@
+import Glibc
+
+/// A process that listens on a port, according to /proc.
+struct ListeningProcess {
+    /// The process ID, or nil if it is not visible to this user.
+    private var pid: Int?
+    private var name = ""
+    private var userID: uid_t
+
+    var isPIDKnown: Bool { self.pid != nil }
+    /// Whether the listening process is systemd, which listens on behalf of services.
+    var isSystemd: Bool { self.pid == 1 }
+
+    /// A description of the listening process for port conflict messages.
+    var displayDescription: String {
+        if let pid { return "\(self.name) (process \(pid))" }
+        return "a process owned by "
+            + (getpwuid(self.userID).map { String(cString: $0.pointee.pw_name) } ?? "user \(self.userID)")
+    }
+
+    /// Whether the process is an Apus node using this configuration file, or belongs to the `apus` user and cannot be
+    /// inspected.
+    func isNodeUsingConfiguration(_ file: String) -> Bool {
+        guard let pid else { return getpwnam("apus")?.pointee.pw_uid == self.userID }
+        guard HostConfigurationEnvironment.isApusProcess(pid) else { return false }
+        let host = HostConfigurationEnvironment()
+        let directory = host.canonicalPath(of: "/proc/\(pid)/cwd")
+        // Skip the program name and `run`, leaving options, their values and possibly the file.
+        let words = HostConfigurationEnvironment.procFileContents(of: "/proc/\(pid)/cmdline").split(separator: "\0")
+            .dropFirst(2)
+            .map { $0.split(separator: "=", maxSplits: 1).last.map(String.init) ?? "" }
+        let files = words.map { $0.hasPrefix("/") ? $0 : "\(directory)/\($0)" }.filter(Self.isFile)
+        let wanted = host.canonicalPath(of: file)
+        return files.isEmpty
+            ? file == ConfigurationFileArguments.defaultPath : files.contains { host.canonicalPath(of: $0) == wanted }
+    }
+
+    private static func isFile(_ path: String) -> Bool {
+        var status = stat()
+        return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
+    }
+
+    /// Returns the distinct processes that listen on a port.
+    static func all(listeningOn port: Int, isUDP: Bool) -> [Self] {
+        // If the process has switched to the service's user, switch back temporarily, since only root can see other users' sockets.
+        let user = geteuid()
+        let isRaised = user != getuid() && seteuid(getuid()) == 0
+        defer { if isRaised { seteuid(user) } }
+        let owners = Self.socketOwners(onPort: port, isUDP: isUDP)
+        guard !owners.isEmpty else { return [] }
+        var holders: [Self] = []
+        var seen: Set<String> = []
+        for path in HostConfigurationEnvironment().paths(matching: "/proc/[0-9]*/fd") {
+            guard let pid = path.split(separator: "/").dropFirst().first.flatMap({ Int($0) }) else { continue }
+            let sockets = Set(Self.symlinkTargets(in: path)).intersection(owners.keys)
+            guard let socket = sockets.first, let user = owners[socket] else { continue }
+            seen.formUnion(sockets)
+            let name = HostConfigurationEnvironment.procFileContents(of: "/proc/\(pid)/comm").filter { !$0.isNewline }
+            holders.append(Self(pid: pid, name: name, userID: user))
+        }
+        // With socket activation both systemd (PID 1) and the node hold the socket, so report only the node.
+        if holders.count > 1 { holders.removeAll { $0.pid == 1 } }
+        return holders + owners.filter { !seen.contains($0.key) }.map { Self(pid: nil, userID: $0.value) }
+    }
+
+    /// Returns the owner of each socket listening on a port, keyed by its /proc link target.
+    private static func socketOwners(onPort port: Int, isUDP: Bool) -> [String: uid_t] {
+        var owners: [String: uid_t] = [:]
+        for table in isUDP ? ["udp", "udp6"] : ["tcp", "tcp6"] {
+            for line in HostConfigurationEnvironment.procFileContents(of: "/proc/net/\(table)").split(separator: "\n")
+                .dropFirst()
+            {
+                let words = line.split(separator: " ")
+                guard words.count > 9, words[3] == (isUDP ? "07" : "0A"), let user = uid_t(words[7]),
+                    words[1].split(separator: ":").last.flatMap({ Int($0, radix: 16) }) == port
+                else { continue }
+                owners["socket:[\(words[9])]"] = user
+            }
+        }
+        return owners
+    }
+
+    private static func symlinkTargets(in directory: String) -> [String] {
+        HostConfigurationEnvironment().paths(matching: "\(directory)/*").compactMap {
+            HostConfigurationEnvironment.readLink($0)
+        }
+    }
+}

@@ -1,0 +1,32 @@
+import ApusConfiguration
+import Base
+import Glibc
+
+/// Gives the configuration loader access to the host's files and environment variables.
+struct HostConfigurationEnvironment: ConfigurationEnvironment {
+    var maxFileSize = Configuration.maxFileBytes
+
+    func readFile(at path: String) throws(ConfigurationFileReadError) -> [UInt8] {
+        do throws(FileReadError) {
+            return try FileContents(path: path, maxSize: maxFileSize).bytes
+        } catch {
+            throw error == .directory ? .directory : .failure(error.reason)
+        }
+    }
+
+    func paths(matching pattern: String) -> [String] {
+        var found = glob_t()
+        defer { globfree(&found) }
+        guard glob(pattern, 0, nil, &found) == 0 else { return [] }
+        return (0..<Int(found.gl_pathc)).compactMap { found.gl_pathv[$0].map { String(cString: $0) } }
+    }
+
+    /// Returns why this process cannot create files in a directory, or nil if it can.
+    static func writeAccessError(forDirectory directory: String) -> String? {
+        faccessat(AT_FDCWD, directory + "/", W_OK | X_OK, AT_EACCESS) == 0 ? nil : String(cString: strerror(errno))
+    }
+
+    func canonicalPath(of path: String) -> String { SymbolicLinks.resolve(path) }
+
+    func environmentVariable(_ name: String) -> String? { getenv(name).map { String(cString: $0) } }
+}

@@ -1,0 +1,129 @@
+import Rollouts
+import TestSupport
+import Testing
+
+@testable import ApusConfiguration
+
+@Suite struct RolloutConfigurationFilesTests {
+    private static let own = "rollout: true\npools: {own: {backends: [\"10.0.0.1:80\"]}}\n"
+
+    /// Bundles `site.yaml` as the rollout command does, and loads it as a host does.
+    private func load(_ files: [String: String], own: String = own) throws -> Configuration {
+        let directory = Dictionary(uniqueKeysWithValues: files.map { ("work/" + $0.key, $0.value) })
+        let bundle = try ConfigurationBundle(path: "work/site.yaml", in: FakeHost(files: directory))
+        var host = FakeHost(
+            files: ["/etc/apus/cluster.key": "secret", "/etc/apus/shared/word": "shared"],
+            variables: ["HOME": "/root", "APUS_SHARED_WORD": "variable"]
+        )
+        var localPaths: [String: String] = [:]
+        for (index, file) in bundle.files.enumerated() {
+            localPaths[file.path] = "/state/\(index).html"
+            host.files["/state/\(index).html"] = String(decoding: file.bytes, as: UTF8.self)
+        }
+        let part = RolloutConfigurationFiles(
+            mainFileName: "site.yaml",
+            localPathsByRelativePath: localPaths,
+            includedFilesByPattern: bundle.pathsByIncludePattern,
+            allowedDirectory: "/etc/apus/shared"
+        )
+        return try Configuration.load(
+            bytes: Array(own.utf8),
+            file: "apus.yaml",
+            environment: host,
+            shared: part,
+            checkRegex: { _ in nil }
+        )
+    }
+
+    private func failure(_ files: [String: String]) -> String {
+        do {
+            _ = try load(files)
+            return "none"
+        } catch {
+            return (error as? ConfigurationErrors)?.errors.map(\.description).joined(separator: "\n") ?? "\(error)"
+        }
+    }
+
+    private static func site(_ route: String, more: String = "") -> [String: String] {
+        ["site.yaml": "listeners:\n  web: {address: \"0.0.0.0:80\", routes: [{\(route)}]}\n" + more]
+    }
+
+    @Test("includes, maps and error pages are bundled, and the host's own pools can be used")
+    func whole() throws {
+        var files = Self.site("pool: own, error_pages: {404: pages/lost.html}", more: "include: [sites/*.yaml]\n")
+        files["pages/lost.html"] = "lost"
+        files["sites/one.yaml"] =
+            "pools: {one: {backends: [\"10.0.0.2:80\"]}}\nmaps: {m: {key: \"${host}\", hosts: hosts.map, exact: {a: b}}}\n"
+        files["hosts.map"] = "a b\n"
+        let configuration = try load(files)
+        #expect(configuration.pools.map(\.name).sorted() == ["one", "own"] && configuration.maps.count == 1)
+    }
+
+    @Test("the shared directory and prefixed variables are readable")
+    func allowed() {
+        let route =
+            #"pool: own, request_headers: {set: {x-a: "${file:/etc/apus/shared/word}", x-b: "${env:APUS_SHARED_WORD}"}}"#
+        #expect(failure(Self.site(route)) == "none")
+    }
+
+    @Test(
+        "other host resources are rejected",
+        arguments: [
+            (
+                #"pool: own, request_headers: {set: {x-a: "${file:/etc/apus/cluster.key}"}}"#, "",
+                "below /etc/apus/shared"
+            ),
+            (
+                #"pool: own, request_headers: {set: {x-a: "${file:/etc/apus/shared/../cluster.key}"}}"#, "",
+                "below /etc/apus/shared"
+            ),
+            (#"pool: own, request_headers: {set: {x-a: "${env:HOME}"}}"#, "", "APUS_SHARED_"),
+            ("pool: own", #"maps: {m: {key: "${host}", exact: /etc/shadow}}"#, "below /etc/apus/shared"),
+            ("files: /etc/apus/shared/..", "", "below /etc/apus/shared"),
+            ("files: /etc", "", "below /etc/apus/shared"),
+            ("files: /etc/apus/shared-not", "", "below /etc/apus/shared"),
+            ("pool: own, error_pages: {404: /etc/apus/cluster.key}", "", "below /etc/apus/shared"),
+            ("pool: own", "pools: {p: {backends: [\"unix:/run/apus/admin.sock\"]}}", "below /etc/apus/shared"),
+            ("pool: own", "pools: {p: {backends: {file: /etc/passwd}}}", "below /etc/apus/shared"),
+            ("pool: own", "include: [/etc/apus/cluster.key]", "below /etc/apus/shared"),
+            ("pool: own", "admin: {address: \"0.0.0.0:9901\"}", "own file"),
+            ("pool: own", "rollout: {folder: /}", "own file"),
+            ("pool: own", "pools: {p: {backends: ['127.0.0.1:9901']}}", "admin API"),
+            ("pool: own", "pools: {p: {backends: ['LocalHost.:9901']}}", "admin API"),
+            ("pool: own", "log: {access: /etc/cron.d/x}", "own file"),
+            ("pool: own", "certificates: {dns: {hook: /bin/sh}}", "own file"),
+        ]
+    )
+    func rejected(route: String, more: String, words: String) {
+        let text = failure(Self.site(route, more: more))
+        #expect(text.contains(words) && text.hasPrefix("site.yaml:"), "\(text)")
+    }
+
+    @Test("a file that cannot be bundled is reported with its line")
+    func missing() {
+        #expect(
+            failure(Self.site("pool: own", more: "include: [../up.yaml]")).contains(
+                "work/site.yaml:3: ../up.yaml is outside"
+            )
+        )
+        #expect(
+            failure(Self.site("pool: own", more: "include: [gone.yaml]")).contains(
+                "work/site.yaml:3: work/gone.yaml cannot be read"
+            )
+        )
+    }
+
+    @Test("a bundled file is never a backend list, whatever the pool is called")
+    func bundledBackendList() throws {
+        let pools = "pools: {a.error_pages.b: {backends: [{file: list.html}]}}"
+        var files = Self.site("pool: own, error_pages: {404: list.html}", more: pools)
+        files["list.html"] = "unix:/run/apus/admin.sock"
+        let lines = ValueSnapshot.lines(of: try load(files).pools, at: "pools").joined()
+        #expect(lines.contains("/etc/apus/shared/list.html") && !lines.contains("/state/"))
+    }
+
+    @Test("the shared directory itself can be served")
+    func wholeDirectory() {
+        #expect(failure(Self.site("files: /etc/apus/shared")) == "none")
+    }
+}

@@ -1,0 +1,118 @@
+import ApusConfiguration
+import Base
+import FoundationEssentials
+import Glibc
+import Node
+import TestTraits
+import Testing
+
+@testable import apus
+
+@Suite("Loading the configuration file from the host", DedicatedThreadsTrait.cpuBound)
+struct ConfigurationFileArgumentsTests {
+    /// Writes files to a directory and loads its `apus.yaml`.
+    private func load(_ files: [String: String], in directory: borrowing PrivateTemporaryDirectory) throws
+        -> Configuration
+    {
+        for (name, text) in files {
+            try text.write(toFile: "\(directory.path)/\(name)", atomically: false, encoding: .utf8)
+        }
+        return try ConfigurationFileArguments.load(path: "\(directory.path)/apus.yaml") { Issue.record("\($0)") }
+    }
+
+    private struct NoDirectory: Error {}
+
+    private static func directory() throws -> PrivateTemporaryDirectory {
+        guard let directory = PrivateTemporaryDirectory() else { throw NoDirectory() }
+        return directory
+    }
+
+    private static func pool(_ name: String) -> String { "pools: {\(name): {backends: \"10.0.0.1:80\"}}\n" }
+
+    @Test("includes are resolved relative to the file, in order, and reread on each load")
+    func includes() throws {
+        let directory = try Self.directory()
+        let files = [
+            "apus.yaml": "include: part-*.yaml\nlisteners: {web: {address: \"127.0.0.1:0\", pool: a}}\n",
+            "part-2.yaml": Self.pool("b"), "part-1.yaml": Self.pool("a"), ".part-0.yaml": "no YAML: [",
+        ]
+        let first = try load(files, in: directory)
+        let changed = try load(["part-2.yaml": Self.pool("c")], in: directory)
+        let grown = try load(["part-3.yaml": Self.pool("d")], in: directory)
+        #expect(first.pools.map(\.name) == ["a", "b"])
+        #expect(changed.pools.map(\.name) == ["a", "c"])
+        #expect(grown.pools.map(\.name) == ["a", "c", "d"])
+    }
+
+    @Test("a symlink and its target count as one file")
+    func links() throws {
+        let directory = try Self.directory()
+        let isLinked = symlink("apus.yaml", "\(directory.path)/part-1.yaml") == 0
+        try #require(isLinked)
+        let text = "include: part-*.yaml\nlisteners: {web: {address: \"127.0.0.1:0\", pool: a}}\n" + Self.pool("a")
+        do {
+            _ = try load(["apus.yaml": text], in: directory)
+            Issue.record("a circle was read")
+        } catch let error as InvalidConfigurationError {
+            #expect(error.messages.count == 1)
+            #expect(error.messages.first?.contains("part-1.yaml is the main configuration file") == true)
+        }
+    }
+
+    @Test(
+        "another proxy's configuration is detected, and apus import is suggested",
+        arguments: [
+            ("events {}\nhttp { server { listen 80; } }\n", "nginx"), ("frontend web\n  bind :80\n", "haproxy"),
+            ("static_resources:\n  listeners: []\n", "envoy"), ("listeners\n  web: {address: \"[::]:80\"}\n", nil),
+            ("{\"listeners\": {\n", nil), ("listeners:\n  web: {\n", nil), ("# server {\npools: 1\n", nil),
+        ]
+    )
+    func foreign(text: String, program: String?) throws {
+        let directory = try Self.directory()
+        do {
+            _ = try load(["apus.yaml": text], in: directory)
+            Issue.record("it was read")
+        } catch let error as InvalidConfigurationError {
+            let line = try #require(error.messages.first)
+            #expect(line.contains("`apus import ") == (program != nil), "\(line)")
+            if let program { #expect(line.contains(":1:1: error: is for \(program), not for Apus")) }
+        }
+    }
+
+    @Test("values are interpolated from files and environment variables")
+    func texts() throws {
+        let directory = try Self.directory()
+        let route = "{pool: a, request_headers: {set: {x-a: \"${file:token}\", x-b: \"${env:PATH}\"}}}"
+        let text = "listeners: {web: {address: \"127.0.0.1:0\", routes: \(route)}}\n" + Self.pool("a")
+        let headers = try load(["apus.yaml": text, "token": "secret\n"], in: directory).listeners[0].routes[0]
+            .requestHeaders
+        let path = try #require(getenv("PATH"))
+        #expect(headers.set.map(\.value) == ["secret", String(cString: path)])
+    }
+
+    @Test("a FIFO without a writer is an error and does not block")
+    func pipeWithoutWriter() throws {
+        let directory = try Self.directory()
+        let isMade = mkfifo("\(directory.path)/part-1.yaml", 0o600) == 0
+        try #require(isMade)
+        do {
+            _ = try load(["apus.yaml": "include: part-*.yaml\n" + Self.pool("a")], in: directory)
+            Issue.record("a pipe without content was read")
+        } catch let error as InvalidConfigurationError {
+            #expect(error.messages.contains { $0.contains("it is a pipe with no writer") })
+        }
+    }
+
+    @Test("a directory is rejected, and the error suggests a file in it")
+    func directory() throws {
+        let directory = try Self.directory()
+        let path = directory.path
+        #expect(
+            throws: InvalidConfigurationError([
+                "\(path):1:1: error: is a directory; name a file, such as \(path)/apus.yaml"
+            ])
+        ) {
+            try ConfigurationFileArguments.load(path: path) { _ in }
+        }
+    }
+}
