@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Shows that the scenarios of compose.sh can fail: breaks in the running scene what each of them is about, runs it, and
-# expects it to fail. One line a scenario, "N passed, N failed" in the end.
+# Verifies that the scenarios of compose.sh can fail: breaks each scenario's feature in the running environment, runs the scenario, and
+# expects it to fail. Prints one line per scenario, then "N passed, N failed".
 #
 #   Integration/check-compose.sh [SCENARIO...]    default: all
 #
-# What is broken is in broken_SCENARIO below. Variables are those of compose.sh.
+# The broken_SCENARIO functions below inject the faults. The environment variables are the same as for compose.sh.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -14,7 +14,7 @@ export APUS_COMPOSE_KEEP=yes
 
 OUTPUT=$APUS_ROOT/.build-compose/broken
 HOSTS=(host1 host2 host3)
-# The program that hosts find before the real one.
+# The directory for wrapper scripts. It precedes the real programs in the hosts' PATH.
 SHIM=/usr/local/sbin
 
 # on HOST SHELL-COMMAND
@@ -27,19 +27,19 @@ on_all() {
     for host in "${HOSTS[@]}"; do on "$host" "$1"; done
 }
 
-# A line for the section [Service] of all instances, on all hosts.
+# Adds a line to the [Service] section of all instances on all hosts.
 unit_line() {
     on_all "mkdir -p /etc/systemd/system/apus@.service.d &&
         printf '[Service]\n%s\n' '$1' >/etc/systemd/system/apus@.service.d/broken.conf && systemctl daemon-reload"
 }
 
-# Changes the configuration that the scene gives to all hosts: configuration SED-EXPRESSION
+# Edits the Apus configuration on all hosts: configuration SED-EXPRESSION
 configuration() {
     on_all "cp /opt/scene/apus.yaml /opt/scene/whole.yaml && sed -i '$1' /opt/scene/apus.yaml &&
         ! cmp --quiet /opt/scene/apus.yaml /opt/scene/whole.yaml && apus check --config /opt/scene/apus.yaml >/dev/null"
 }
 
-# Puts a script in the place of a program, which can still call the program: shim HOST PROGRAM SHELL-LINE
+# Shadows a program with a wrapper script, which can still call the original: shim HOST PROGRAM SHELL-LINE
 shim() {
     on "$1" "printf '#!/bin/sh\n%s\n' '$3' >$SHIM/$2 && chmod 755 $SHIM/$2"
 }
@@ -49,26 +49,26 @@ broken_scale_out() { unit_line 'KillSignal=SIGKILL'; }
 broken_cloud_scale() { unit_line 'KillSignal=SIGKILL'; }
 broken_cloud_upgrade() { unit_line 'KillSignal=SIGKILL'; }
 broken_upgrade() { unit_line 'KillSignal=SIGKILL'; }
-# Packets of HTTP/3 do not pass between hosts, from when the scenario makes its file to download.
+# HTTP/3 packets between hosts are dropped once the scenario creates its download file.
 broken_quic() {
     # shellcheck disable=SC2016
     shim host1 seq 'iptables -A INPUT -p udp --dport 8443 -s 10.231.72.0/24 -j DROP; exec /usr/bin/seq "$@"'
 }
-# Nobody starts an instance again that died.
+# systemd does not restart a crashed instance.
 broken_deaths() { unit_line 'Restart=no'; }
 # The partition never heals.
 broken_partition() {
     # shellcheck disable=SC2016
     shim host3 iptables 'case "$*" in *--flush*) exit 0 ;; esac; exec /usr/sbin/iptables "$@"'
 }
-# Gossip has no TCP either where UDP is blocked.
+# Rules that block UDP gossip also block TCP.
 broken_lossy_gossip() {
     # shellcheck disable=SC2016
     for host in "${HOSTS[@]}"; do shim "$host" iptables 'exec /usr/sbin/iptables $(echo "$*" | sed "s/--protocol udp//")'; done
 }
-# Neither checks nor traffic take a backend out.
+# Neither active nor passive health checks eject a backend.
 broken_backend_faults() { configuration 's/unhealthy_threshold: 2/unhealthy_threshold: 100/; s/passive_health: .*/passive_health: off/'; }
-# Decisions at host 2 reach the others three seconds late.
+# Overrides made on host 2 reach the other hosts three seconds late.
 broken_drain() {
     # shellcheck disable=SC2016
     shim host2 apus 'case "$1" in drain | weight)
@@ -78,22 +78,26 @@ broken_drain() {
     exec /usr/bin/apus "$@"'
 }
 broken_weight() { broken_drain; }
-# Backends are chosen without regard to the requests that they have in flight.
+# Backend selection ignores in-flight requests.
 broken_uneven_front() { configuration '/^  work:/,/^  vital:/s/least_connections/round_robin/'; }
-# The intruder has the right key.
+# The scenario's backends get a higher limit than it expects.
+broken_exact_limits() { configuration '/^  split:/,/^  ramp:/s/:8000"}/:8000", max_connections: 3}/'; }
+# A host's drain is lost when its instances restart.
+broken_host_lifecycle() { broken_restart; }
+# The attacker has the cluster key.
 broken_attack() {
     # shellcheck disable=SC2016
     shim host3 apus 'if [ "$1" = keygen ]; then cat /etc/apus/cluster.key; else exec /usr/bin/apus "$@"; fi'
 }
 # No pool is critical.
 broken_nothing_ready() { configuration 's/critical: true/critical: false/'; }
-# The front sends no PROXY header, so hosts take the front for the client.
+# The layer 4 load balancer sends no PROXY header, so hosts see its address as the client's.
 broken_addresses() {
     docker exec apus-compose-front sed -i 's/ send-proxy-v2$//' /opt/scene/haproxy.cfg
     docker restart -t 1 apus-compose-front >/dev/null
     configuration '/accept_proxy:/d'
 }
-# A drained backend loses its sessions at once.
+# A drained backend loses its sticky sessions immediately.
 broken_sticky_drain() { configuration 's/drain_deadline: 6s/drain_deadline: 0s/'; }
 # A second after each reload the process is killed.
 broken_reload() {
@@ -101,35 +105,35 @@ broken_reload() {
     unit_line 'ExecReload=/bin/sh -c "(sleep 1; kill -KILL $MAINPID) &"'
 }
 broken_secure() { unit_line 'KillSignal=SIGKILL'; }
-# Nodes do not share private keys, so that each orders a certificate of its own.
+# Nodes do not share private keys, so each orders a separate certificate.
 broken_https() {
     configuration 's/^  key_file: .*/  insecure: true/; s/sticky: {/&key_file: \/etc\/apus\/cluster.key, /'
 }
 # Nodes keep WebSockets for longer than the scenario allows.
 broken_websockets() { configuration 's/ deadline: 10s/ deadline: 20s/'; }
-# Apus as a front hardly ever asks whether hosts are ready.
+# The Apus layer 4 load balancer rarely checks the hosts' readiness.
 broken_own_front() {
     docker exec apus-compose-own-front sed -i 's/interval: 250ms/interval: 60s/' /opt/scene/own-front.yaml
     docker restart -t 1 apus-compose-own-front >/dev/null
 }
-# Hosts forget decisions when they lose power.
+# Hosts lose their overrides after a power failure.
 broken_restart() { unit_line 'ExecStartPre=+/bin/sh -c "rm -rf /var/lib/apus/*"'; }
-# No node says whose checks are at fault.
+# No node logs which member's health checks are faulty.
 broken_canary() { configuration 's/level: info/level: error/'; }
 # Nodes are ready although they reach no backend.
 broken_newcomers() { configuration 's/critical: true/critical: false/'; }
-# Neither a clone nor its original says what is wrong.
+# Neither a cloned node nor its original logs the conflict.
 broken_clone() { configuration 's/level: info/level: critical/'; }
-# Of a service's containers only the first is used.
+# Only the first container of a service is used.
 broken_scaled_service() { configuration 's/\["app:8000"\]/[{address: "app:8000", addresses: one}]/'; }
-# The node does not reach the engine.
+# The node cannot reach the Docker engine.
 broken_labels() {
     docker exec apus-compose-by-labels sed -i 's|docker: {|&url: "http://127.0.0.1:1", |' /opt/scene/by-labels.yaml
     docker restart -t 1 apus-compose-by-labels >/dev/null
 }
-# Without a key nodes tell one another nothing of clients.
+# Without a cluster key, nodes do not share client data.
 broken_bans() { broken_https; }
-# No host is watched before the next one follows.
+# The rollout proceeds to the next host without a watch period.
 broken_rollout() {
     # shellcheck disable=SC2016
     shim host2 apus 'if [ "$1" = rollout ]; then set -- "$@" --watch 0s; fi; exec /usr/bin/apus "$@"'
@@ -141,7 +145,7 @@ start_hosts() {
     docker start apus-compose-front apus-compose-own-front "${HOSTS[@]/#/apus-compose-}" >/dev/null
     for host in "${HOSTS[@]}"; do
         wait_until 60 on "$host" 'systemctl is-system-running | grep --quiet --extended-regexp "running|degraded"' ||
-            die "$host does not come up"
+            die "$host did not start"
     done
 }
 
@@ -174,7 +178,7 @@ end_scene() {
     exit "$status"
 }
 
-# Runs one scenario, and keeps what it says in OUTPUT/NAME: run_scenario NAME
+# Runs one scenario and saves its output in OUTPUT/NAME: run_scenario NAME
 run_scenario() {
     mkdir -p "$OUTPUT"
     APUS_COMPOSE_OUTPUT=$OUTPUT/$1 "$APUS_ROOT/Integration/compose.sh" "$1" >"$OUTPUT/$1.log" 2>&1
@@ -186,8 +190,8 @@ trap end_scene EXIT
 trap 'exit 130' INT TERM
 start_engine "$APUS_ROOT/.build-compose/engine.log"
 PASSED=0 FAILED=0
-log "starting the scene, whole: ${NAMES[0]} must pass"
-run_scenario "${NAMES[0]}" || die "it fails with nothing broken: $(tail -n 3 "$OUTPUT/${NAMES[0]}.log")"
+log "starting the environment without faults: ${NAMES[0]} must pass"
+run_scenario "${NAMES[0]}" || die "the scenario fails without an injected fault: $(tail -n 3 "$OUTPUT/${NAMES[0]}.log")"
 for name in "${NAMES[@]}"; do
     start_hosts
     "broken_${name//-/_}"
@@ -199,7 +203,7 @@ for name in "${NAMES[@]}"; do
         echo "ok      $name fails: $(sed -n "s/^FAILED *$name *//p" "$OUTPUT/$name/results.txt" | cut -c 1-300)"
     else
         FAILED=$((FAILED + 1))
-        echo "FAILED  $name came to no end: $(tail -n 1 "$OUTPUT/$name.log")"
+        echo "FAILED  $name did not complete: $(tail -n 1 "$OUTPUT/$name.log")"
     fi
     mend
 done

@@ -1,18 +1,18 @@
 #!/usr/bin/env bash
-# Tests Apus on a network of hosts with systemd and the package, with a layer 4 front, backends, clients and faults.
+# Tests the package on a network of systemd hosts, with a layer 4 load balancer, backends, clients and injected faults.
 #
 #   Integration/compose.sh [SCENARIO...]    runs all scenarios, or those named
-#   Integration/compose.sh --list           names them
-#   Integration/compose.sh --images         makes the images and ends: then `docker-compose up` in Integration/compose
-#                                           starts the same scene to play with
-#   Integration/compose.sh --down           ends a scene that was kept
+#   Integration/compose.sh --list           lists the scenarios
+#   Integration/compose.sh --images         only builds the images; afterwards, `docker-compose up` in Integration/compose
+#                                           starts the same environment for manual testing
+#   Integration/compose.sh --down           stops an environment that was left running
 #
-# What is missing is built: the package, the images, the tests. One line a scenario, the last line counts them; plots,
-# JUnit XML, and logs of failures are left in the folder of APUS_COMPOSE_OUTPUT. Exits with 77 if no Docker engine can start.
+# Builds the package, the images and the tests if they are missing. Prints one line per scenario, then the totals. Writes plots, JUnit XML
+# and logs of failures to APUS_COMPOSE_OUTPUT. Exits with 77 if no Docker engine can start.
 #
 #   APUS_DEB               the package to install; default: built from this repository when its sources are newer
 #   APUS_COMPOSE_OUTPUT    where results go; default .build-compose/results
-#   APUS_COMPOSE_KEEP      set it to keep the scene running in the end, and to use one that runs
+#   APUS_COMPOSE_KEEP      set it to leave the environment running, and to reuse a running one
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -28,10 +28,10 @@ scenario_names() {
 }
 
 usage() {
-    sed -n '2,/^set -e/s/^# \{0,1\}//p' "${BASH_SOURCE[0]}" | sed '$d'
+    sed -n '2,/^set -e/s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"
 }
 
-# Sets DEB to the package: the one that is named, or the one of this repository, built anew when its sources changed.
+# Sets DEB to APUS_DEB, or else to this repository's package, which is rebuilt if its sources have changed.
 require_package() {
     local folder=$APUS_ROOT/.build-deb
     if [[ -n ${APUS_DEB:-} ]]; then
@@ -71,17 +71,19 @@ make_images() {
         --no-compile "$APUS_AIOQUIC" grpcio==1.86.1
     cp --preserve=timestamps "$DEB" "$context/packages/apus.deb"
     cp --preserve=timestamps "$(type -P pebble)" "$context/pebble"
+    # The images keep these modes, and their services do not run as root.
+    chmod -R a+rX "$context"
     for target in tools host; do
         DOCKER_BUILDKIT=0 docker build --quiet --network none --target "$target" --build-arg "BASE=$base" \
             --tag "apus-compose-$target" "$context" >"$SCRATCH/image-$target.log" 2>&1 ||
-            die "the image apus-compose-$target could not be made: $(tail -n 5 "$SCRATCH/image-$target.log")"
+            die "the image apus-compose-$target could not be built: $(tail -n 5 "$SCRATCH/image-$target.log")"
     done
     rm -rf "$context"
-    # Removes images that have lost their names to the new ones.
+    # Removes the dangling images that the new ones have replaced.
     docker image prune --force --filter label=apus-compose >/dev/null
 }
 
-# docker-compose, or its successor.
+# Runs `docker compose`, or else the older docker-compose.
 compose() {
     if docker compose version >/dev/null 2>&1; then
         docker compose --file "$SCENE/docker-compose.yml" "$@"
@@ -99,7 +101,7 @@ require_compose() {
 require_docker_group() {
     local variables
     if [[ $(id -u) -eq 0 || " $(id -Gn) " == *" docker "* ]]; then return; fi
-    require_packages docker.io
+    require_docker
     mapfile -d '' variables < <(env --null | grep --null-data --extended-regexp '^(APUS\w*|HOME|PATH|SWIFT_HOME|TMPDIR)=')
     exec sudo setpriv --reuid "$(id -u)" --regid "$(id -g)" --groups "$(id -G | tr ' ' ,),$(getent group docker | cut -d : -f 3)" \
         env "${variables[@]}" "$0" "$@"
@@ -107,17 +109,17 @@ require_docker_group() {
 
 start_scene() {
     if [[ -z ${APUS_COMPOSE_KEEP:-} ]]; then compose --profile cloud down --timeout 5 >"$SCRATCH/compose.log" 2>&1 || true; fi
-    log "starting the scene"
-    compose up --detach >>"$SCRATCH/compose.log" 2>&1 || die "the scene does not start: $(tail -n 5 "$SCRATCH/compose.log")"
+    log "starting the test environment"
+    compose up --detach >>"$SCRATCH/compose.log" 2>&1 || die "the test environment failed to start: $(tail -n 5 "$SCRATCH/compose.log")"
 }
 
 end_scene() {
     local status=$?
     trap - EXIT
-    # The tests are ended if they did not end by themselves.
+    # Stops the tests if they are still running.
     if [[ -n ${TESTS:-} ]]; then kill -TERM -- "-$TESTS" 2>/dev/null || true; fi
     if [[ -n ${APUS_COMPOSE_KEEP:-} ]]; then
-        log "the scene goes on: docker exec -it apus-compose-host1 bash"
+        log "the test environment is still running: docker exec -it apus-compose-host1 bash"
     else
         compose --profile cloud down --timeout 5 >>"$SCRATCH/compose.log" 2>&1 || true
         end_containers
@@ -130,7 +132,7 @@ end_kept_scene() {
     start_engine "$SCRATCH/engine.log"
     require_compose
     compose --profile cloud down --timeout 5 >>"$SCRATCH/compose.log" 2>&1 ||
-        die "the scene does not end: $(tail -n 5 "$SCRATCH/compose.log")"
+        die "the test environment failed to stop: $(tail -n 5 "$SCRATCH/compose.log")"
     end_containers
 }
 
@@ -142,28 +144,27 @@ build_tests() {
     }
 }
 
-# Makes all that does not need the package while that is being built, since the build does not keep all processors busy.
+# Builds everything that does not need the package. Runs during the package build, which does not keep all cores busy.
 prepare() {
     require_host_image >/dev/null
     if [[ -z $ONLY_IMAGES ]]; then build_tests; fi
 }
 
-# Seconds without a result after which the tests have hung: a scenario has a time limit of five minutes.
+# The tests count as hung after this many seconds without a result. Each scenario has a time limit of five minutes.
 ENDLESS_SECONDS=330
 
-# Runs the tests and prints each scenario's line when it is there. Tests that hang are ended.
+# Runs the tests and prints each scenario's result as it arrives. Kills the tests if they hang.
 run_tests() {
     local shown=0 lines last=$SECONDS
     rm -rf "$OUTPUT"
     mkdir -p "$OUTPUT"
     export APUS_COMPOSE_OUTPUT=$OUTPUT APUS_COMPOSE_SCENARIOS=$*
-    setsid swift test --skip-build --disable-xctest --package-path "$SCENE" --scratch-path "$SCRATCH/swift" \
-        >"$OUTPUT/tests.log" 2>&1 </dev/null &
+    setsid "$SCRATCH/swift/debug/composePackageTests.xctest" --testing-library swift-testing >"$OUTPUT/tests.log" 2>&1 </dev/null &
     TESTS=$!
     while is_alive "$TESTS"; do
         show_new_lines
         if ((SECONDS - last > ENDLESS_SECONDS)); then
-            log "no scenario has ended for $ENDLESS_SECONDS s: the tests hang, and are ended"
+            log "no scenario has finished for $ENDLESS_SECONDS s; killing the hung tests"
             kill -KILL -- "-$TESTS" 2>/dev/null || true
             last=$SECONDS
         fi
@@ -184,25 +185,36 @@ show_new_lines() {
     shown=$lines
 }
 
-# Whether a scenario passed in the run whose results are in a folder: passed FOLDER SCENARIO
+# Whether a scenario passed, according to the results in a directory: passed DIRECTORY SCENARIO
 passed() {
     grep --quiet "^ok *$2 " "$1/results.txt" 2>/dev/null
 }
 
-# Prints the last line, in which a scenario without a result counts as failed: summarize SCENARIO...
+# Prints why the test process ended early. A CI log may be the only record that survives the run.
+show_crash() {
+    log "the test process exited with status $TESTS_STATUS before all scenarios had finished"
+    grep --text --max-count=2 --after-context=15 --extended-regexp 'Fatal error|^Thread .* crashed' "$OUTPUT/tests.log" ||
+        tail -n 20 "$OUTPUT/tests.log"
+}
+
+# Prints the totals, in which a scenario without a result counts as failed: summarize SCENARIO...
 summarize() {
-    local passed=0 failed=0 name
+    local passed=0 failed=0 name unfinished=()
     for name in "$@"; do
         if passed "$OUTPUT" "$name"; then
             passed=$((passed + 1))
         else
             failed=$((failed + 1))
-            grep --quiet "^FAILED *$name " "$OUTPUT/results.txt" 2>/dev/null || echo "FAILED  $name: it did not come to an end"
+            grep --quiet "^FAILED *$name " "$OUTPUT/results.txt" 2>/dev/null || unfinished+=("$name")
         fi
     done
+    if ((${#unfinished[@]} > 0)); then
+        printf 'FAILED  %s: did not finish\n' "${unfinished[@]}"
+        show_crash | cut --bytes=-200
+    fi
     log "report: $OUTPUT/report.md, JUnit XML: $OUTPUT/junit.xml"
     if ((failed > 0 || TESTS_STATUS != 0)); then
-        log "what the hosts said: $OUTPUT/failures, what the tests said (status $TESTS_STATUS): $OUTPUT/tests.log"
+        log "host logs: $OUTPUT/failures, test output (status $TESTS_STATUS): $OUTPUT/tests.log"
     fi
     printf '%d passed, %d failed\n' "$passed" "$failed"
     ((failed == 0 && TESTS_STATUS == 0))
@@ -218,7 +230,7 @@ for argument in "$@"; do
         -h | --help) usage && exit ;;
         *)
             grep --quiet --line-regexp --fixed-strings -- "$argument" <(scenario_names) ||
-                die "no scenario $argument; there are: $(scenario_names | xargs)"
+                die "unknown scenario $argument; available scenarios: $(scenario_names | xargs)"
             NAMES+=("$argument")
             ;;
     esac
@@ -229,9 +241,13 @@ require_docker_group "$@"
 mkdir -p "$SCRATCH"
 start_engine "$SCRATCH/engine.log"
 require_compose
-if [[ -z $ONLY_IMAGES ]]; then require_swift; fi
+if [[ -z $ONLY_IMAGES ]]; then
+    require_swift
+    # Building the tests needs the C headers and the linker.
+    require_packages g++
+fi
 require_packages pebble
-# Done before the steps that run side by side, since one of two simultaneous installations may fail.
+# Installs debootstrap before the parallel steps, because concurrent installations may fail.
 docker image inspect "$(host_image)" >/dev/null 2>&1 || require_packages debootstrap
 prepare &
 PREPARED=$!
@@ -242,7 +258,7 @@ wait "$PREPARED"
 trap - EXIT
 make_images
 if [[ -n $ONLY_IMAGES ]]; then
-    log "made: apus-compose-host and apus-compose-tools; now: cd Integration/compose && docker-compose up"
+    log "built apus-compose-host and apus-compose-tools; to start them: cd Integration/compose && docker-compose up"
     exit
 fi
 trap end_scene EXIT

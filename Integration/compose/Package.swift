@@ -6,9 +6,11 @@ import PackageDescription
 // root must pass without containers.
 let package = Package(
     name: "compose",
+    // Foundation's Process can crash on Linux while it lists the open file descriptors.
+    dependencies: [.package(url: "https://github.com/swiftlang/swift-subprocess", from: "1.0.2")],
     targets: [
-        .target(name: "Scene"),
-        .testTarget(name: "Scenarios", dependencies: ["Scene"]),
+        .target(name: "Harness", dependencies: [.product(name: "Subprocess", package: "swift-subprocess")]),
+        .testTarget(name: "Scenarios", dependencies: ["Harness"]),
     ],
     swiftLanguageModes: [.v6]
 )

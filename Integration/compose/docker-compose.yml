@@ -1,18 +1,18 @@
-# Three hosts of Apus behind a layer 4 front, six backends, a service that is scaled, and a client. Made for ../compose.sh, which builds the images
-# and runs the suite; `docker-compose up` in this folder starts the same scene to try things by hand (docs/containers.md).
+# Three Apus hosts behind a layer 4 (L4) load balancer, six backends, a scalable service and a client. ../compose.sh builds the images
+# and runs the suite; `docker-compose up` in this directory starts the same environment for manual testing (docs/containers.md).
 #
-# Every part has a network of its own, so that each can be cut apart from the rest:
-#   public    client, fronts, authority 10.231.70.0/24
-#   front     fronts and hosts          10.231.71.0/24    connections and health probes
+# Each kind of traffic has a separate network, so that it can be disconnected independently:
+#   public    client, L4 balancers, CA  10.231.70.0/24
+#   front     L4 balancers and hosts    10.231.71.0/24    connections and health probes
 #   gossip    hosts                     10.231.72.0/24    UDP and TCP 7946 to 7948
 #   backends  hosts and backends        10.231.73.0/24
-#   control   all                       10.231.74.0/24    how tests and operators reach admin APIs; never cut
+#   control   all                       10.231.74.0/24    admin APIs; never disconnected
 
 x-host: &host
   image: apus-compose-host
   stop_signal: SIGRTMIN+3
   stop_grace_period: 30s
-  # What systemd needs as PID 1; less than `privileged`, which some machines cannot give.
+  # The privileges that systemd needs as PID 1. Some machines do not allow `privileged`.
   cap_add: [SYS_ADMIN, NET_ADMIN]
   security_opt: [seccomp=unconfined, apparmor=unconfined]
   tmpfs: [/run, /run/lock]
@@ -101,7 +101,7 @@ services:
     networks:
       backends: {ipv4_address: 10.231.73.50}
 
-  # Apus as a front, beside HAProxy; only the scenario `own-front` uses it.
+  # Apus as an alternative L4 load balancer; only the scenario `own-front` uses it.
   own-front:
     image: apus-compose-host
     container_name: apus-compose-own-front
@@ -113,7 +113,7 @@ services:
       front: {ipv4_address: 10.231.71.30}
       control: {ipv4_address: 10.231.74.30}
 
-  # A node without a front that serves `app` by its labels; only the scenario `labels` uses it.
+  # A standalone node that discovers `app` by its Docker labels; only the scenario `labels` uses it.
   by-labels:
     image: apus-compose-host
     container_name: apus-compose-by-labels
@@ -136,7 +136,7 @@ services:
     networks:
       public: {ipv4_address: 10.231.70.20}
 
-  # Issues certificates by ACME. Its requests go to the front, as those of a public authority would; Docker resolves the names.
+  # The ACME server. Like a public CA, it validates through the L4 load balancer; Docker resolves the names.
   authority:
     image: apus-compose-tools
     container_name: apus-compose-authority
@@ -196,10 +196,10 @@ services:
       backends: {ipv4_address: 10.231.73.26}
       control: {ipv4_address: 10.231.74.26}
 
-  # As many containers as `docker-compose up --scale app=N` says; hosts find them by the service's name.
+  # Scale with `docker-compose up --scale app=N`. Hosts discover the containers by the service's DNS name.
   app:
     <<: *nginx
-    # nginx finishes its requests on SIGQUIT, which Docker's own image of nginx uses too.
+    # nginx finishes its requests on SIGQUIT, which the official nginx image uses too.
     stop_signal: SIGQUIT
     stop_grace_period: 10s
     networks: [backends]
@@ -220,7 +220,7 @@ networks:
     ipam: {config: [{subnet: 10.231.72.0/24}]}
   backends:
     name: apus-compose-backends
-    # Containers without an address of their own must not get that of one which is stopped.
+    # Keeps dynamic addresses from colliding with the static address of a stopped container.
     ipam: {config: [{subnet: 10.231.73.0/24, ip_range: 10.231.73.128/25}]}
   control:
     name: apus-compose-control

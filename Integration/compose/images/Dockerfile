@@ -1,7 +1,7 @@
-# The images of the compose scene. BASE is the Debian host of ../../support/host-image.sh: systemd, and all tools.
+# The images of the test environment. BASE is the Debian host of ../../support/host-image.sh: systemd, and all tools.
 ARG BASE
 
-# The front, the backends and the client: one program each, without systemd.
+# The layer 4 load balancer, the backends and the client: one program each, without systemd.
 FROM ${BASE} AS tools
 LABEL apus-compose=tools
 COPY pebble /usr/local/bin/pebble
@@ -9,12 +9,12 @@ COPY pebble /usr/local/bin/pebble
 COPY python /opt/python
 ENV PYTHONPATH=/opt/python
 COPY scene /opt/scene
-# In place of the host's entry point, which boots systemd. With an empty one, the engine would never take the image from its
+# Replaces the host's entry point, which boots systemd. With an empty one, the engine would never take the image from its
 # cache.
 ENTRYPOINT ["/usr/bin/env"]
 CMD ["sleep", "infinity"]
 
-# A host of the load balancer: the package as a user would install it, and its configuration.
+# An Apus host: the package as a user would install it, and its configuration.
 FROM ${BASE} AS host
 LABEL apus-compose=host
 COPY packages/apus.deb /srv/apus.deb
@@ -23,7 +23,7 @@ RUN DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends
     && chown apus:apus /etc/apus/cluster.key \
     && systemctl enable apus@1.service apus@2.service
 COPY scene /opt/scene
-# TLS: a socket beside the package's, and certificates that are the same on all hosts.
+# TLS: an additional socket unit, and certificates that are the same on all hosts.
 COPY scene/systemd /etc/systemd/system
 RUN sh /opt/scene/certificate.sh shop.example && sh /opt/scene/certificate.sh api.example
 RUN cp /opt/scene/apus.yaml /etc/apus/apus.yaml && apus check && apus check --config /opt/scene/own-front.yaml

@@ -9,7 +9,7 @@ cluster:
 listeners:
   web:
     socket: http
-    # The fronts: their connections begin with a PROXY header.
+    # The layer 4 load balancers, whose connections begin with a PROXY header.
     accept_proxy: [10.231.71.10, 10.231.71.30]
     routes:
       - match: {path_prefix: /hashed}
@@ -32,7 +32,7 @@ listeners:
   secure:
     socket: https
     accept_proxy: [10.231.71.10]
-    # Chosen by the name that a client asks for.
+    # The certificate is selected by SNI.
     tls: {certificates: [/etc/apus/shop.example.pem, /etc/apus/api.example.pem]}
     routes:
       - match: {path_prefix: /slow}
@@ -44,7 +44,7 @@ pools:
     algorithm: least_connections
     health_check: {path: /health, interval: 500ms, timeout: 800ms, unhealthy_threshold: 2}
     timeouts: {connect: 500ms, response: 10s}
-    # Shorter than the default, as scenarios wait for its end.
+    # Shorter than the default, because scenarios wait for ejections to expire.
     passive_health: {base_ejection: 2s, max_ejection: 4s}
     backends:
       - {name: b1, address: "10.231.73.21:8000"}
@@ -80,13 +80,13 @@ pools:
   sticky:
     algorithm: least_connections
     health_check: {path: /health, interval: 500ms, timeout: 800ms, unhealthy_threshold: 2}
-    # Shorter than the default, as a scenario waits for its end.
+    # Shorter than the default, because a scenario waits for the drain deadline.
     sticky: {cookie: {ttl: 1h}, drain_deadline: 6s}
     backends:
       - {name: b1, address: "10.231.73.21:8000"}
       - {name: b2, address: "10.231.73.22:8000"}
       - {name: b3, address: "10.231.73.23:8000"}
-  # Backends that do one thing at a time.
+  # Backends that process one request at a time.
   work:
     algorithm: least_connections
     health_check: {path: /health, interval: 2s}
@@ -122,13 +122,13 @@ pools:
     backends:
       - {name: b3, address: "10.231.73.23:8000"}
       - {name: b4, address: "10.231.73.24:8000"}
-  # Containers that come and go, as docs/backends.md has it.
+  # Containers discovered by DNS; see docs/backends.md.
   app:
     health_check: {path: /health, interval: 1s}
     backends: ["app:8000"]
 
 health: {socket: health}
-# Open to the control network, where only tests and operators are.
+# Reachable from the control network, which only tests and operators use.
 admin: {address: "0.0.0.0:9911"}
 drain: {notice: 2s, deadline: 10s}
 log: {level: info}

@@ -1,8 +1,8 @@
-# A node that learns its routes and backends from the labels of containers, as docs/labels.md has it.
+# A node that discovers routes and backends from container labels; see docs/labels.md.
 node: {threads: 1}
 docker: {listener: web}
 listeners:
   web: {address: "0.0.0.0:80"}
 
-# Open to the control network, where only tests and operators are.
+# Reachable from the control network, which only tests and operators use.
 admin: {address: "0.0.0.0:9911"}

@@ -1,5 +1,5 @@
-# Apus as a layer 4 front for sites that have no other: it passes connections on to hosts whose health socket answers 200, and
-# names the clients by the PROXY protocol. Hosts list its address under `accept_proxy`.
+# Apus as a layer 4 load balancer: it forwards connections to hosts whose health socket returns 200, and
+# sends client addresses with the PROXY protocol. Hosts list its address under `accept_proxy`.
 node: {threads: 1}
 
 listeners:
@@ -16,5 +16,5 @@ pools:
       - {name: host2, address: "10.231.71.12:80"}
       - {name: host3, address: "10.231.71.13:80"}
 
-# Open to the control network, where only tests and operators are.
+# Reachable from the control network, which only tests and operators use.
 admin: {address: "0.0.0.0:9911"}

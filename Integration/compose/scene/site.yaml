@@ -1,4 +1,4 @@
-# What the scenario `rollout` gives to all hosts.
+# The configuration that the scenario `rollout` deploys to all hosts.
 listeners:
   web:
     socket: http

@@ -1,45 +1,45 @@
 import Foundation
-import Scene
+import Harness
 import Testing
 
 extension Scenarios {
     /// Random, corrupt, oversized and replayed gossip packets, and a node with the wrong key, have no effect.
-    @Test(.scenario(.attack), .enabled(if: ScenarioName.attack.isChosen), .timeLimit(.minutes(2)))
+    @Test(.scenario(.attack), .enabled(if: ScenarioName.attack.isSelected), .timeLimit(.minutes(2)))
     func attack() async throws {
         let scenario = Scenario.current
         let target = ApusHost.first.instance(1)
-        let before = try await Self.views()
-        let counted = try await Self.rejected(target)
-        let result = try await scenario.under(rate: 100, title: "attacks on the gossip port of host1-1") { load in
-            scenario.record.mark("packets")
+        let before = try await Self.memberLists()
+        let rejectedBefore = try await Self.rejected(target)
+        let result = try await scenario.withLoad(rate: 100, title: "attacks on the gossip port of host1-1") { load in
+            scenario.record.mark("invalid packets")
             let attacker = "python3 /opt/scene/gossip_attacker.py \(target.host.gossipAddress):7946 6 1000 any"
             let sent = try await ApusHost.third.shell(attacker)
-            scenario.figure("sent from host3: \(sent)")
+            scenario.report("sent from host3: \(sent)")
             scenario.expect(!sent.contains(#""captured": 0"#), "nothing was captured to replay")
-            scenario.record.mark("a node with another key")
-            try await Self.intrude(scenario)
+            scenario.record.mark("node with the wrong key")
+            try await Self.joinWithWrongKey(scenario)
             try await load.wait(forMore: 100)
         }
-        scenario.expect(result.failures.isEmpty, result.failureText)
-        for (node, members) in try await Self.views() {
+        scenario.expect(result.failures.isEmpty, result.failureSummary)
+        for (node, members) in try await Self.memberLists() {
             scenario.expect(members == before[node], "\(node) has a changed member list: \(members)")
         }
         let after = try await Self.rejected(target)
         var counts: [String] = []
         for outcome in after.keys.sorted() {
-            let count = (after[outcome] ?? 0) - (counted[outcome] ?? 0)
+            let count = (after[outcome] ?? 0) - (rejectedBefore[outcome] ?? 0)
             if count > 0 { counts.append("\(Int(count)) \(outcome)") }
         }
-        scenario.figure("host1-1 refused \(counts.joined(separator: ", "))")
-        let refused = after.values.reduce(0, +) - counted.values.reduce(0, +)
-        scenario.expect(refused > 1_000, "host1-1 counted only \(Int(refused)) refused packets")
-        let strange = (after["unknown_key"] ?? 0) - (counted["unknown_key"] ?? 0)
-        scenario.expect(strange > 0, "host1-1 counted no packet of another key")
+        scenario.report("host1-1 rejected \(counts.joined(separator: ", "))")
+        let rejectedCount = after.values.reduce(0, +) - rejectedBefore.values.reduce(0, +)
+        scenario.expect(rejectedCount > 1_000, "host1-1 counted only \(Int(rejectedCount)) rejected packets")
+        let unknownKeyCount = (after["unknown_key"] ?? 0) - (rejectedBefore["unknown_key"] ?? 0)
+        scenario.expect(unknownKeyCount > 0, "host1-1 counted no packet with an unknown key")
     }
 
-    /// A whole node on host 3, with a key of its own, that tries to join for some seconds.
-    private static func intrude(_ scenario: Scenario) async throws {
-        let said = try await ApusHost.third.shell(
+    /// Runs a node with the wrong cluster key on host 3, which tries to join for 8 seconds.
+    private static func joinWithWrongKey(_ scenario: Scenario) async throws {
+        let output = try await ApusHost.third.shell(
             """
             set -e; mkdir -p /srv/rogue; cd /srv/rogue; (umask 077; apus keygen >key)
             cat >apus.yaml <<YAML
@@ -54,23 +54,23 @@ extension Scenarios {
             timeout --signal TERM 8 apus run --config apus.yaml 2>&1 || test $? -eq 124
             """
         )
-        scenario.expect(said.contains("OK"), "the intruder's file is not valid: \(said)")
+        scenario.expect(output.contains("OK"), "the rogue node's configuration is invalid: \(output)")
         for node in Instance.all {
             let names = try await node.members().map(\.name)
-            scenario.expect(!names.contains("rogue"), "\(node) admitted the intruder")
+            scenario.expect(!names.contains("rogue"), "\(node) admitted the rogue node")
         }
     }
 
-    private static func views() async throws -> [Instance: [Member]] {
-        let views = try await together(Instance.all) { try await $0.members().sorted { $0.name < $1.name } }
-        return Dictionary(uniqueKeysWithValues: zip(Instance.all, views))
+    private static func memberLists() async throws -> [Instance: [Member]] {
+        let memberLists = try await concurrently(Instance.all) { try await $0.members().sorted { $0.name < $1.name } }
+        return Dictionary(uniqueKeysWithValues: zip(Instance.all, memberLists))
     }
 
     /// The packets that a node rejected, by reason.
     private static func rejected(_ node: Instance) async throws -> [String: Double] {
         var counts: [String: Double] = [:]
-        for why in ["malformed", "foreign", "bad_seal", "replayed", "oversized", "unknown_key", "unsealed"] {
-            counts[why] = try await node.counter("apus_cluster_packets_total", with: "outcome=\"\(why)\"")
+        for reason in ["malformed", "foreign", "bad_seal", "replayed", "oversized", "unknown_key", "unsealed"] {
+            counts[reason] = try await node.counter("apus_cluster_packets_total", with: "outcome=\"\(reason)\"")
         }
         return counts
     }

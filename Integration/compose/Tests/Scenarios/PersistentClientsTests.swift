@@ -1,5 +1,5 @@
 import Foundation
-import Scene
+import Harness
 import Testing
 
 extension Scenarios {
@@ -7,7 +7,7 @@ extension Scenarios {
     private static let webSocketClients = 12
 
     /// Growing from two hosts to four spreads persistent gRPC clients within a minute, and shrinking fails no request.
-    @Test(.scenario(.cloudScale), .enabled(if: ScenarioName.cloudScale.isChosen), .timeLimit(.minutes(5)))
+    @Test(.scenario(.cloudScale), .enabled(if: ScenarioName.cloudScale.isSelected), .timeLimit(.minutes(5)))
     func cloudScale() async throws {
         let scenario = Scenario.current
         let (initial, spare) = (CloudDeployment.initialHosts, CloudDeployment.spareHosts)
@@ -15,17 +15,17 @@ extension Scenarios {
             try await Self.underRequests(scenario) {
                 try await Self.underWebSockets(scenario, expectingCloses: false) {
                     scenario.record.mark("two hosts start")
-                    let took = try await Self.clock {
+                    let took = try await Self.measureTime {
                         try await Docker.start(spare.map(\.container))
                         try await Self.awaitEvenConnections(on: initial + spare, scenario)
                     }
-                    scenario.expect("from power-on to even connections", took: took, within: .seconds(60))
+                    scenario.expect("rebalancing connections after power-on", took: took, within: .seconds(60))
                     scenario.record.mark("host4 drains")
                     try await ApusHost.fourth.apus("node", "drain", "--host", "--wait")
                     scenario.record.mark("host4 loses power")
                     try await Docker.kill(ApusHost.fourth.container)
                 }
-                // These WebSockets open after the growth, so that some are on the host that leaves next.
+                // These WebSockets open after the scale-out, so that some are on the host that leaves next.
                 try await Self.underWebSockets(scenario, expectingCloses: true) {
                     scenario.record.mark("host3 shuts down")
                     try await Docker.stop([ApusHost.third.container])
@@ -35,7 +35,7 @@ extension Scenarios {
     }
 
     /// A package upgrade fails no request of persistent clients, on a host with two instances or with one.
-    @Test(.scenario(.cloudUpgrade), .enabled(if: ScenarioName.cloudUpgrade.isChosen), .timeLimit(.minutes(5)))
+    @Test(.scenario(.cloudUpgrade), .enabled(if: ScenarioName.cloudUpgrade.isSelected), .timeLimit(.minutes(5)))
     func cloudUpgrade() async throws {
         let scenario = Scenario.current
         let hosts = CloudDeployment.initialHosts
@@ -43,8 +43,8 @@ extension Scenarios {
         let version = "1:\(Int(Date().timeIntervalSince1970))"
         try await CloudDeployment.run {
             try await ApusHost.second.shell("systemctl stop --no-block apus@2")
-            try await together(hosts) { try await Self.makePackage($0, version: version) }
-            let before = try await together(nodes) { try await $0.process() }
+            try await concurrently(hosts) { try await Self.makePackage($0, version: version) }
+            let before = try await concurrently(nodes) { try await $0.mainPID() }
             try await Self.underRequests(scenario) {
                 try await Self.underWebSockets(scenario, expectingCloses: true) {
                     for host in hosts {
@@ -54,21 +54,21 @@ extension Scenarios {
                     }
                 }
             }
-            let after = try await together(nodes) { try await $0.process() }
+            let after = try await concurrently(nodes) { try await $0.mainPID() }
             scenario.expect(zip(before, after).allSatisfy { $0 != $1 && $1 != 0 }, "a node was not restarted")
         }
     }
 
     /// Runs a closure under keep-alive and gRPC clients, none of whose requests may fail.
     private static func underRequests(_ scenario: Scenario, _ body: () async throws -> Void) async throws {
-        let keepAlive = try await scenario.under(
+        let keepAlive = try await scenario.withLoad(
             rate: 20,
             "renew=1000000",
             "seconds=300",
             title: "keep-alive",
             to: CloudDeployment.address + ":80"
         ) { _ in
-            let calls = try await scenario.under(
+            let calls = try await scenario.withLoad(
                 rate: 70,
                 "clients=\(grpcClients)",
                 "seconds=300",
@@ -80,9 +80,9 @@ extension Scenarios {
                 try await body()
                 try await load.wait(forMore: grpcClients)
             }
-            scenario.expect(calls.failures.isEmpty, "gRPC: \(calls.failureText)")
+            scenario.expect(calls.failures.isEmpty, "gRPC: \(calls.failureSummary)")
         }
-        scenario.expect(keepAlive.failures.isEmpty, "keep-alive: \(keepAlive.failureText)")
+        scenario.expect(keepAlive.failures.isEmpty, "keep-alive: \(keepAlive.failureSummary)")
     }
 
     /// Runs a closure under WebSocket clients, none of which may be disconnected without a Close frame.
@@ -90,7 +90,7 @@ extension Scenarios {
         async throws
     {
         let count = webSocketClients
-        let result = try await scenario.under(
+        let result = try await scenario.withLoad(
             rate: 100,
             "requests=\(count)",
             "timeout=300",
@@ -101,7 +101,7 @@ extension Scenarios {
             try await eventually("all WebSockets are open", within: .seconds(10)) { load.done >= count }
             try await body()
         }
-        scenario.expect(result.failures.isEmpty, "WebSockets: \(result.failureText)")
+        scenario.expect(result.failures.isEmpty, "WebSockets: \(result.failureSummary)")
         let reconnects = result.requests.count - count
         scenario.expect((reconnects > 0) == expectingCloses, "WebSockets reconnected \(reconnects) times")
     }
@@ -110,15 +110,17 @@ extension Scenarios {
         let mean = grpcClients / hosts.count
         try await eventually("all hosts are within 20% of the mean", within: .seconds(90), every: .seconds(1)) {
             let counts = try await grpcConnections(on: hosts)
-            guard counts.allSatisfy({ abs($0 - mean) <= mean / 5 }) else { throw SceneError("they have \(counts)") }
-            scenario.figure("gRPC connections by host: \(counts)")
+            guard counts.allSatisfy({ abs($0 - mean) <= mean / 5 }) else {
+                throw EnvironmentError("connections by host: \(counts)")
+            }
+            scenario.report("gRPC connections by host: \(counts)")
             return true
         }
     }
 
     private static func grpcConnections(on hosts: [ApusHost]) async throws -> [Int] {
-        try await together(hosts) { host in
-            let counts = try await together(host.instances) {
+        try await concurrently(hosts) { host in
+            let counts = try await concurrently(host.instances) {
                 try await $0.counter("apus_listener_connections", with: #"listener="grpc""#)
             }
             return Int(counts.reduce(0, +))

@@ -1,36 +1,36 @@
 import Foundation
-import Scene
+import Harness
 import Testing
 
 extension Scenarios {
-    /// All hosts reload under load, again and again: no request fails and no connection ends; a bad file changes nothing.
-    @Test(.scenario(.reload), .enabled(if: ScenarioName.reload.isChosen), .timeLimit(.minutes(3)))
+    /// Repeated reloads under load fail no request and close no connection, and an invalid file changes nothing.
+    @Test(.scenario(.reload), .enabled(if: ScenarioName.reload.isSelected), .timeLimit(.minutes(3)))
     func reload() async throws {
         let scenario = Scenario.current
         var spans: [(isChanged: Bool, begin: Date, end: Date)] = []
         let paths = "paths=/,/split,/slow?ms=300"
-        let result = try await scenario.under(rate: 200, paths, title: "eight reloads of all hosts") { load in
+        let result = try await scenario.withLoad(rate: 200, paths, title: "eight reloads of all hosts") { load in
             for round in 0..<8 {
                 let isChanged = round.isMultiple(of: 2)
-                scenario.record.mark(isChanged ? "changed" : "back")
+                scenario.record.mark(isChanged ? "changed" : "reverted")
                 try await Self.reload(changed: isChanged)
                 let begin = Date()
                 try await load.wait(forMore: 200)
                 spans.append((isChanged, begin, Date()))
             }
-            scenario.record.mark("a bad file")
-            try await Self.offerBadFile(scenario)
+            scenario.record.mark("invalid file")
+            try await Self.expectInvalidFileRejected(scenario)
             try await load.wait(forMore: 100)
         }
-        scenario.expect(result.failures.isEmpty, result.failureText)
-        let again = result.requests.count(where: \.again)
-        scenario.expect(again == 0, "\(again) keep-alive connections were closed")
+        scenario.expect(result.failures.isEmpty, result.failureSummary)
+        let retries = result.requests.count(where: \.wasRetried)
+        scenario.expect(retries == 0, "\(retries) keep-alive connections were closed")
         let nginx = Set(Backend.nginx.map(\.container))
         for span in spans {
             let backends = Set(result.between(span.begin, span.end).requests.filter { $0.path == 0 }.map(\.backend))
             scenario.expect(
                 backends.isDisjoint(with: nginx) == span.isChanged,
-                "/ went to \(backends.sorted()) while its route was \(span.isChanged ? "changed" : "back")"
+                "/ went to \(backends.sorted()) while its route was \(span.isChanged ? "changed" : "reverted")"
             )
         }
     }
@@ -47,7 +47,7 @@ extension Scenarios {
     /// Reloads all hosts with the test environment's configuration, changed or unchanged, and waits until all nodes
     /// have it.
     static func reload(changed isChanged: Bool) async throws {
-        try await together(ApusHost.all) { host in
+        try await concurrently(ApusHost.all) { host in
             try await host.shell(
                 """
                 set -e; sh /opt/scene/certificate.sh next.example
@@ -56,26 +56,26 @@ extension Scenarios {
                 """
             )
         }
-        let wanted = isChanged ? 3 : 0
-        try await eventually("nodes have \(wanted) changes", within: .seconds(10), every: .milliseconds(50)) {
-            let counts = try await together(Instance.all, Self.changesInForce)
-            guard counts.allSatisfy({ $0 == wanted }) else { throw SceneError("nodes have \(counts)") }
+        let expected = isChanged ? 3 : 0
+        try await eventually("nodes have \(expected) changes", within: .seconds(10), every: .milliseconds(50)) {
+            let counts = try await concurrently(Instance.all, Self.appliedChanges)
+            guard counts.allSatisfy({ $0 == expected }) else { throw EnvironmentError("nodes have \(counts)") }
             return true
         }
     }
 
     /// Counts how many of the backend, listener and certificate changes a node has applied.
-    @Sendable private static func changesInForce(at node: Instance) async throws -> Int {
+    @Sendable private static func appliedChanges(at node: Instance) async throws -> Int {
         let backends = try await node.pools().filter { $0.name == "split" }.flatMap(\.backends).map(\.name)
-        let status = try await node.raw("v1/status")
-        let metrics = try await node.raw("metrics")
+        let status = try await node.adminResponse("v1/status")
+        let metrics = try await node.adminResponse("metrics")
         return [backends.contains("b4"), status.contains(#""extra""#), metrics.contains("next.example.pem")]
             .count { $0 }
     }
 
     /// Checks that systemd and `apus reload` reject an invalid file, and that `apus reload` reports the error.
-    private static func offerBadFile(_ scenario: Scenario) async throws {
-        let said = try await together(ApusHost.all) { host in
+    private static func expectInvalidFileRejected(_ scenario: Scenario) async throws {
+        let output = try await concurrently(ApusHost.all) { host in
             try await host.shell(
                 """
                 sed '\(Self.changes); s/ip_hash/ip_hush/' /opt/scene/apus.yaml >/etc/apus/apus.yaml
@@ -85,10 +85,14 @@ extension Scenarios {
                 """
             )
         }
-        scenario.figure("of a bad file: \(said[0].split(whereSeparator: \.isNewline).joined(separator: ", "))")
-        let isTold = said.allSatisfy { $0.contains("ip_hush") && $0.hasSuffix("status 78") && !$0.contains("taken") }
-        scenario.expect(isTold, "reloading an invalid file printed \(said)")
-        let inForce = try await together(Instance.all, Self.changesInForce)
-        scenario.expect(inForce.allSatisfy { $0 == 0 }, "a bad file left changes in force: \(inForce)")
+        scenario.report(
+            "reloading an invalid file: \(output[0].split(whereSeparator: \.isNewline).joined(separator: ", "))"
+        )
+        let isReported = output.allSatisfy {
+            $0.contains("ip_hush") && $0.hasSuffix("status 78") && !$0.contains("taken")
+        }
+        scenario.expect(isReported, "reloading an invalid file printed \(output)")
+        let applied = try await concurrently(Instance.all, Self.appliedChanges)
+        scenario.expect(applied.allSatisfy { $0 == 0 }, "changes from an invalid file were applied: \(applied)")
     }
 }

@@ -1,11 +1,11 @@
 import Foundation
-import Scene
+import Harness
 import Testing
 
 extension Scenarios {
     /// Rolls out four configurations under load: a valid one, one with a syntax error, one that a host cannot apply,
     /// and one that fails 5% of requests.
-    @Test(.scenario(.rollout), .enabled(if: ScenarioName.rollout.isChosen), .timeLimit(.minutes(5)))
+    @Test(.scenario(.rollout), .enabled(if: ScenarioName.rollout.isSelected), .timeLimit(.minutes(5)))
     func rollout() async throws {
         let scenario = Scenario.current
         try await ApusHost.restartAll(
@@ -13,13 +13,13 @@ extension Scenarios {
                 #"/^listeners:/,/^health:/{/^health:/!d}; s|^admin: .*|rollout: true\nadmin: {address: ["0.0.0.0:9911", "unix:/run/apus/admin.sock"]}|"#
         )
         try await eventually("all nodes have joined", within: .seconds(30)) {
-            try await together(Instance.all) { try await $0.members().count { $0.state == "alive" } }.allSatisfy {
+            try await concurrently(Instance.all) { try await $0.members().count { $0.state == "alive" } }.allSatisfy {
                 $0 == 6
             }
         }
         let first = try await Self.rollOut("")
-        scenario.expect(first.hasSuffix("status 0"), "the first rollout said \(first)")
-        try await Scene.awaitWhole()
+        scenario.expect(first.hasSuffix("status 0"), "the first rollout printed \(first)")
+        try await TestEnvironment.awaitHealthy()
         try await Self.rollOutHarmless(scenario)
         try await Self.rollOutHarmful(scenario)
     }
@@ -35,58 +35,61 @@ extension Scenarios {
 
     private static func rollOutHarmless(_ scenario: Scenario) async throws {
         var done = Date.distantFuture
-        let result = try await scenario.under(rate: 200, title: "a good rollout, and two that are refused") { load in
-            scenario.record.mark("good")
+        let result = try await scenario.withLoad(rate: 200, title: "one valid and two rejected rollouts") { load in
+            scenario.record.mark("valid rollout")
             let good = try await rollOut("s/73.21:/73.23:/", "--watch 15s")
-            scenario.expect(good.hasSuffix("status 0"), "a good rollout printed \(good)")
+            scenario.expect(good.hasSuffix("status 0"), "the valid rollout printed \(good)")
             done = Date()
 
-            scenario.record.mark("refused")
+            scenario.record.mark("invalid rollouts")
             let syntax = try await rollOut("s/weight: 5}/weight: 5/")
             scenario.expect(
                 syntax.contains("site.yaml:7:") && syntax.hasSuffix("status 1"),
-                "a syntax error said \(syntax)"
+                "the rollout with a syntax error printed \(syntax)"
             )
-            try await together([ApusHost.first, .second]) { try await $0.shell("mkdir -p /etc/apus/shared/www") }
-            let lacking = try await rollOut(
+            try await concurrently([ApusHost.first, .second]) { try await $0.shell("mkdir -p /etc/apus/shared/www") }
+            let missingDirectory = try await rollOut(
                 #"s|^    routes:|&\n      - {match: {path: /www}, files: /etc/apus/shared/www}|"#
             )
-            let errors = lacking.split(separator: "\n").filter { $0.contains("error:") }
-            scenario.figure("of a directory that one host lacks: \(errors.joined())")
+            let errors = missingDirectory.split(separator: "\n").filter { $0.contains("error:") }
+            scenario.report("directory missing on one host: \(errors.joined())")
             let isNamed = errors.count == 1 && errors[0].hasPrefix("host3-1, host3-2: site.yaml:7:")
             scenario.expect(
-                isNamed && lacking.hasSuffix("no host applied it\nstatus 1"),
-                "a directory that one host lacks said \(lacking)"
+                isNamed && missingDirectory.hasSuffix("no host applied it\nstatus 1"),
+                "the rollout with a missing directory printed \(missingDirectory)"
             )
             try await load.wait(forMore: 200)
         }
-        scenario.expect(result.failures.isEmpty, result.failureText)
+        scenario.expect(result.failures.isEmpty, result.failureSummary)
         let backends = Set(result.between(done).requests.map(\.backend))
-        scenario.expect(backends == ["b2", "b3"], "after the good one requests went to \(backends.sorted())")
+        scenario.expect(backends == ["b2", "b3"], "after the valid rollout, requests went to \(backends.sorted())")
     }
 
     private static func rollOutHarmful(_ scenario: Scenario) async throws {
-        try await Backend.programs[3].tell("fail")
-        var back = Date.distantFuture
-        let result = try await scenario.under(rate: 200, title: "a rollout that makes one request in twenty fail") {
+        try await Backend.mocks[3].setMode("fail")
+        var rolledBack = Date.distantFuture
+        let result = try await scenario.withLoad(rate: 200, title: "a rollout that makes one request in twenty fail") {
             load in
             let begin = ContinuousClock.now
-            let said = try await rollOut(#"s/73.21:/73.23:/; $s/73.22:/73.24:/"#)
+            let output = try await rollOut(#"s/73.21:/73.23:/; $s/73.22:/73.24:/"#)
             scenario.expect("the rollback", took: begin.duration(to: .now), within: .seconds(120))
-            back = Date()
-            scenario.record.mark("taken back")
-            scenario.figure(
-                String(said.split(separator: "\n").first { $0.contains("requests failed") } ?? "no figures")
+            rolledBack = Date()
+            scenario.record.mark("rolled back")
+            scenario.report(
+                String(
+                    output.split(separator: "\n").first { $0.contains("requests failed") }
+                        ?? "no failure count reported"
+                )
             )
             scenario.expect(
-                said.contains("requests failed") && said.hasSuffix("status 1"),
-                "a harmful rollout printed \(said)"
+                output.contains("requests failed") && output.hasSuffix("status 1"),
+                "a harmful rollout printed \(output)"
             )
             try await load.wait(forMore: 600)
         }
         let hosts = LoadResult(requests: result.failures).hosts
         scenario.expect(hosts.count == 1, "clients of \(hosts.sorted()) saw failures")
-        scenario.expect(result.failures.allSatisfy { $0.backend == "b4" }, "other requests have failed, too")
-        scenario.expect(result.between(back).failures.isEmpty, "requests failed after the rollback")
+        scenario.expect(result.failures.allSatisfy { $0.backend == "b4" }, "requests to backends other than b4 failed")
+        scenario.expect(result.between(rolledBack).failures.isEmpty, "requests failed after the rollback")
     }
 }

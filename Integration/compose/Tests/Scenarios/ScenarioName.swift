@@ -35,8 +35,8 @@ enum ScenarioName: String, CaseIterable {
     case rollout = "rollout"
 
     /// Whether `APUS_COMPOSE_SCENARIOS` selects this scenario; all run by default.
-    var isChosen: Bool {
-        let chosen = ProcessInfo.processInfo.environment["APUS_COMPOSE_SCENARIOS"] ?? ""
-        return chosen.isEmpty || chosen.split(separator: " ").contains(Substring(rawValue))
+    var isSelected: Bool {
+        let selected = ProcessInfo.processInfo.environment["APUS_COMPOSE_SCENARIOS"] ?? ""
+        return selected.isEmpty || selected.split(separator: " ").contains(Substring(rawValue))
     }
 }

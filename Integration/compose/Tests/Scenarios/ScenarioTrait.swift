@@ -1,5 +1,5 @@
 import Foundation
-import Scene
+import Harness
 import Testing
 
 /// Restores the test environment before a scenario, and writes its record after it.
@@ -11,16 +11,19 @@ struct ScenarioTrait: TestTrait, TestScoping {
         testCase: Test.Case?,
         performing function: @Sendable () async throws -> Void
     ) async throws {
-        let record = Record(name: name.rawValue)
+        let record = ScenarioRecord(name: name.rawValue)
         do {
-            try await Scene.reset()
+            try await TestEnvironment.reset()
             try await Scenario.$current.withValue(Scenario(record: record)) { try await function() }
         } catch {
             Scenario(record: record).fail("\(error)")
         }
         record.end()
-        if !record.now.failures.isEmpty {
-            await Scene.collect(to: Report.folder.appending(path: "failures/\(name.rawValue)"), since: record.begin)
+        if !record.snapshot.failures.isEmpty {
+            await TestEnvironment.collectDiagnostics(
+                to: Report.directory.appending(path: "failures/\(name.rawValue)"),
+                since: record.begin
+            )
         }
         try await Report.shared.add(record)
     }
@@ -33,46 +36,46 @@ extension Trait where Self == ScenarioTrait {
 
 /// The record that a test writes about its scenario.
 struct Scenario {
-    @TaskLocal static var current = Scenario(record: Record(name: "none"))
+    @TaskLocal static var current = Scenario(record: ScenarioRecord(name: "none"))
 
-    let record: Record
+    let record: ScenarioRecord
 
     /// Records a measured value with its name and unit.
-    func figure(_ text: String) { record.figure(text) }
+    func report(_ text: String) { record.report(text) }
 
     /// Records a failure if the condition is false, and continues.
-    func expect(_ holds: Bool, _ what: String, sourceLocation: SourceLocation = #_sourceLocation) {
-        if !holds { fail(what, sourceLocation: sourceLocation) }
+    func expect(_ condition: Bool, _ label: String, sourceLocation: SourceLocation = #_sourceLocation) {
+        if !condition { fail(label, sourceLocation: sourceLocation) }
     }
 
     /// Records a time, and checks that it is within a limit.
     func expect(
-        _ what: String,
+        _ label: String,
         took time: Duration,
         within limit: Duration,
         sourceLocation: SourceLocation = #_sourceLocation
     ) {
-        let text = "\(what) took \(Self.text(time))"
-        figure(text)
-        expect(time <= limit, "\(text), at most \(Self.text(limit)) allowed", sourceLocation: sourceLocation)
+        let text = "\(label) took \(Self.format(time))"
+        report(text)
+        expect(time <= limit, "\(text), at most \(Self.format(limit)) allowed", sourceLocation: sourceLocation)
     }
 
     /// Records a failure.
-    func fail(_ what: String, sourceLocation: SourceLocation = #_sourceLocation) {
-        record.failure(what)
-        Issue.record(Comment(rawValue: what), sourceLocation: sourceLocation)
+    func fail(_ label: String, sourceLocation: SourceLocation = #_sourceLocation) {
+        record.failure(label)
+        Issue.record(Comment(rawValue: label), sourceLocation: sourceLocation)
     }
 
     /// Runs a load during a closure, and records its result.
-    func under(
+    func withLoad(
         rate: Int,
         _ options: String...,
         title: String,
-        to address: String = Front.address + ":80",
+        to address: String = L4LoadBalancer.address + ":80",
         by program: String = "load.py",
-        do body: (Load) async throws -> Void
+        do body: (LoadGenerator) async throws -> Void
     ) async throws -> LoadResult {
-        let load = try await Load.start(rate: rate, options, to: address, by: program)
+        let load = try await LoadGenerator.start(rate: rate, options, to: address, by: program)
         do {
             try await body(load)
         } catch {
@@ -80,12 +83,12 @@ struct Scenario {
         }
         let result = try await load.stop()
         record.plot(title, result)
-        figure("\(title): \(result.text)")
+        report("\(title): \(result.summary)")
         return result
     }
 
     /// Formats a duration.
-    static func text(_ time: Duration) -> String {
+    static func format(_ time: Duration) -> String {
         time < .seconds(10) ? "\(Int(time.inMilliseconds)) ms" : String(format: "%.1f s", time.inSeconds)
     }
 }

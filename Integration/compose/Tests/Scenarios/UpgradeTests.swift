@@ -1,35 +1,35 @@
 import Foundation
-import Scene
+import Harness
 import Testing
 
 extension Scenarios {
     /// A rolling package upgrade fails no request, and HAProxy marks a host down before it stops.
-    @Test(.scenario(.upgrade), .enabled(if: ScenarioName.upgrade.isChosen), .timeLimit(.minutes(4)))
+    @Test(.scenario(.upgrade), .enabled(if: ScenarioName.upgrade.isSelected), .timeLimit(.minutes(4)))
     func upgrade() async throws {
         let scenario = Scenario.current
         // The third host has a single instance, so the L4 load balancer must use the other hosts while that restarts.
         try await ApusHost.third.shell("systemctl stop apus@2")
         let before = try await Self.processes()
         let version = "1:\(Int(Date().timeIntervalSince1970))"
-        try await together(ApusHost.all) { try await Self.makePackage($0, version: version) }
+        try await concurrently(ApusHost.all) { try await Self.makePackage($0, version: version) }
 
-        let result = try await scenario.under(rate: 200, title: "the package is upgraded host by host") { load in
+        let result = try await scenario.withLoad(rate: 200, title: "the package is upgraded host by host") { load in
             for host in ApusHost.all {
                 try await load.wait(forMore: 200)
                 let since = scenario.record.mark("\(host.container): apt-get install")
-                let took = try await Self.clock {
+                let took = try await Self.measureTime {
                     try await host.shell("apt-get install --yes /srv/new.deb", within: .seconds(120))
                 }
-                scenario.figure("\(host.container): \(Scenario.text(took))")
+                scenario.report("\(host.container): \(Scenario.format(took))")
                 try await eventually("\(host.container) is ready", within: .seconds(30)) {
                     await host.readiness() == 200
                 }
-                if host == .third { try await Self.expectNoticed(host, since: since, scenario) }
+                if host == .third { try await Self.expectMarkedDownBeforeExit(host, since: since, scenario) }
             }
             try await load.wait(forMore: 200)
         }
 
-        scenario.expect(result.failures.isEmpty, result.failureText)
+        scenario.expect(result.failures.isEmpty, result.failureSummary)
         let after = try await Self.processes()
         for (name, process) in before {
             scenario.expect(after[name] != process && after[name] != 0, "\(name) was not restarted")
@@ -44,7 +44,7 @@ extension Scenarios {
     private static func processes() async throws -> [String: Int] {
         var found: [String: Int] = [:]
         for node in Instance.all {
-            let process = try await node.process()
+            let process = try await node.mainPID()
             if process != 0 { found[node.name] = process }
         }
         return found
@@ -64,19 +64,23 @@ extension Scenarios {
 
     /// Checks that the L4 load balancer stopped using the host because the host was not ready, and before the node's
     /// process ended.
-    private static func expectNoticed(_ host: ApusHost, since: Date, _ scenario: Scenario) async throws {
+    private static func expectMarkedDownBeforeExit(_ host: ApusHost, since: Date, _ scenario: Scenario) async throws {
         let stopped = try await host.shell(
             "journalctl --unit apus@1 --since @\(Int(since.timeIntervalSince1970)) --output short-unix --no-pager "
                 + "| grep --max-count 1 'apus@1.service: Deactivated' | cut -d ' ' -f 1"
         )
-        guard let seconds = Double(stopped) else { throw SceneError("the journal shows no stop of apus@1: \(stopped)") }
-        guard let down = try await Front.downs(of: host, since: since).first else {
-            scenario.fail("HAProxy never took \(host.container) out")
+        guard let seconds = Double(stopped) else {
+            throw EnvironmentError("the journal shows no stop of apus@1: \(stopped)")
+        }
+        guard let down = try await L4LoadBalancer.downEvents(of: host, since: since).first else {
+            scenario.fail("HAProxy never marked \(host.container) down")
             return
         }
         let ahead = seconds - down.at.timeIntervalSince1970
-        scenario.figure("HAProxy knew \(Int(ahead * 1_000)) ms before the only instance of \(host.container) ended")
-        scenario.expect(ahead > 0, "HAProxy took \(host.container) out too late")
-        scenario.expect(down.why.contains("503"), "HAProxy took \(host.container) out because of: \(down.why)")
+        scenario.report(
+            "HAProxy marked \(host.container) down \(Int(ahead * 1_000)) ms before its only instance exited"
+        )
+        scenario.expect(ahead > 0, "HAProxy marked \(host.container) down too late")
+        scenario.expect(down.reason.contains("503"), "HAProxy marked \(host.container) down because of: \(down.reason)")
     }
 }

@@ -1,6 +1,6 @@
 import Foundation
 
-/// Draws a load over time as SVG: answered and failed requests per second, with marks for events.
+/// Draws a load over time as SVG: successful and failed requests per second, with marks for events.
 struct Plot {
     private static let width = 900.0
     private static let height = 260.0
@@ -12,37 +12,37 @@ struct Plot {
     private static let bin = 0.25
 
     private let title: String
-    private let marks: [Record.Mark]
+    private let marks: [ScenarioRecord.Mark]
     private let begin: Date
-    private let good: [Double]
-    private let bad: [Double]
+    private let successRates: [Double]
+    private let failureRates: [Double]
 
     /// A plot of one load; requests are counted when their outcome was known.
-    init(title: String, result: LoadResult, marks: [Record.Mark]) {
+    init(title: String, result: LoadResult, marks: [ScenarioRecord.Mark]) {
         let begin = result.requests.map(\.begin).min() ?? Date()
         let end = result.requests.map(\.end).max() ?? begin
         let count = max(1, Int((end.timeIntervalSince(begin) / Self.bin).rounded(.up)) + 1)
-        var good = [Double](repeating: 0, count: count)
-        var bad = good
+        var successRates = [Double](repeating: 0, count: count)
+        var failureRates = successRates
         for request in result.requests {
-            let place = min(count - 1, max(0, Int(request.end.timeIntervalSince(begin) / Self.bin)))
-            if request.isOK { good[place] += 1 / Self.bin } else { bad[place] += 1 / Self.bin }
+            let position = min(count - 1, max(0, Int(request.end.timeIntervalSince(begin) / Self.bin)))
+            if request.isOK { successRates[position] += 1 / Self.bin } else { failureRates[position] += 1 / Self.bin }
         }
         self.title = title
         self.marks = marks.filter { $0.at >= begin && $0.at <= end }
         self.begin = begin
-        self.good = good
-        self.bad = bad
+        self.successRates = successRates
+        self.failureRates = failureRates
     }
 
     private var highest: Double {
-        let value = max(good.max() ?? 1, bad.max() ?? 1, 1)
+        let value = max(successRates.max() ?? 1, failureRates.max() ?? 1, 1)
         let step = pow(10, (log10(value)).rounded(.down))
         return (value / step).rounded(.up) * step
     }
 
     private func x(_ seconds: Double) -> Double {
-        Self.left + seconds / (Double(good.count) * Self.bin) * (Self.width - Self.left - Self.right)
+        Self.left + seconds / (Double(successRates.count) * Self.bin) * (Self.width - Self.left - Self.right)
     }
 
     private func y(_ rate: Double) -> Double {
@@ -56,17 +56,19 @@ struct Plot {
                 + #"font-family="sans-serif" font-size="11">"#,
             #"<rect width="100%" height="100%" fill="white"/>"#,
             text(Self.left, 14, Self.escape(title), weight: "bold"),
-            text(Self.width - 190, 14, "answered", color: "#1a7f37")
-                + text(Self.width - 120, 14, "failed, a second", color: "crimson"),
+            text(Self.width - 190, 14, "succeeded", color: "#1a7f37")
+                + text(Self.width - 120, 14, "failed (requests/s)", color: "crimson"),
         ]
         lines += axes
-        lines.append(curve(good, color: "#1a7f37"))
+        lines.append(curve(successRates, color: "#1a7f37"))
         lines.append(bars)
         for (index, mark) in marks.enumerated() {
-            let place = x(mark.at.timeIntervalSince(begin))
-            lines.append(line(place, Self.top - 10, place, Self.height - Self.bottom, color: "#888", dashed: true))
+            let position = x(mark.at.timeIntervalSince(begin))
+            lines.append(
+                line(position, Self.top - 10, position, Self.height - Self.bottom, color: "#888", dashed: true)
+            )
             let height = 26 + Double(index % 3) * 10
-            lines.append(text(min(place + 3, Self.width - 120), height, Self.escape(mark.what), color: "#555"))
+            lines.append(text(min(position + 3, Self.width - 120), height, Self.escape(mark.label), color: "#555"))
         }
         return (lines + ["</svg>"]).joined(separator: "\n") + "\n"
     }
@@ -78,7 +80,7 @@ struct Plot {
             lines.append(line(Self.left, y(rate), Self.width - Self.right, y(rate), color: "#ddd", dashed: false))
             lines.append(text(6, y(rate) + 4, "\(Int(rate))/s"))
         }
-        let seconds = Double(good.count) * Self.bin
+        let seconds = Double(successRates.count) * Self.bin
         let step = max(1, (seconds / 10).rounded(.up))
         for second in stride(from: 0, through: seconds, by: step) {
             lines.append(text(x(second) - 6, Self.height - 10, "\(Int(second)) s"))
@@ -95,23 +97,23 @@ struct Plot {
     }
 
     private var bars: String {
-        bad.enumerated().filter { $0.element > 0 }.map { index, value in
-            let place = x(Double(index) * Self.bin)
+        failureRates.enumerated().filter { $0.element > 0 }.map { index, value in
+            let position = x(Double(index) * Self.bin)
             let width = max(2, x(Self.bin) - x(0))
             let size = #"width="\#(Self.number(width))" height="\#(Self.number(y(0) - y(value)))""#
-            return #"<rect x="\#(Self.number(place))" y="\#(Self.number(y(value)))" \#(size) fill="crimson"/>"#
+            return #"<rect x="\#(Self.number(position))" y="\#(Self.number(y(value)))" \#(size) fill="crimson"/>"#
         }.joined(separator: "\n")
     }
 
     private func text(
         _ x: Double,
         _ y: Double,
-        _ words: String,
+        _ content: String,
         color: String = "#333",
         weight: String = "normal"
     ) -> String {
-        let place = #"x="\#(Self.number(x))" y="\#(Self.number(y))""#
-        return #"<text \#(place) fill="\#(color)" font-weight="\#(weight)">\#(words)</text>"#
+        let position = #"x="\#(Self.number(x))" y="\#(Self.number(y))""#
+        return #"<text \#(position) fill="\#(color)" font-weight="\#(weight)">\#(content)</text>"#
     }
 
     private func line(_ x1: Double, _ y1: Double, _ x2: Double, _ y2: Double, color: String, dashed: Bool) -> String {

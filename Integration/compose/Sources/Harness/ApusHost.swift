@@ -30,11 +30,11 @@ package struct ApusHost: Sendable, Hashable {
     /// The host's address on the gossip network.
     package var gossipAddress: String { "10.231.72.1\(number)" }
     /// The host's address on the layer 4 load balancer's network.
-    package var frontAddress: String { "10.231.71.1\(number)" }
+    package var trafficAddress: String { "10.231.71.1\(number)" }
 
     /// The node with a number on this host.
     ///
-    /// - Parameter number: From 1.
+    /// - Parameter number: The instance number, starting at 1.
     /// - Returns: The node, whether it runs or not.
     package func instance(_ number: Int) -> Instance { Instance(host: self, number: number) }
 
@@ -43,7 +43,7 @@ package struct ApusHost: Sendable, Hashable {
 
     /// Waits until systemd has finished booting.
     func awaitBoot() async throws {
-        try await eventually("\(container) runs", within: .seconds(30), every: .milliseconds(200)) {
+        try await eventually("\(container) has booted", within: .seconds(30), every: .milliseconds(200)) {
             let state = try await Command.result(
                 ["docker", "exec", Docker.prefix + container, "systemctl", "is-system-running"])
             return ["running", "degraded"].contains(state.text)
@@ -56,7 +56,7 @@ package struct ApusHost: Sendable, Hashable {
     ///   - line: The command line for `sh -c`.
     ///   - limit: The timeout.
     /// - Returns: The standard output.
-    /// - Throws: ``Command/Failure`` when it fails.
+    /// - Throws: ``Command/Failure`` if the command fails.
     @discardableResult
     package func shell(_ line: String, within limit: Duration = .seconds(60)) async throws -> String {
         try await Docker.shell(in: container, line, within: limit)
@@ -66,10 +66,10 @@ package struct ApusHost: Sendable, Hashable {
     ///
     /// - Parameters:
     ///   - arguments: The command and its arguments.
-    ///   - instance: The node that is asked.
+    ///   - instance: The number of the instance that receives the command.
     ///   - limit: The timeout.
     /// - Returns: The command's output.
-    /// - Throws: ``Command/Failure`` when it fails.
+    /// - Throws: ``Command/Failure`` if the command fails.
     @discardableResult
     package func apus(
         _ arguments: String...,
@@ -83,7 +83,7 @@ package struct ApusHost: Sendable, Hashable {
     /// Stops the host's nodes and starts them again, so that they join like the nodes of a new host.
     ///
     /// - Parameter change: Called while no node runs.
-    /// - Throws: What `change` throws, or ``Command/Failure`` when the nodes do not end or start.
+    /// - Throws: The error of `change`, or ``Command/Failure`` if the nodes do not stop or start.
     package func rejoin(after change: (ApusHost) async throws -> Void) async throws {
         try await shell(Self.stop)
         try await change(self)
@@ -95,8 +95,8 @@ package struct ApusHost: Sendable, Hashable {
     /// - Parameter script: A `sed` script that is applied to the default configuration.
     /// - Throws: ``Command/Failure`` if the nodes do not stop or start.
     package static func restartAll(changing script: String) async throws {
-        try await together(all) { try await $0.shell(stop) }
-        try await together(all) { host in
+        try await concurrently(all) { try await $0.shell(stop) }
+        try await concurrently(all) { host in
             try await host.shell(
                 "set -e; rm -rf /var/lib/apus/bans-* /var/lib/apus/rollouts-*; "
                     + "sed '\(script)' /opt/scene/apus.yaml >/etc/apus/apus.yaml; systemctl start --no-block apus.target"
@@ -118,7 +118,7 @@ package struct ApusHost: Sendable, Hashable {
     ///
     /// - Returns: 200 when the host is ready, 503 when not.
     package func readiness() async -> Int {
-        await (try? Web.send("GET", "http://\(frontAddress):9902/readyz").status) ?? 0
+        await (try? HTTPClient.send("GET", "http://\(trafficAddress):9902/readyz").status) ?? 0
     }
 }
 
@@ -141,11 +141,11 @@ package struct Instance: Sendable, Hashable, CustomStringConvertible {
 
     private var admin: String { "http://10.231.74.1\(host.number):\(9910 + number)" }
 
-    /// Whether it reports that it is ready.
+    /// Whether the node reports that it is ready.
     ///
     /// - Returns: False if the node is unready or does not respond.
     package func isReady() async -> Bool {
-        await (try? Web.send("GET", admin + "/readyz").status) == 200
+        await (try? HTTPClient.send("GET", admin + "/readyz").status) == 200
     }
 
     /// The node's view of the members.
@@ -153,7 +153,7 @@ package struct Instance: Sendable, Hashable, CustomStringConvertible {
     /// - Returns: Members, itself included.
     /// - Throws: If the request fails.
     package func members() async throws -> [Member] {
-        try await Web.get(Members.self, admin + "/v1/members").members
+        try await HTTPClient.get(Members.self, admin + "/v1/members").members
     }
 
     /// The node's view of the pools.
@@ -161,7 +161,7 @@ package struct Instance: Sendable, Hashable, CustomStringConvertible {
     /// - Returns: Pools in the order of the configuration.
     /// - Throws: If the request fails.
     package func pools() async throws -> [Pool] {
-        try await Web.get(Pools.self, admin + "/v1/pools").pools
+        try await HTTPClient.get(Pools.self, admin + "/v1/pools").pools
     }
 
     /// The node's view of one backend.
@@ -173,39 +173,39 @@ package struct Instance: Sendable, Hashable, CustomStringConvertible {
     /// - Throws: If the request fails, or the backend is unknown.
     package func backend(_ name: String, of pool: String = "web") async throws -> BackendView {
         guard let view = try await pools().first(where: { $0.name == pool })?.backends.first(where: { $0.name == name })
-        else { throw SceneError("\(self) knows no backend \(pool)/\(name)") }
+        else { throw EnvironmentError("\(self) has no backend \(pool)/\(name)") }
         return view
     }
 
     /// The sum of a counter of `/metrics` over its labels.
     ///
     /// - Parameters:
-    ///   - metric: The whole name.
-    ///   - labels: A part of the line that must be in it, such as `outcome="replayed"`.
-    /// - Returns: The sum, 0 without such lines.
+    ///   - metric: The full metric name.
+    ///   - labels: A substring that selects the series, such as `outcome="replayed"`.
+    /// - Returns: The sum, or 0 if no series matches.
     /// - Throws: If the request fails.
     package func counter(_ metric: String, with labels: String = "") async throws -> Double {
-        try await raw("metrics").split(separator: "\n")
+        try await adminResponse("metrics").split(separator: "\n")
             .filter { $0.hasPrefix(metric + "{") || $0.hasPrefix(metric + " ") }
             .filter { labels.isEmpty || $0.contains(labels) }
             .compactMap { $0.split(separator: " ").last.flatMap { Double($0) } }
             .reduce(0, +)
     }
 
-    /// The response of its admin API to a GET.
+    /// Sends a GET request to the node's admin API.
     ///
-    /// - Parameter path: Without the first slash.
+    /// - Parameter path: The path without its leading slash.
     /// - Returns: The body.
     /// - Throws: If the request fails.
-    package func raw(_ path: String) async throws -> String {
-        String(decoding: try await Web.send("GET", admin + "/" + path).body, as: UTF8.self)
+    package func adminResponse(_ path: String) async throws -> String {
+        String(decoding: try await HTTPClient.send("GET", admin + "/" + path).body, as: UTF8.self)
     }
 
     /// Looks up the node's main process.
     ///
     /// - Returns: The PID on the host, or 0 if the node is not running.
     /// - Throws: If the host is not running.
-    package func process() async throws -> Int {
+    package func mainPID() async throws -> Int {
         Int(try await host.shell("systemctl show --property=MainPID --value \(unit)")) ?? 0
     }
 }

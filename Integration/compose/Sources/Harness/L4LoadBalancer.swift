@@ -1,11 +1,11 @@
 package import Foundation
 
 /// The layer 4 load balancer in front of the hosts: HAProxy, or alternatively Apus.
-package enum Front {
+package enum L4LoadBalancer {
     /// HAProxy's client-facing address.
     package static let address = "10.231.70.10"
     /// The client-facing address of Apus as the layer 4 load balancer.
-    package static let ownAddress = "10.231.70.30"
+    package static let apusAddress = "10.231.70.30"
     /// The client container's address, which hosts receive through the PROXY protocol.
     package static let clientAddress = "10.231.70.20"
 
@@ -23,18 +23,18 @@ package enum Front {
     /// The hosts as the L4 load balancer sees them.
     ///
     /// - Parameter address: The address of HAProxy's statistics page.
-    /// - Returns: By the host's name.
+    /// - Returns: The states, keyed by host name.
     /// - Throws: If the request fails.
     package static func servers(at address: String = "10.231.74.10") async throws -> [String: Server] {
         let text = String(
-            decoding: try await Web.send("GET", "http://\(address):8404/;csv").body,
+            decoding: try await HTTPClient.send("GET", "http://\(address):8404/;csv").body,
             as: UTF8.self
         )
         var lines = text.split(separator: "\n").map { $0.split(separator: ",", omittingEmptySubsequences: false) }
-        guard !lines.isEmpty else { throw SceneError("the front sent no statistics") }
+        guard !lines.isEmpty else { throw EnvironmentError("HAProxy sent no statistics") }
         let names = lines.removeFirst()
         guard let state = names.firstIndex(of: "status"), let check = names.firstIndex(of: "check_status") else {
-            throw SceneError("the front's statistics have no status")
+            throw EnvironmentError("HAProxy's statistics have no status column")
         }
         let hosts = lines.filter { $0.count > check && $0[0] == "hosts" && $0[1] != "BACKEND" }
         return Dictionary(
@@ -45,33 +45,33 @@ package enum Front {
 
     /// The hosts that get connections.
     ///
-    /// - Returns: Names.
+    /// - Returns: The host names.
     /// - Throws: If the request fails.
-    package static func up() async throws -> Set<String> {
+    package static func healthyHosts() async throws -> Set<String> {
         Set(try await servers().filter(\.value.isUp).keys)
     }
 
     /// The hosts that get connections from Apus as the L4 load balancer.
     ///
-    /// - Returns: Names.
+    /// - Returns: The host names.
     /// - Throws: If the request fails.
-    package static func ownUp() async throws -> Set<String> {
-        let pools = try await Web.get(Pools.self, "http://10.231.74.30:9911/v1/pools").pools
+    package static func healthyHostsInApus() async throws -> Set<String> {
+        let pools = try await HTTPClient.get(Pools.self, "http://10.231.74.30:9911/v1/pools").pools
         return Set(pools.flatMap(\.backends).filter { $0.state == "up" }.map(\.name))
     }
 
     /// Sets how the L4 load balancer distributes connections.
     ///
     /// - Parameter weights: Shares of hosts 1, 2 and 3, each up to 256.
-    /// - Throws: When it does not take them.
+    /// - Throws: If HAProxy rejects a weight.
     package static func setWeights(_ weights: [Int]) async throws {
         for (host, weight) in zip(ApusHost.all, weights) {
-            let order = "set server hosts/\(host.container) weight \(weight)"
-            let answer = try await Docker.run(
+            let command = "set server hosts/\(host.container) weight \(weight)"
+            let response = try await Docker.run(
                 in: "front",
-                ["python3", "/opt/scene/haproxy_command.py", order]
+                ["python3", "/opt/scene/haproxy_command.py", command]
             )
-            guard answer.isEmpty else { throw SceneError("the front answered \(answer)") }
+            guard response.isEmpty else { throw EnvironmentError("HAProxy rejected the weight: \(response)") }
         }
     }
 
@@ -80,34 +80,36 @@ package enum Front {
     /// - Parameters:
     ///   - host: The host.
     ///   - since: The start time.
-    /// - Returns: Times and texts of the log, the earliest first.
+    /// - Returns: The log messages with their times, oldest first.
     /// - Throws: When the log cannot be read.
-    package static func downs(of host: ApusHost, since: Date) async throws -> [(at: Date, why: String)] {
+    package static func downEvents(of host: ApusHost, since: Date) async throws -> [(at: Date, reason: String)] {
         try await Docker.logs(of: "front", since: since).split(separator: "\n")
             .filter { $0.contains("Health check for server hosts/\(host.container) failed") && $0.contains("DOWN") }
             .compactMap { line in
-                guard let space = line.firstIndex(of: " "), let at = Moment.parse(line[..<space]) else { return nil }
+                guard let space = line.firstIndex(of: " "), let at = DockerTimestamp.parse(line[..<space]) else {
+                    return nil
+                }
                 return (at, String(line[line.index(after: space)...]))
             }
     }
 }
 
 /// The node that discovers containers by their Docker labels.
-package enum LabelNode {
+package enum LabelDiscoveryNode {
     /// The client-facing address.
     package static let address = "10.231.70.31"
 
     /// The node's view of the pools.
     ///
-    /// - Returns: Those of all containers.
+    /// - Returns: The pools of all discovered containers.
     /// - Throws: If the request fails.
     package static func pools() async throws -> [Pool] {
-        try await Web.get(Pools.self, "http://10.231.74.31:9911/v1/pools").pools
+        try await HTTPClient.get(Pools.self, "http://10.231.74.31:9911/v1/pools").pools
     }
 }
 
 /// Parses Docker timestamps.
-package enum Moment {
+package enum DockerTimestamp {
     /// Parses a timestamp such as `2026-11-25T21:30:05.123456789Z`.
     ///
     /// - Parameter text: The timestamp in UTC.

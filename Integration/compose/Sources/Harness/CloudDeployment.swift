@@ -31,7 +31,7 @@ package enum CloudDeployment {
     package static func awaitInService(_ hosts: [ApusHost]) async throws {
         let names = hosts.map(\.container)
         try await eventually("the load balancer uses \(names)", within: .seconds(60), every: .milliseconds(250)) {
-            let up = try await Front.servers(at: address).filter(\.value.isUp)
+            let up = try await L4LoadBalancer.servers(at: address).filter(\.value.isUp)
             return Set(up.keys) == Set(names) && up.values.allSatisfy { $0.check.hasSuffix("L7OK") }
         }
     }
@@ -44,12 +44,12 @@ package enum CloudDeployment {
     private static func start() async throws {
         try await Docker.scale("host4", to: 1)
         try await Docker.scale("grpc", to: 1)
-        try await together(initialHosts + spareHosts) { host in
+        try await concurrently(initialHosts + spareHosts) { host in
             try await host.awaitBoot()
             try await host.shell("\(ApusHost.stop) && cp /opt/scene/cloud.yaml /etc/apus/apus.yaml")
         }
         try await Docker.stop(spareHosts.map(\.container))
-        try await together(initialHosts) { try await $0.shell("systemctl start apus.target apus@1 apus@2") }
+        try await concurrently(initialHosts) { try await $0.shell("systemctl start apus.target apus@1 apus@2") }
         try await Docker.scale("cloud-front", to: 1)
         try await awaitInService(initialHosts)
     }

@@ -1,4 +1,4 @@
-/// An element of `/v1/members`, as far as scenarios read it.
+/// An element of `/v1/members`, limited to the keys that scenarios use.
 package struct Member: Decodable, Sendable, Equatable {
     /// The name, such as `host1-2`.
     package var name: String
@@ -8,7 +8,7 @@ package struct Member: Decodable, Sendable, Equatable {
     package var state: String
     /// Whether it should receive traffic.
     package var ready: Bool
-    /// When its process began.
+    /// The start time of the member's process.
     package var epoch: Int
 }
 
@@ -16,7 +16,7 @@ struct Members: Decodable {
     var members: [Member]
 }
 
-/// An element of `/v1/pools`, as far as scenarios read it.
+/// An element of `/v1/pools`, limited to the keys that scenarios use.
 package struct Pool: Decodable, Sendable {
     /// The name.
     package var name: String
@@ -43,7 +43,7 @@ package struct BackendView: Decodable, Sendable {
     /// Requests that this node has sent there.
     package var requests: Int
 
-    /// The requests in flight, of the node that was asked and of all nodes.
+    /// The requests in flight on the queried node and in the whole cluster.
     package struct InFlight: Decodable, Sendable {
         /// The count on the queried node.
         package var local: Int

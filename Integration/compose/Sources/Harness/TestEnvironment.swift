@@ -1,7 +1,7 @@
 package import Foundation
 
 /// The Docker Compose test environment.
-package enum Scene {
+package enum TestEnvironment {
     /// Restores the state that scenarios expect: all containers run, each host has two instances, backends respond, the
     /// network has no faults, there are no overrides, the L4 load balancer has even weights, and every node sees all of
     /// that.
@@ -11,38 +11,38 @@ package enum Scene {
         try await CloudDeployment.removeContainers()
         let stopped = try await Docker.stopped()
         if !stopped.isEmpty { try await Docker.start(stopped) }
-        try await together(ApusHost.all) { host in
+        try await concurrently(ApusHost.all) { host in
             try await host.awaitBoot()
             try await host.shell("sh /opt/scene/reset-host.sh")
         }
-        try await together(Backend.programs) { backend in
+        try await concurrently(Backend.mocks) { backend in
             try await eventually("\(backend.container) accepts commands", within: .seconds(10)) {
-                try await backend.tell("ok")
+                try await backend.setMode("ok")
                 return true
             }
         }
-        try await Front.setWeights([1, 1, 1])
-        try await awaitWhole()
+        try await L4LoadBalancer.setWeights([1, 1, 1])
+        try await awaitHealthy()
         try await removeOverrides()
-        try await awaitWhole()
+        try await awaitHealthy()
     }
 
     /// Waits until all nodes are ready and all backends are available.
     ///
     /// - Parameter limit: The timeout.
     /// - Throws: On timeout, with the remaining problem.
-    package static func awaitWhole(within limit: Duration = .seconds(60)) async throws {
+    package static func awaitHealthy(within limit: Duration = .seconds(60)) async throws {
         try await eventually("the cluster is healthy", within: limit, every: .milliseconds(100)) {
-            let faults = try await together(Instance.all, fault(of:)).compactMap { $0 }
-            if let fault = faults.first { throw SceneError(fault) }
-            let up = try await Front.up()
-            guard up.count == ApusHost.all.count else { throw SceneError("the front uses \(up.sorted()) alone") }
+            let problems = try await concurrently(Instance.all, problem(of:)).compactMap { $0 }
+            if let problem = problems.first { throw EnvironmentError(problem) }
+            let up = try await L4LoadBalancer.healthyHosts()
+            guard up.count == ApusHost.all.count else { throw EnvironmentError("HAProxy uses only \(up.sorted())") }
             return true
         }
     }
 
     /// Returns the first problem that a node sees, or nil if there is none.
-    @Sendable private static func fault(of node: Instance) async throws -> String? {
+    @Sendable private static func problem(of node: Instance) async throws -> String? {
         guard await node.isReady() else { return "\(node) is not ready" }
         let alive = Set(try await node.members().filter { $0.state == "alive" && $0.ready }.map(\.name))
         let expected = Set(Instance.all.map(\.name))
@@ -66,7 +66,7 @@ package enum Scene {
             }
         }
         try await eventually("no override is left", within: .seconds(5)) {
-            try await together(Instance.all) { node in
+            try await concurrently(Instance.all) { node in
                 try await node.pools().flatMap(\.backends)
                     .allSatisfy { $0.state == "up" && $0.weight == $0.configuredWeight }
             }.allSatisfy { $0 }
@@ -76,32 +76,32 @@ package enum Scene {
     /// Saves the logs of containers and the state of nodes.
     ///
     /// - Parameters:
-    ///   - folder: The directory, which is created.
+    ///   - directory: The directory, which is created.
     ///   - since: The start time.
-    package static func collect(to folder: URL, since: Date) async {
-        try? FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+    package static func collectDiagnostics(to directory: URL, since: Date) async {
+        try? FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
         let seconds = Int(since.timeIntervalSince1970)
         for host in ApusHost.all {
             let journal =
                 "journalctl --no-pager --output=short-precise --since=@\(seconds); "
                 + "systemctl --no-pager --full status 'apus*'; iptables-save; ss --all --numeric"
-            await keep(folder, host.container + ".log") { try await host.shell(journal) }
+            await save(directory, host.container + ".log") { try await host.shell(journal) }
         }
         for name in ["front", "own-front", "by-labels", "authority"] + Backend.all.map(\.container) {
-            await keep(folder, name + ".log") { try await Docker.logs(of: name, since: since) }
+            await save(directory, name + ".log") { try await Docker.logs(of: name, since: since) }
         }
         for node in Instance.all {
             for path in ["v1/status", "v1/members", "v1/pools", "metrics"] {
-                await keep(folder, "\(node)-\(path.replacingOccurrences(of: "/", with: "-")).txt") {
-                    try await node.raw(path)
+                await save(directory, "\(node)-\(path.replacingOccurrences(of: "/", with: "-")).txt") {
+                    try await node.adminResponse(path)
                 }
             }
         }
     }
 
-    private static func keep(_ folder: URL, _ name: String, _ text: () async throws -> String) async {
+    private static func save(_ directory: URL, _ name: String, _ text: () async throws -> String) async {
         let content: String
         do { content = try await text() } catch { content = "could not be collected: \(error)\n" }
-        try? Data(content.utf8).write(to: folder.appending(path: name))
+        try? Data(content.utf8).write(to: directory.appending(path: name))
     }
 }

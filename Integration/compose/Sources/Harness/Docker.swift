@@ -15,27 +15,27 @@ package enum Docker {
     ///
     /// - Parameters:
     ///   - container: The container's short name.
-    ///   - words: The program and its arguments.
+    ///   - arguments: The program and its arguments.
     ///   - limit: The timeout.
     /// - Returns: The standard output.
-    /// - Throws: ``Command/Failure`` when it fails.
+    /// - Throws: ``Command/Failure`` if the command fails.
     @discardableResult
     package static func run(
         in container: String,
-        _ words: [String],
+        _ arguments: [String],
         within limit: Duration = .seconds(60)
     ) async throws -> String {
-        try await Command.run(["docker", "exec", prefix + container] + words, within: limit)
+        try await Command.run(["docker", "exec", prefix + container] + arguments, within: limit)
     }
 
-    /// Runs a line of shell in a container.
+    /// Runs a shell command in a container.
     ///
     /// - Parameters:
     ///   - container: The container's short name.
     ///   - line: The command line for `sh -c`.
     ///   - limit: The timeout.
     /// - Returns: The standard output.
-    /// - Throws: ``Command/Failure`` when it fails.
+    /// - Throws: ``Command/Failure`` if the command fails.
     @discardableResult
     package static func shell(
         in container: String,
@@ -48,21 +48,23 @@ package enum Docker {
     /// Kills all processes of a container at once, as a power cut would.
     ///
     /// - Parameter container: The container's short name.
-    /// - Returns: When it ended, as the engine reports it: the command itself may take some seconds longer.
-    /// - Throws: When it is not running.
+    /// - Returns: The exit time that Docker reports, which may be seconds before this call returns.
+    /// - Throws: If the container is not running.
     @discardableResult
     package static func kill(_ container: String) async throws -> Date {
         try await Command.run(["docker", "kill", prefix + container])
-        let words = ["docker", "inspect", "--format", "{{.State.FinishedAt}}", prefix + container]
-        let ended = try await Command.run(words)
-        guard let date = Moment.parse(ended) else { throw SceneError("docker inspect says \(ended)") }
+        let arguments = ["docker", "inspect", "--format", "{{.State.FinishedAt}}", prefix + container]
+        let ended = try await Command.run(arguments)
+        guard let date = DockerTimestamp.parse(ended) else {
+            throw EnvironmentError("docker inspect returned an invalid timestamp: \(ended)")
+        }
         return date
     }
 
     /// Stops a container gracefully.
     ///
     /// - Parameter containers: Short names; several are stopped at once.
-    /// - Throws: When one is unknown.
+    /// - Throws: If a container does not exist.
     package static func stop(_ containers: [String]) async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             for name in containers {
@@ -74,8 +76,8 @@ package enum Docker {
 
     /// Starts containers that were stopped or killed, concurrently.
     ///
-    /// - Parameter containers: Short names; those that run are left alone.
-    /// - Throws: When one does not start.
+    /// - Parameter containers: Short names; running containers are unaffected.
+    /// - Throws: If a container does not start.
     package static func start(_ containers: [String]) async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             for name in containers {
@@ -85,12 +87,12 @@ package enum Docker {
         }
     }
 
-    /// Changes the number of a service's containers by docker-compose or its successor.
+    /// Scales a service with `docker compose` or `docker-compose`.
     ///
     /// - Parameters:
     ///   - service: The service name in docker-compose.yml.
-    ///   - count: The number.
-    /// - Throws: When that fails.
+    ///   - count: The number of containers.
+    /// - Throws: If the command fails.
     package static func scale(_ service: String, to count: Int) async throws {
         let isPlugin = try await Command.result(["docker", "compose", "version"]).status == 0
         let file = URL(filePath: #filePath).appending(path: "../../../docker-compose.yml").standardized.path
@@ -98,10 +100,10 @@ package enum Docker {
         try await Command.run((isPlugin ? ["docker", "compose"] : ["docker-compose"]) + ["--file", file] + options)
     }
 
-    /// The containers of a service that docker-compose has named.
+    /// Lists the running containers of a Compose service.
     ///
     /// - Parameter service: The service name in docker-compose.yml.
-    /// - Returns: The ids of those that run.
+    /// - Returns: The container IDs.
     /// - Throws: When the engine does not respond.
     package static func containers(of service: String) async throws -> [String] {
         let filter = "label=com.docker.compose.service=\(service)"
@@ -111,8 +113,8 @@ package enum Docker {
 
     /// Stops a container gracefully, and removes it.
     ///
-    /// - Parameter id: As ``containers(of:)`` has it.
-    /// - Throws: When it is unknown.
+    /// - Parameter id: A container ID from ``containers(of:)``.
+    /// - Throws: If the container does not exist.
     package static func remove(_ id: String) async throws {
         try await Command.run(["docker", "stop", id])
         try await Command.run(["docker", "rm", id])
@@ -137,8 +139,8 @@ package enum Docker {
     /// - Throws: When the container is unknown.
     package static func logs(of container: String, since: Date) async throws -> String {
         let seconds = String(format: "%.3f", since.timeIntervalSince1970)
-        let words = ["docker", "logs", "--timestamps", "--since", seconds, prefix + container]
-        let output = try await Command.result(words)
+        let arguments = ["docker", "logs", "--timestamps", "--since", seconds, prefix + container]
+        let output = try await Command.result(arguments)
         return String(decoding: output.standardOutput + output.standardError, as: UTF8.self)
     }
 }

@@ -6,35 +6,35 @@ package struct LoadResult: Sendable {
     package struct Request: Sendable {
         /// When it was sent.
         package var begin: Date
-        /// How long it took, in seconds.
-        package var took: Double
+        /// The duration in seconds.
+        package var latency: Double
         /// `ok`, or what went wrong.
         package var outcome: String
         /// The backend that responded, or `none`.
         package var backend: String
         /// The address of the host that sent the request to the backend, or `none`.
         package var peer: String
-        /// The index of its path among those of the load.
+        /// The index of the request's path in the generator's `paths` option.
         package var path: Int
         /// Whether the request was retried because its keep-alive connection had been closed.
-        package var again: Bool
+        package var wasRetried: Bool
 
         /// Whether it got a complete response of status 200.
         package var isOK: Bool { outcome == "ok" }
-        /// When it was answered or failed.
-        package var end: Date { begin.addingTimeInterval(took) }
+        /// When the request succeeded or failed.
+        package var end: Date { begin.addingTimeInterval(latency) }
     }
 
     /// All requests, in the order in which they ended.
     package var requests: [Request]
 
     /// The number of requests with a complete response of status 200.
-    package var answered: Int { requests.count(where: \.isOK) }
+    package var succeeded: Int { requests.count(where: \.isOK) }
     /// The failed requests.
     package var failures: [Request] { requests.filter { !$0.isOK } }
 
     /// The number of failures of each kind as text.
-    package var failureText: String {
+    package var failureSummary: String {
         let counts = Dictionary(grouping: failures, by: \.outcome).mapValues(\.count)
         if counts.isEmpty { return "0 failed" }
         let parts = counts.sorted { $0.value > $1.value }.map { "\($0.value) × \($0.key)" }
@@ -42,9 +42,10 @@ package struct LoadResult: Sendable {
     }
 
     /// A summary as text.
-    package var text: String {
-        let again = requests.count(where: \.again)
-        return "\(answered) answered, \(failureText)" + (again > 0 ? ", \(again) on a second connection" : "")
+    package var summary: String {
+        let retries = requests.count(where: \.wasRetried)
+        return "\(succeeded) succeeded, \(failureSummary)"
+            + (retries > 0 ? ", \(retries) retried on a new connection" : "")
     }
 
     /// Computes a latency percentile of the successful requests.
@@ -52,7 +53,7 @@ package struct LoadResult: Sendable {
     /// - Parameter share: 0.99 for the 99th percentile.
     /// - Returns: Milliseconds, or 0 if no request succeeded.
     package func percentile(_ share: Double) -> Double {
-        let times = requests.filter(\.isOK).map(\.took).sorted()
+        let times = requests.filter(\.isOK).map(\.latency).sorted()
         return times.isEmpty ? 0 : times[min(times.count - 1, Int(share * Double(times.count)))] * 1_000
     }
 
@@ -72,10 +73,10 @@ package struct LoadResult: Sendable {
 
     /// The share of each backend among the successful requests.
     ///
-    /// - Returns: From 0 to 1, by the backend's name.
+    /// - Returns: Fractions from 0 to 1, keyed by backend name.
     package func shares() -> [String: Double] {
-        let good = requests.filter(\.isOK)
-        return Dictionary(grouping: good, by: \.backend).mapValues { Double($0.count) / Double(good.count) }
+        let successful = requests.filter(\.isOK)
+        return Dictionary(grouping: successful, by: \.backend).mapValues { Double($0.count) / Double(successful.count) }
     }
 
     /// The hosts that sent requests to backends.
@@ -93,12 +94,12 @@ package struct LoadResult: Sendable {
         requests = document.requests.map { values in
             Request(
                 begin: Date(timeIntervalSince1970: values[0] / 1_000),
-                took: values[1] / 1_000,
+                latency: values[1] / 1_000,
                 outcome: document.outcomes[Int(values[2])],
                 backend: document.backends[Int(values[3])],
                 peer: document.peers[Int(values[4])],
                 path: Int(values[5]),
-                again: values[6] == 1
+                wasRetried: values[6] == 1
             )
         }
     }

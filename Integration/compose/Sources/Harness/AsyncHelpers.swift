@@ -1,29 +1,31 @@
 /// Polls until a condition is true.
 ///
 /// - Parameters:
-///   - what: A description of the condition, for the error message.
+///   - label: A description of the condition, for the error message.
 ///   - limit: The timeout.
-///   - pause: The polling interval.
+///   - interval: The polling interval.
 ///   - condition: The condition; throwing counts as false.
 /// - Returns: The elapsed time.
-/// - Throws: ``SceneError`` on timeout, with the last error.
+/// - Throws: ``EnvironmentError`` on timeout, with the last error.
 @discardableResult
 package func eventually(
-    _ what: String,
+    _ label: String,
     within limit: Duration,
-    every pause: Duration = .milliseconds(20),
+    every interval: Duration = .milliseconds(20),
     _ condition: @Sendable () async throws -> Bool
 ) async throws -> Duration {
     let begin = ContinuousClock.now
-    var last = ""
+    var lastError = ""
     while true {
         do {
             if try await condition() { return .now - begin }
         } catch {
-            last = " (\(error))"
+            lastError = " (\(error))"
         }
-        guard .now - begin < limit else { throw SceneError("not within \(limit): \(what)\(last)") }
-        try await Task.sleep(for: pause)
+        guard .now - begin < limit else {
+            throw EnvironmentError("timed out after \(limit) waiting until \(label)\(lastError)")
+        }
+        try await Task.sleep(for: interval)
     }
 }
 
@@ -39,7 +41,7 @@ extension ContinuousClock.Instant {
 /// - Returns: The results in the order of the elements.
 /// - Throws: The first error.
 @discardableResult
-package func together<Element: Sendable, Value: Sendable>(
+package func concurrently<Element: Sendable, Value: Sendable>(
     _ elements: [Element],
     _ body: @escaping @Sendable (Element) async throws -> Value
 ) async throws -> [Value] {

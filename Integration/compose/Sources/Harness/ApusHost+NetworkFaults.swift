@@ -10,11 +10,11 @@ extension ApusHost {
         case backends = "10.231.73.0/24"
     }
 
-    /// Cuts this host off from a network, both ways, as if a cable was pulled.
+    /// Drops all packets between this host and a network, in both directions.
     ///
     /// - Parameter network: The network.
     /// - Throws: When the host is not running.
-    package func cut(_ network: Network) async throws {
+    package func disconnect(_ network: Network) async throws {
         try await drop("--source \(network.rawValue)", "--destination \(network.rawValue)")
     }
 
@@ -30,9 +30,9 @@ extension ApusHost {
 
     /// Drops a share of the packets between hosts, both ways.
     ///
-    /// - Parameter share: From 0 to 1, of the packets each way.
-    /// - Throws: When the host is not running, or the kernel has no match `statistic`.
-    package func loseGossip(_ share: Double) async throws {
+    /// - Parameter share: The loss rate in each direction, from 0 to 1.
+    /// - Throws: When the host is not running, or the kernel lacks the iptables `statistic` module.
+    package func dropGossipPackets(_ share: Double) async throws {
         // Only at the receiving end, since both ends together would drop more.
         try await shell(
             "iptables --append INPUT ! --in-interface lo --source \(Network.gossip.rawValue) "
