@@ -1,0 +1,224 @@
+#!/usr/bin/env python3
+"""Generates apus.schema.json from the errors that `apus check` reports for trial values at every key.
+
+The schema accepts whatever Apus loads. It therefore requires no key, since a file may be included by another, and leaves rules
+between keys to `apus check`.
+"""
+
+import argparse
+import json
+import pathlib
+import re
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, field
+
+from probe import POOL, Location, Parser, expectation
+
+HERE = pathlib.Path(__file__).resolve().parent
+OUTPUT = HERE / "apus.schema.json"
+LEGACY_NAMES = re.findall(r'"(\w+)": "(\w+)"', (HERE / "../../Sources/Configuration/Reading/LegacyConfigurationNames.swift").read_text())
+
+# Neither a key nor a keyword; in capitals, it is valid wherever any name is, even as an HTTP method.
+UNKNOWN = "ZZZZQQQQ"
+# Keywords that a key accepts although its error does not list them. Every key is also tried with auto, true and off.
+UNLISTED_KEYWORDS = {"expires": ["epoch", "max", "-1"]}
+# The names to try for a user-defined entry: an identifier, a status and a network.
+ENTRY_NAMES = ["name", "404", "10.0.0.1"]
+# The parser reads some keys only next to others. Each key of these mappings is tried with each set of siblings.
+SIBLINGS: dict[str, list[dict[str, object]]] = {
+    "listeners": [{"protocol": protocol, "address": "127.0.0.1:0"} for protocol in ("http", "tcp", "udp")],
+    "routes": [{"pool": POOL}],
+    "ban": [{"counts": "requests"}],
+    "lists": [{"url": "https://example.com"}],
+    "body": [{"json_pointer": "/name"}, {}],
+    "files": [{"directory": "/missing"}],
+    "replace": [{"regex": "name"}],
+    "client_certificates": [{"ca": "/missing"}],
+    "tls.certificates": [{"certificate": "/missing"}],
+    "pools.tls": [{"certificate": "/missing"}],
+    "backends.tls": [{"certificate": "/missing"}],
+    "acme_server": [{"url": "https://example.com"}],
+    "account": [{"key_id": "name"}],
+    "dns": [{}, {"server": "127.0.0.1", "key_name": "name", "key_file": "/missing"}],
+    "exec": [{"present": "/missing"}],
+}
+
+Schema = dict[str, object]
+VARIABLE_PATTERN = r"\$\{(env|file):"
+BOOLEAN_SPELLINGS = {True: ["true", "yes", "on"], False: ["false", "no", "off"]}
+
+
+@dataclass
+class Shape:
+    """The values that the parser accepts at one position."""
+
+    # The parser's own description of a scalar.
+    description: str = ""
+    # Schemas for scalars other than strings.
+    scalars: list[Schema] = field(default_factory=list)
+    # The values for editors to offer.
+    keywords: list[object] = field(default_factory=list)
+    # Regexes for whole strings; None if the schema allows any string.
+    patterns: list[str] | None = field(default_factory=list)
+    keys: dict[str, "Shape"] = field(default_factory=dict)
+    entry: "Shape | None" = None
+    element: "Shape | None" = None
+
+    def add_pattern(self, pattern: str) -> None:
+        if self.patterns is not None:
+            self.patterns.append(pattern)
+
+    def add_keyword(self, word: str) -> None:
+        self.keywords.append(json.loads(word) if re.fullmatch(r"true|false|-?[\d.]+", word) else word)
+        self.add_pattern(ignoring_case(word))
+
+
+def ignoring_case(word: str) -> str:
+    """Returns a regex for a word in any case, since JSON Schema has no regex flags."""
+    return "".join(f"[{letter.lower()}{letter.upper()}]" if letter.isalpha() else letter.replace(".", r"\.") for letter in word)
+
+
+def explore(parser: Parser, location: Location, shape: Shape) -> bool:
+    """Adds what the parser accepts at a location to `shape`; returns false if the parser does not read the value."""
+    as_mapping, as_list, as_word = parser.errors(location, [{UNKNOWN: []}, [[]], UNKNOWN])
+    is_list = expectation(as_list, "[0]") is not None
+    if not is_list and expectation(as_list) is None:
+        return False
+    explore_scalars(parser, location, shape, expectation(as_word))
+    if is_list:
+        shape.element = shape.element or Shape()
+        explore(parser, location.element(), shape.element)
+    if shape.element and shape.element.keys:
+        # A single mapping stands for a list of one.
+        shape.keys = shape.element.keys
+    elif "unknown key" in as_mapping:
+        explore_keys(parser, location, shape, as_mapping)
+    elif expectation(as_mapping) is None:
+        shape.entry = shape.entry or Shape()
+        if not any(explore(parser, location.entry(name), shape.entry) for name in ENTRY_NAMES):
+            raise SystemExit(f"error: the parser reads no entry of {location.key_path}; add a valid name to ENTRY_NAMES")
+    return True
+
+
+def explore_keys(parser: Parser, location: Location, shape: Shape, errors: str) -> None:
+    contexts = [one for suffix, sets in SIBLINGS.items() if f".{location.key_path}".endswith(f".{suffix}") for one in sets] or [{}]
+    children = {key: shape.keys.setdefault(key, Shape()) for key in re.findall("known keys are (.*)", errors)[0].split(", ")}
+
+    def explore_key(key: str) -> None:
+        was_read = [explore(parser, location.key(key, siblings), children[key]) for siblings in contexts]
+        if not any(was_read):
+            raise SystemExit(f"error: the parser does not read {location.key_path}.{key} alone; add the keys that it needs to SIBLINGS")
+
+    with ThreadPoolExecutor(1 if location.steps else 3) as threads:
+        list(threads.map(explore_key, children))
+
+
+def explore_scalars(parser: Parser, location: Location, shape: Shape, expected: str | None) -> None:
+    if expected is None:
+        # Apus reads every scalar as text, including 1, true and NULL.
+        shape.scalars.append({"type": ["number", "boolean", "null"]})
+        shape.patterns = None
+        return
+    without_examples = re.sub(r"(a mapping) (?:with|of .*, each) .*|(a duration|a size) such as .*", r"\1\2", expected)
+    alternatives = re.split(r",? or |, ", without_examples.partition(" such as ")[0])
+    words = [word for word in alternatives if re.fullmatch(r"[\w.-]+", word)]
+    words += ["auto", *UNLISTED_KEYWORDS.get(location.key_path.rpartition(".")[2], [])]
+    numbers = [] if {*words, "a mapping", "a duration", "a size"}.issuperset(alternatives) else ["0.5", "10", "503"]
+    trials = list(dict.fromkeys([*words, *numbers, "true", "off"]))
+    accepted = [trial for trial, errors in zip(trials, parser.errors(location, trials), strict=True) if expectation(errors) is None]
+    if "a mapping" not in expected:
+        shape.description = shape.description or f"Must be {expected}."
+    for word in accepted:
+        if word in words:
+            shape.add_keyword(word)
+    for truth, word in ((True, "true"), (False, "off")):
+        if word in accepted:
+            shape.keywords.append(truth)
+            for spelling in BOOLEAN_SPELLINGS[truth]:
+                shape.add_pattern(ignoring_case(spelling))
+    for alternative in alternatives:
+        if alternative in accepted or alternative.startswith("a mapping"):
+            continue
+        bounds = re.fullmatch(r"(?:a status )?(\d+) to (\d+)", alternative)
+        if bounds and " such as " not in expected:
+            kind, minimum = ("number", 0) if "0.5" in accepted else ("integer", int(bounds[1]))
+            shape.scalars.append({"type": kind, "minimum": minimum, "maximum": int(bounds[2])})
+            shape.add_pattern("[-+.0-9][-+.0-9eE]*" if kind == "number" else "-?[0-9]+")
+        elif alternative in ("a duration", "a size"):
+            shape.scalars.append({"type": "integer", "minimum": 0, "maximum": 0})
+            shape.add_pattern("0|[0-9].*[a-zA-Z] *")
+        else:
+            shape.patterns = None
+            if set(numbers) & set(accepted):
+                shape.scalars.append({"type": "number"})
+
+
+class Renderer:
+    """Converts shapes to JSON Schema, with one definition for equal schemas."""
+
+    def __init__(self) -> None:
+        self.definitions: dict[str, Schema] = {}
+
+    def reference(self, schema: Schema, name: str) -> Schema:
+        name = next((other for other, defined in self.definitions.items() if defined == schema), name)
+        self.definitions[name] = schema
+        return {"$ref": f"#/definitions/{name}"}
+
+    def mapping(self, shape: Shape, prefix: str, free_keys: str = "^<<$") -> Schema:
+        properties = {key: self.value(child, prefix + key) for key, child in shape.keys.items()}
+        # As patterns, older names are valid but editors do not offer them.
+        patterns = {free_keys: {}, **{f"^{old}$": properties[new] for old, new in LEGACY_NAMES if new in properties}}
+        others = self.value(shape.entry, f"{prefix}NAME") if shape.entry else False
+        return {"type": "object", "properties": properties, "patternProperties": patterns, "additionalProperties": others}
+
+    def value(self, shape: Shape, name: str) -> Schema:
+        options: list[Schema] = []
+        if shape.keys or shape.entry:
+            options.append(self.reference(self.mapping(shape, f"{name}."), f"{name}-mapping"))
+        if shape.element:
+            options.append({"type": "array", "items": self.value(shape.element, f"{name}-element")})
+        if shape.keywords:
+            options.append({"enum": list(dict.fromkeys(shape.keywords))})
+        options += [scalar for index, scalar in enumerate(shape.scalars) if scalar not in shape.scalars[:index]]
+        if shape.patterns is None:
+            options.append({"type": "string"})
+        elif shape.patterns:
+            pattern = f"^({'|'.join(dict.fromkeys(shape.patterns))})$|{VARIABLE_PATTERN}"
+            # The YAML language server shows this message instead of the regex.
+            message = shape.description or "Must be a mapping or one of the suggested values."
+            options.append({"type": "string", "pattern": pattern, "patternErrorMessage": message})
+        if len(options) == 1 and "$ref" in options[0]:
+            return options[0]
+        schema: Schema = options[0] if len(options) == 1 else {"anyOf": options}
+        return self.reference({"description": shape.description, **schema} if shape.description and not shape.keys else schema, name)
+
+
+def generate(parser: Parser) -> str:
+    root, renderer = Shape(), Renderer()
+    explore_keys(parser, Location(), root, parser.check({UNKNOWN: []}))
+    schema = {
+        "$schema": "http://json-schema.org/draft-07/schema#",
+        "$comment": "Generated by Packaging/schema/generate.py; do not edit.",
+        "title": "Apus configuration",
+        **renderer.mapping(root, "", free_keys="^(<<$|x-)"),
+        # An included file may contain only comments.
+        "type": ["object", "null"],
+        "definitions": renderer.definitions,
+    }
+    return json.dumps(schema, indent=1) + "\n"
+
+
+def main() -> None:
+    command_line = argparse.ArgumentParser(description=__doc__)
+    command_line.add_argument("program", help="the apus executable")
+    command_line.add_argument("--check", action="store_true", help="fail if the schema is out of date, instead of writing it")
+    arguments = command_line.parse_args()
+    text = generate(Parser(arguments.program))
+    if not arguments.check:
+        OUTPUT.write_text(text)
+    elif OUTPUT.read_text() != text:
+        raise SystemExit(f"error: {OUTPUT.name} is out of date; run Packaging/schema/generate.py {arguments.program}")
+
+
+if __name__ == "__main__":
+    main()
