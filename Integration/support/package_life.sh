@@ -44,9 +44,14 @@ check_autopkgtest() {
     as_root rm -rf "$tree" "$WORK/autopkgtest"
     mkdir "$tree"
     cp -R "$APUS_ROOT/debian" "$tree/debian"
-    as_root autopkgtest --quiet --no-built-binaries --summary-file="$WORK/autopkgtest.summary" \
+    # Debian 12's autopkgtest waits for a runlevel, which Debian 13 no longer records.
+    printf '%s\n' '#!/bin/sh' 'systemctl is-active --quiet multi-user.target && echo N 3' >"$WORK/runlevel"
+    chmod 755 "$WORK/runlevel"
+    # Debian 13 mounts a tmpfs on /tmp, which would hide the directory that autopkgtest shares with the container.
+    as_root env TMPDIR=/var/tmp autopkgtest --quiet --no-built-binaries --summary-file="$WORK/autopkgtest.summary" \
         --output-dir="$WORK/autopkgtest" "$WORK/packages/apus.deb" "$tree" -- \
-        docker --init "$HOST_IMAGE" --label "$HOST_OWNER" "${HOST_OPTIONS[@]}" >"$WORK/autopkgtest.log" 2>&1 || true
+        docker --init "$HOST_IMAGE" --label "$HOST_OWNER" --volume "$WORK/runlevel:/usr/local/sbin/runlevel:ro" \
+        "${HOST_OPTIONS[@]}" >"$WORK/autopkgtest.log" 2>&1 || true
     while read -r line; do
         expect "autopkgtest: $line" matches "$line" ' PASS'
     done < <(grep --extended-regexp ' (PASS|FAIL|SKIP|FLAKY)' "$WORK/autopkgtest.summary")
