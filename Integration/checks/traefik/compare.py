@@ -3,13 +3,15 @@
 import argparse
 import json
 import socket
+import ssl
 import subprocess
 import sys
 import tempfile
 import time
 from collections import Counter
-from contextlib import ExitStack, closing, suppress
-from http.client import HTTPConnection
+from contextlib import ExitStack, suppress
+from functools import cache
+from http.client import HTTPConnection, HTTPSConnection
 from pathlib import Path
 from random import Random
 from typing import NamedTuple
@@ -19,6 +21,10 @@ from engine import Engine, Labels
 from scenarios import Request
 
 FAILURES = ("wrongly admitted", "unreported")
+# Both proxies have self-signed certificates.
+TLS_CONTEXT = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+TLS_CONTEXT.check_hostname = False
+TLS_CONTEXT.verify_mode = ssl.CERT_NONE
 
 
 class Response(NamedTuple):
@@ -27,15 +33,26 @@ class Response(NamedTuple):
     path: str = ""
 
 
+@cache
+def connect(port: int, client: str, uses_tls: bool) -> HTTPConnection:
+    """Returns a persistent connection, because a TLS handshake for each request would take most of the time."""
+    if uses_tls:
+        return HTTPSConnection("127.0.0.1", port, timeout=60, source_address=(client, 0), context=TLS_CONTEXT)
+    return HTTPConnection("127.0.0.1", port, timeout=60, source_address=(client, 0))
+
+
 def send(ports: dict[str, int], request: Request) -> tuple[Response, str]:
     """Returns the response, and the name of the router if the response has it."""
-    with closing(HTTPConnection("127.0.0.1", ports[request.entry_point], timeout=60, source_address=(request.client, 0))) as connection:
+    connection = connect(ports[request.entry_point], request.client, request.entry_point == scenarios.TLS_ENTRY_POINT)
+    with ExitStack() as on_error:
+        on_error.callback(connection.close)
         connection.putrequest(request.method, request.path + request.query, skip_host=True)
         for name, value in [*request.headers, ("Content-Length", "0")]:
             connection.putheader(name, value)
         connection.endheaders()
         response = connection.getresponse()
         response.read()
+        on_error.pop_all()
         router = response.getheader("Router", "")
         if response.status == 200:
             return Response(200, response.getheader("Container", ""), response.getheader("Path", "")), router
@@ -50,21 +67,31 @@ class Proxies:
         self.engine = Engine()
         work = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         with ExitStack() as sockets:
-            ports = [sockets.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(4)]
+            ports = [sockets.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(6)]
         self.apus, self.traefik = ({name: ports.pop() for name in scenarios.ENTRY_POINTS} for _ in range(2))
         address = f"127.0.0.1:{self.engine.server_port}"
+        subprocess.run([
+            "openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=a.test",
+            "-addext", "subjectAltName=DNS:a.test", "-keyout", f"{work}/key.pem", "-out", f"{work}/certificate.pem",
+        ], check=True, capture_output=True)
+        listeners: dict[str, dict[str, object]] = {name: {"address": f"127.0.0.1:{port}"} for name, port in self.apus.items()}
+        certificate = {"certificate": f"{work}/certificate.pem", "key": f"{work}/key.pem"}
+        listeners[scenarios.TLS_ENTRY_POINT]["tls"] = {"certificates": [certificate]}
+        # Without a default certificate, Traefik generates an RSA key on every reload.
+        store = {"defaultCertificate": {"certFile": certificate["certificate"], "keyFile": certificate["key"]}}
+        (work / "provider.yaml").write_text(json.dumps(scenarios.FILE_PROVIDER | {"tls": {"stores": {"default": store}}}))
         (work / "apus.yaml").write_text(json.dumps({
             "admin": {"address": f"unix:{work}/admin.sock"},
             "node": {"threads": 1, "state_directory": f"{work}/state"},
             "docker": {"url": f"http://{address}", "listener": scenarios.ENTRY_POINTS},
-            "listeners": {name: {"address": f"127.0.0.1:{port}"} for name, port in self.apus.items()},
+            "listeners": listeners,
         }))
         self.report_command = [apus, "pools", "--json", "--admin", f"unix:{work}/admin.sock"]
         self.log = work / "proxies.log"
         log = stack.enter_context(self.log.open("w"))
         for command in [apus, "run", "--config", f"{work}/apus.yaml"], [
             traefik, f"--providers.docker.endpoint=tcp://{address}", "--providers.providersThrottleDuration=10ms",
-            "--global.checkNewVersion=false", "--global.sendAnonymousUsage=false",
+            "--global.checkNewVersion=false", "--global.sendAnonymousUsage=false", f"--providers.file.filename={work}/provider.yaml",
             *(f"--entrypoints.{name}.address=127.0.0.1:{port}" for name, port in self.traefik.items()),
         ]:
             stack.callback(stack.enter_context(subprocess.Popen(command, stdout=log, stderr=log)).kill)
@@ -73,12 +100,14 @@ class Proxies:
         """Waits until both proxies serve the containers, and returns the errors and warnings of Apus."""
         host = f"ready{self.engine.generation}.example"
         marker = {"routers.ready.rule": f"Host(`{host}`)", "routers.ready.priority": "99999", "routers.ready.entrypoints": "web,inside"}
+        marker |= {key.replace("ready", "ready-tls"): value for key, value in marker.items()}
+        marker |= {"routers.ready-tls.entrypoints": scenarios.TLS_ENTRY_POINT, "routers.ready-tls.tls": "true"}
         # Traefik resolves the name of the auth service, whereas Apus looks for a container with that name.
         self.engine.replace(containers | {"localhost": marker | scenarios.middlewares(self.engine.port("localhost"))})
         probes = [Request(name, "127.0.0.1", "GET", "/", "", [("Host", host)]) for name in scenarios.ENTRY_POINTS]
         deadline = time.monotonic() + 60
         while time.monotonic() < deadline:
-            with suppress(ConnectionError):
+            with suppress(ConnectionError, ssl.SSLError):
                 if all(send(ports, probe)[0].container == "localhost" for ports in (self.apus, self.traefik) for probe in probes):
                     report = json.loads(subprocess.check_output(self.report_command))
                     return ["{origin}: {level}: {text}".format(**entry) for entry in report.get("faults", [])]
@@ -90,18 +119,29 @@ def compare(proxies: Proxies, seed: int, totals: Counter[str]) -> None:
     random = Random(seed)
     containers = scenarios.containers(random)
     report = proxies.load(containers)
+    # A reload may close idle connections.
+    connect.cache_clear()
     examples = {}
     for _ in range(100):
         request = scenarios.request(random)
-        (expected, router), (actual, _) = send(proxies.traefik, request), send(proxies.apus, request)
+        (expected, router), (actual, own_router) = send(proxies.traefik, request), send(proxies.apus, request)
         involved = [name for name, labels in containers.items() if f"routers.{router}.rule" in labels or name == actual.container]
         # Warnings about entry points explain nothing on the default listener, which has all routers without entry points.
         relevant = [line for line in report if request.entry_point != "web" or ".entrypoints" not in line]
+        uses_tls = request.entry_point == scenarios.TLS_ENTRY_POINT
         if actual == expected:
             verdict = "same"
         elif expected.status in (401, 403) and actual.status == 200:
             verdict = "wrongly admitted"
         elif request.path in scenarios.PARTIAL_SEGMENTS:
+            verdict = "documented"
+        elif uses_tls and any(scenarios.may_respond_without_tls(labels, own_router, actual.status) for labels in containers.values()):
+            # TLS listeners also serve routers without tls.
+            verdict = "documented"
+        elif actual.status == 307 and not uses_tls and any("no container defines" in line for line in report):
+            verdict = "reported"
+        elif not uses_tls and any(scenarios.is_https_router(labels, own_router) for labels in containers.values()):
+            # Listeners without TLS also serve HTTPS routers.
             verdict = "documented"
         elif any(any(name in line for name in involved) or actual.status == 503 and "error: " in line for line in relevant):
             verdict = "reported"

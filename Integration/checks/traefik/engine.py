@@ -27,12 +27,16 @@ class Handler(BaseHTTPRequestHandler):
 
 
 class BackendHandler(Handler):
-    """Names the container and the path that it received; /verify is a forward auth endpoint."""
+    """Names the container and the path that it received; /verify is a forward auth endpoint that checks several headers."""
 
     server: Server
 
     def do_GET(self) -> None:
-        is_denied = self.path == "/verify" and self.headers["Cookie"] != "session=1"
+        is_private = self.headers.get("X-Forwarded-Uri", "").startswith(("/v1", "/base/x", "/base/api", "/docs/x"))
+        is_private |= self.headers["X-Forwarded-Proto"] == "https" and self.headers["X-Forwarded-Method"] == "POST"
+        is_private |= self.headers["X-Forwarded-Port"] == "443" and "?" in self.headers.get("X-Forwarded-Uri", "")
+        is_private |= "X-Real-IP" not in self.headers
+        is_denied = self.path == "/verify" and (is_private or self.headers["Cookie"] != "session=1")
         self.respond(401 if is_denied else 200, {"Container": self.server.name, "Path": self.path, "Content-Length": "0"})
 
     do_POST = do_GET
