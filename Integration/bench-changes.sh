@@ -1,17 +1,17 @@
 #!/usr/bin/env bash
-# Measures what it costs a node that 100 of its 10,000 backends change every second. It has 100 pools and finds the backends by
-# names, with a real name server, then in files, and then in files as one of two nodes of a cluster. Prints its processor time in
-# percent of a core, beside that of a node on which nothing changes; nobody checks the backends or sends requests there.
+# Measures a node's CPU usage while 100 of its 10,000 backends change every second. The node has 100 pools and discovers backends
+# through a real DNS server, then from files, and then from files as a member of a two-node cluster. Prints CPU usage as a percentage of
+# one core, with and without changes. There are no health checks or requests.
 #
-#   APUS_BENCH_SECONDS   how long each time is measured; default 20
+#   APUS_BENCH_SECONDS   the duration of each measurement; default 20
 #   APUS                 the program to measure; default: built from this repository
-#   APUS_KEEP            set it to keep the folder with configurations and logs
+#   APUS_KEEP            set it to keep the directory with configurations and logs
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 SECONDS_EACH=${APUS_BENCH_SECONDS:-20}
-# The section `cluster` of nodes that are written from now on.
+# The `cluster` section that write_node adds to a configuration.
 CLUSTER=''
 
 require_packages "${APUS_PEER_PACKAGES[@]}" dnsmasq-base
@@ -44,7 +44,7 @@ has_all() {
     [[ $(admin "$1" /v1/pools | jq '[.pools[].backends | length] | add') == 10000 ]]
 }
 
-# The processor time of process $1 from now on, in percent of a core.
+# Measures and prints the CPU usage of process $1, as a percentage of one core.
 cost() {
     local before after
     before=$(cpu_ticks "$1")
@@ -62,10 +62,10 @@ measure() {
     write_node "$1" "$2" >"$WORK/$1.yaml"
     start_node "$1" "$WORK/$1.yaml"
     node=$STARTED
-    wait_until 20 has_all "$1" || die "the node does not find all backends"
+    wait_until 20 has_all "$1" || die "the node did not discover all backends"
     still=$(cost "$node")
     start changes python3 "$SUPPORT/changing_backends.py" "$WORK" "$2" "$NAMES_PROCESS"
-    # Wait until the changes after the start are over.
+    # Wait for the initial changes to settle.
     sleep 3
     came=$(grep --count 'pool backends changed' "$WORK/$1.log")
     changing=$(cost "$node")

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Measures single parts of Apus: parsing of heads, routing, each algorithm's picks, sealing of gossip.
-# It takes a build of its own, several minutes at first.
+# Runs microbenchmarks: HTTP head parsing, routing, backend selection by each algorithm, and gossip encryption.
+# They need a separate build, which takes several minutes the first time.
 #
-#   Integration/bench-parts.sh          prints the figures
-#   Integration/bench-parts.sh check    compares them with Integration/Benchmarks/Thresholds, and fails when one is three times
+#   Integration/bench-parts.sh          prints the results
+#   Integration/bench-parts.sh check    compares them with Integration/Benchmarks/Thresholds, and fails if a result is three times
 #                                       as high
-#   Integration/bench-parts.sh update   writes those anew
+#   Integration/bench-parts.sh update   updates the thresholds
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -17,6 +17,6 @@ case ${1:-} in
 esac
 require_build_tools
 export APUS_BENCHMARKS=1
-# A folder of its own, since the usual build uses other packages.
+# Use a separate build directory, since the regular build has different dependencies.
 swift package --package-path "$APUS_ROOT" --scratch-path "$APUS_ROOT/.build-benchmarks" \
     --allow-writing-to-package-directory benchmark "${COMMAND[@]}" --no-progress

@@ -1,36 +1,36 @@
 #!/usr/bin/env bash
-# Compares Apus with HAProxy and nginx from Debian and Envoy from PyPI, side by side on this machine: CPU time, answers a second
-# and how long they take, in rounds in which each proxy gets the same load in turn; memory; heap allocations; what a cluster is
-# worth and what it costs. Absolute figures depend on the machine; ratios count. All cases take over half an hour.
+# Compares Apus with HAProxy and nginx from Debian and Envoy from PyPI on this machine. Measures CPU time, throughput and latency in
+# rounds that give each proxy the same load in turn. Also measures memory, heap allocations, and the benefit and overhead of clustering.
+# Absolute figures depend on the machine, so compare the ratios. Running all cases takes over half an hour.
 #
-#   Integration/bench.sh [CASE...]    measures all cases, or those named; `tcp` is short for all that begin with `tcp-`
-#   Integration/bench.sh --list       names them
-#   Integration/bench.sh --quick      the main case alone, in a minute; with names, those in shorter rounds
+#   Integration/bench.sh [CASE...]    measures all cases, or those named; `tcp` selects all that begin with `tcp-`
+#   Integration/bench.sh --list       lists the cases
+#   Integration/bench.sh --quick      runs only the main case, in a minute, or the named cases in shorter rounds
 #   Integration/bench.sh --balancing  compares the latency of Apus clusters and of independent HAProxies with one HAProxy, in
 #                                     three minutes; add --help for its workloads and options
 #
-#   --peers NAME,...    compares with these: haproxy, nginx, envoy; default all, with --quick haproxy,nginx; and earlier, which
-#                       is the Apus that APUS_OLD names
-#   --slices            lets the proxies of a round take turns every 50 ms: CPU times compare more exactly, latencies are left out
+#   --peers NAME,...    the proxies to compare with: haproxy, nginx, envoy; default: all three, or haproxy,nginx with --quick.
+#                       The name `earlier` selects the Apus binary in APUS_OLD
+#   --slices            switches between the proxies every 50 ms, which compares CPU time more precisely but omits latency
 #   --limit RATIO       fails when Apus took more than RATIO times the CPU time of another proxy
 #
 #   APUS                the program to measure; default: built from this repository
 #   HAPROXY             the HAProxy to compare with; default: the one that is installed
-#   STREAM_MODULE       the module for TCP and UDP of the first nginx in PATH; default: Debian's
-#   APUS_BENCH_OUTPUT   where results go, as Markdown, JSON and plots, beside those of other cases that are there; default: a
-#                       new folder in .build-bench
+#   STREAM_MODULE       the stream (TCP and UDP) module of the first nginx in PATH; default: Debian's
+#   APUS_BENCH_OUTPUT   the directory for results (Markdown, JSON and plots), where results of other cases are kept; default: a
+#                       new directory in .build-bench
 #   ROUNDS              default 3, with --quick 5
-#   SECONDS_EACH        of one load, at most 59; default 3
-#   CLUSTER_SECONDS     of one load on a cluster; default 20
+#   SECONDS_EACH        the duration of one load test, at most 59; default 3
+#   CLUSTER_SECONDS     the duration of one load test on a cluster; default 20
 #   IDLE_CONNECTIONS    idle keep-alive connections; default 10000, or as many as descriptors allow; a fifth of them with TLS
 #   COUNTED_REQUESTS    requests over which allocations are counted; default 100000
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-# Name, what is counted, what is done; run_case knows how.
+# Each entry has a name, a unit and a description. run_case implements the cases.
 CASES=(
-    "small-get|request|small GETs over kept connections"
+    "small-get|request|small GETs over keep-alive connections"
     "1000-connections|request|small GETs over 1,000 connections"
     "two-workers|request|small GETs, two workers on both cores"
     "100-backends|request|small GETs, 100 backends"
@@ -42,11 +42,11 @@ CASES=(
     "compressed|request|GETs of 32 KiB of text, compressed by gzip"
     "compressed-again|request|the same with an ETag"
     "new-connection|request|a connection for each small GET"
-    "real-heads|request|GETs with 20 fields and 1 KB of cookies, 50 routes"
+    "real-heads|request|GETs with 20 headers and 1 KB of cookies, 50 routes"
     "access-log|request|small GETs with an access log in JSON"
     "packaged|request|small GETs with an access log in JSON, Apus as two clustered instances"
-    "files-4k|request|files of 4 KiB from a folder"
-    "files-1m|request|files of 1 MiB from a folder"
+    "files-4k|request|files of 4 KiB from a directory"
+    "files-1m|request|files of 1 MiB from a directory"
     "tls-get|request|small GETs over TLS"
     "tls-full|connection|a TLS connection for each small GET, full handshakes"
     "tls-resumed|connection|a TLS connection for each small GET, resumed sessions"
@@ -55,7 +55,7 @@ CASES=(
     "h3-get|request|small GETs over HTTP/3, 8 at a time on 8 connections"
     "h3-single|request|small GETs over HTTP/3, one at a time on 32 connections"
     "h3-64k|request|GETs of 64 KiB over HTTP/3"
-    "grpc|call|calls of gRPC over HTTP/2"
+    "grpc|call|gRPC calls over HTTP/2"
     "latency-all|request|constant rate"
     "latency-fast|request|constant rate, without Envoy"
     "latency-50|request|constant rate, moderate load"
@@ -67,11 +67,11 @@ CASES=(
     "udp|query|layer 4: DNS queries"
     "idle-memory|connection|memory of idle connections"
     "idle-tls|connection|memory of idle connections with TLS"
-    "idle-h2|connection|memory of idle connections of HTTP/2 with TLS"
+    "idle-h2|connection|memory of idle HTTP/2 connections with TLS"
     "idle-page-tls|connection|memory of idle connections with TLS that have loaded a page"
-    "idle-page-h2|connection|memory of idle connections of HTTP/2 with TLS that have loaded a page"
+    "idle-page-h2|connection|memory of idle HTTP/2 connections with TLS that have loaded a page"
     "allocations|request|heap allocations"
-    "cluster-worth||uneven front, backends with one worker each, exponential service times"
+    "cluster-worth||uneven traffic across nodes, backends with one worker each, exponential service times"
     "cluster-cost||idle nodes of a cluster"
 )
 
@@ -83,13 +83,13 @@ list_cases() {
     printf '%s\n' "${CASES[@]}" | awk -F '|' '{ printf "%-16s%s\n", $1, $3 }'
 }
 
-# Adds to SELECTED the case of this name, or those whose names begin with it.
+# Adds the case with this name, or the cases with this prefix, to SELECTED.
 select_cases() {
     local entry found=''
     for entry in "${CASES[@]}"; do
         if [[ $entry == "$1|"* || $entry == "$1-"* ]]; then SELECTED+=("$entry") found=yes; fi
     done
-    [[ -n $found ]] || die "no case $1; there are: $(list_cases | awk '{ print $1 }' | xargs)"
+    [[ -n $found ]] || die "unknown case $1; available cases: $(list_cases | awk '{ print $1 }' | xargs)"
 }
 
 # Removes the results of an earlier run of the case.
@@ -138,7 +138,7 @@ run_case() {
         tcp-connection) compare_streams http_load /tiny --header "Connection: close" ;;
         udp) compare_datagrams ;;
         idle-memory) measure_idle_memory ready "$IDLE_CONNECTIONS" ;;
-        # Fewer, since each costs a handshake.
+        # These cases use fewer connections, because each costs a handshake.
         idle-tls) SCHEME=https measure_idle_memory tls "$((IDLE_CONNECTIONS / 5))" ;;
         idle-h2) SCHEME=https measure_idle_memory h2 "$((IDLE_CONNECTIONS / 5))" ;;
         idle-page-tls) SCHEME=https measure_idle_memory tls "$((IDLE_CONNECTIONS / 10))" "$WORK/www" /64k ;;
@@ -160,13 +160,13 @@ version_of() {
     esac
 }
 
-# Sets PEERS to the names of a list with commas.
+# Sets PEERS from a comma-separated list.
 select_peers() {
     local peer
     PEERS=${1//,/ }
     for peer in $PEERS; do
-        [[ " haproxy nginx envoy earlier " == *" $peer "* ]] || die "no peer $peer; there are: haproxy, nginx, envoy, earlier"
-        [[ $peer != earlier || -x ${APUS_OLD:-} ]] || die "the peer earlier needs APUS_OLD, which names a program"
+        [[ " haproxy nginx envoy earlier " == *" $peer "* ]] || die "unknown peer $peer; available peers: haproxy, nginx, envoy, earlier"
+        [[ $peer != earlier || -x ${APUS_OLD:-} ]] || die "--peers earlier requires APUS_OLD to be the path of an Apus binary"
     done
     [[ -n ${PEERS// /} ]] || die "--peers needs names, such as haproxy,nginx"
 }
@@ -215,7 +215,7 @@ SECONDS_EACH=${SECONDS_EACH:-3}
 ROUNDS=${ROUNDS:-3}
 CLUSTER_SECONDS=${CLUSTER_SECONDS:-20}
 COUNTED_REQUESTS=${COUNTED_REQUESTS:-100000}
-# A proxy may hold two descriptors a connection, and needs some for itself.
+# A proxy may use two file descriptors per connection, plus some for itself.
 OPEN_FILES=$(ulimit -Hn | sed s/unlimited/1000000/)
 MOST_IDLE=$(((OPEN_FILES - 1024) / 2))
 IDLE_CONNECTIONS=${IDLE_CONNECTIONS:-$((MOST_IDLE < 10000 ? MOST_IDLE : 10000))}

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Runs the examples of the page "Who gets in" as they stand there, with oauth2-proxy, a provider of OpenID Connect, an application in
-# Django, and Chromium as the user. One line a check. Needs root.
+# Runs the examples in docs/access.md verbatim, with oauth2-proxy, an OIDC provider, a Django application, and Chromium as the client.
+# Prints one line per check. Needs root.
 #
 #   APUS               the program to check; default: built from this repository
-#   APUS_OAUTH2_PROXY  the program; default: that of conda-forge, which micromamba installs
-#   APUS_KEEP          set it to keep the folder with configurations and logs
+#   APUS_OAUTH2_PROXY  the oauth2-proxy binary; default: installed from conda-forge with micromamba
+#   APUS_KEEP          set it to keep the directory with configurations and logs
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -29,18 +29,18 @@ source "$SUPPORT/checks.sh"
 
 PASSWORD='a b:c ü'
 
-# One certificate for all hosts, which all programs trust but Chromium.
+# Creates one certificate for all hosts. Every program except Chromium trusts it.
 make_site_certificate() {
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj "/CN=example.com" \
         -addext 'subjectAltName=DNS:*.example.com' -keyout /etc/apus/web.key -out /etc/apus/web.crt 2>/dev/null
     cat /etc/apus/web.crt /etc/apus/web.key >/etc/apus/web.pem
     cp /etc/apus/web.pem /etc/apus/api.pem
     cat /etc/apus/web.crt >>/etc/ssl/certs/ca-certificates.crt
-    # The provider has port 443 of IPv6 for itself: the examples listen at that of IPv4.
+    # The provider listens on IPv6 port 443, because the examples use IPv4 port 443.
     printf '%s\n' '127.0.0.1 site.example.com app.example.com auth.example.com api.example.com' '::1 login.example.com' >>/etc/hosts
 }
 
-# Starts a server of the site: start_site NAME OPTION...
+# Starts a gunicorn server for the Django site: start_site NAME OPTION...
 start_site() {
     start "$1" "$PROGRAMS/site/bin/gunicorn" --threads 4 --pythonpath "$SUPPORT" "${@:2}" signed_site:site
 }
@@ -52,12 +52,12 @@ start_sites() {
     "$PROGRAMS/site/bin/python" "$SUPPORT/signed_site.py" prepare ann "$PASSWORD"
     start_site app --bind 10.0.1.10:8000 --bind 10.0.1.20:8000 --bind 127.0.0.1:3000
     start_site login --bind '[::1]:443' --certfile /etc/apus/web.crt --keyfile /etc/apus/web.key
-    wait_until 20 curl --silent --fail http://10.0.1.10:8000/ || die "the site does not start: $(tail -n 3 "$WORK/app.log")"
+    wait_until 20 curl --silent --fail http://10.0.1.10:8000/ || die "the site did not start: $(tail -n 3 "$WORK/app.log")"
     wait_until 20 curl --silent --fail https://login.example.com/.well-known/jwks.json ||
-        die "the provider does not start: $(tail -n 3 "$WORK/login.log")"
+        die "the provider did not start: $(tail -n 3 "$WORK/login.log")"
 }
 
-# Starts a node with the example under a heading, changed by a script of sed: start_example HEADING [SCRIPT]
+# Starts a node with the example under a heading, edited by a sed script: start_example HEADING [SCRIPT]
 start_example() {
     {
         example "$PAGE" yaml "$1" | sed --regexp-extended "${2:-}"
@@ -71,15 +71,15 @@ start_example() {
 
 end_example() {
     terminate "$NODE" 30
-    expect "the node ends in order (status $EXIT_STATUS)" test "$EXIT_STATUS" = 0
+    expect "the node exits cleanly (status $EXIT_STATUS)" test "$EXIT_STATUS" = 0
 }
 
-# Opens addresses in a new browser, whose user is ann, and keeps what is shown in SHOWN: browse ADDRESS...
+# Opens URLs in a new browser as user ann, and stores the displayed text in SHOWN: browse URL...
 browse() {
     SHOWN=$(timeout 60 python3 "$SUPPORT/visit.py" "$DRIVER" "$(mktemp -d "$WORK/browser.XXXXXX")" ann "$PASSWORD" "$@" 2>&1) || true
 }
 
-# expect_shown NAME LINE...: the browser has shown all these lines.
+# Checks that the browser displayed all the given lines: expect_shown NAME LINE...
 expect_shown() {
     local line
     for line in "${@:2}"; do
@@ -91,7 +91,7 @@ expect_shown() {
     pass "$1"
 }
 
-# What the application answers a program: ask CURL-OPTION...
+# Prints the application's response to a non-browser client: ask CURL-OPTION...
 ask() {
     curl --silent --max-time 10 "$@"
 }
@@ -100,10 +100,10 @@ check_openid() {
     local url='https://site.example.com/report?from=1&to=a%26b'
     (umask 077 && echo secret >/etc/apus/client.secret)
     start_example 'OpenID Connect'
-    expect_status "a program gets 401 and no sign-in" 401 "$url"
-    expect_status "but what is open to all" 200 https://site.example.com/status
+    expect_status "a non-browser client gets 401 instead of a login redirect" 401 "$url"
+    expect_status "a public route needs no login" 200 https://site.example.com/status
     browse "$url"
-    expect_shown "OpenID Connect leads people back to their page" "$url" 'GET /report?from=1&to=a%26b' 'x-user: ann@example.com'
+    expect_shown "an OIDC login returns to the original URL" "$url" 'GET /report?from=1&to=a%26b' 'x-user: ann@example.com'
     end_example
 }
 
@@ -113,20 +113,21 @@ check_passwords() {
     expect "$PAGE: $command" bash -c "$command" <<<"$PASSWORD"
     htpasswd -bB /etc/apus/users root "$PASSWORD" 2>/dev/null
     start_example 'Basic authentication'
-    expect_status "nobody gets in without a password" 401 "$url/"
-    expect_status "nor with a wrong one" 401 --user 'alice:a b' "$url/"
-    expect "who has one is known to Django" matches "$(ask --user "alice:$PASSWORD" "$url/")" $'\nuser: alice\n'
-    expect "whatever it says of itself" matches "$(ask --user "alice:$PASSWORD" --header 'Remote-User: root' "$url/")" $'\nuser: alice\n'
-    expect "who is open to all is named by nobody" \
+    expect_status "a request without a password is rejected" 401 "$url/"
+    expect_status "a wrong password is rejected" 401 --user 'alice:a b' "$url/"
+    expect "Django receives the authenticated user" matches "$(ask --user "alice:$PASSWORD" "$url/")" $'\nuser: alice\n'
+    expect "a forged Remote-User header is replaced" \
+        matches "$(ask --user "alice:$PASSWORD" --header 'Remote-User: root' "$url/")" $'\nuser: alice\n'
+    expect "a public route forwards no user name" \
         matches "$(ask --header 'Remote-User: root' "$url/status")" $'^GET /status\nat 10.0.1.10\nuser: *$'
     for attempt in {1..20}; do
         statuses+=" $(ask --user "alice:$attempt" --output /dev/null --write-out '%{http_code}' "$url/admin")"
     done
-    expect "guesses are slowed down:$statuses" matches "$statuses" '^( 401){10}.* 429'
+    expect "failed logins are rate limited:$statuses" matches "$statuses" '^( 401){10}.* 429'
     end_example
     start_example 'Identity headers'
-    expect "users have their pool" matches "$(ask --user "alice:$PASSWORD" "$url/")" 'at 10.0.1.10.*user: alice'
-    expect "and the administrator another" matches "$(ask --user "root:$PASSWORD" "$url/")" 'at 10.0.1.20.*user: root'
+    expect "a regular user is routed to the user pool" matches "$(ask --user "alice:$PASSWORD" "$url/")" 'at 10.0.1.10.*user: alice'
+    expect "the administrator is routed to another pool" matches "$(ask --user "root:$PASSWORD" "$url/")" 'at 10.0.1.20.*user: root'
     end_example
 }
 
@@ -134,10 +135,10 @@ check_authelia() {
     local url='https://app.example.com/report?from=1&to=a%26b'
     start authelia python3 "$SUPPORT/sign_in_service.py" authelia 10.0.1.5 9091
     start_example Authelia
-    wait_until 10 curl --silent http://10.0.1.5:9091 || die "no service starts"
-    expect_status "a program gets 401 and no sign-in" 401 "$url"
+    wait_until 10 curl --silent http://10.0.1.5:9091 || die "the authentication service did not start"
+    expect_status "a non-browser client gets 401 instead of a login redirect" 401 "$url"
     browse "$url"
-    expect_shown "Authelia's rules lead people back to their page" "$url" 'GET /report?from=1&to=a%26b' 'user: ann' \
+    expect_shown "an Authelia login returns to the original URL" "$url" 'GET /report?from=1&to=a%26b' 'user: ann' \
         'remote-groups: staff,admins' 'remote-name: Ann Ågren'
     end_example
 }
@@ -146,14 +147,15 @@ check_authentik() {
     local url='https://site.example.com/report?from=1'
     start authentik python3 "$SUPPORT/sign_in_service.py" authentik 10.0.1.5 9000
     start_example Authentik
-    wait_until 10 curl --silent http://10.0.1.5:9000 || die "no service starts"
+    wait_until 10 curl --silent http://10.0.1.5:9000 || die "the authentication service did not start"
     browse "$url"
-    expect_shown "authentik's do, too" "$url" 'GET /report?from=1' 'x-authentik-username: ann' 'x-authentik-groups: staff|admins' \
+    expect_shown "an Authentik login returns to the original URL" \
+        "$url" 'GET /report?from=1' 'x-authentik-username: ann' 'x-authentik-groups: staff|admins' \
         'x-authentik-name: Ann Ågren'
     end_example
 }
 
-# Starts oauth2-proxy with the options that the page names in a sentence: start_oauth2_proxy SENTENCE OPTION...
+# Starts oauth2-proxy with the options listed in a sentence of docs/access.md: start_oauth2_proxy SENTENCE OPTION...
 start_oauth2_proxy() {
     local options
     mapfile -t options < <(grep --after-context 2 "$1" "$APUS_ROOT/$PAGE" | grep --only-matching '\-\-[a-z][^`]*')
@@ -163,24 +165,24 @@ start_oauth2_proxy() {
         --cookie-secret="$(openssl rand -hex 16)" --upstream=static://202 --code-challenge-method=S256
     OAUTH2=$STARTED
     wait_until 20 curl --silent --fail http://127.0.0.1:4180/ping ||
-        die "oauth2-proxy does not start: $(tail -n 3 "$WORK/oauth2-proxy.log")"
+        die "oauth2-proxy did not start: $(tail -n 3 "$WORK/oauth2-proxy.log")"
 }
 
 check_oauth2_proxy() {
     local url='https://site.example.com/report?from=1&to=a%26b' own
     start_oauth2_proxy 'Start oauth2-proxy with'
     start_example oauth2-proxy
-    expect_status "a program gets 401" 401 "$url"
+    expect_status "a non-browser client gets 401" 401 "$url"
     browse "$url"
-    expect_shown "oauth2-proxy leads people back to their page" "$url" 'GET /report?from=1&to=a%26b' 'x-auth-request-user: ann' \
+    expect_shown "an oauth2-proxy login returns to the original URL" "$url" 'GET /report?from=1&to=a%26b' 'x-auth-request-user: ann' \
         'x-auth-request-email: ann@example.com'
     end_example
     kill_group "$OAUTH2"
     own=$(grep --only-matching 'login_url: https[^`]*' "$APUS_ROOT/$PAGE")
-    start_oauth2_proxy 'On a separate host' --reverse-proxy --set-xauthrequest
+    start_oauth2_proxy 'If oauth2-proxy has its own hostname' --reverse-proxy --set-xauthrequest
     start_example oauth2-proxy "s|login_url: .*|$own|"
     browse "$url"
-    expect_shown "also from a host of its own" "$url" 'GET /report?from=1&to=a%26b' 'x-auth-request-user: ann'
+    expect_shown "login works with oauth2-proxy on a separate host" "$url" 'GET /report?from=1&to=a%26b' 'x-auth-request-user: ann'
     end_example
     kill_group "$OAUTH2"
 }
@@ -190,15 +192,15 @@ check_tokens() {
     query='response_type=id_token&client_id=api&redirect_uri=http://localhost:3000/page&scope=openid&nonce=1'
     start_example 'JWT and CORS'
     browse "$provider/authorize/?$query"
-    expect_shown "a page of another origin reads its API by a token" '200 GET /orders' 'x-user: ann' 'x-roles: reader,writer'
-    expect_shown "and why it is refused" '401 401 Unauthorized'
-    expect_shown "browsers send none for events" 'events: refused'
+    expect_shown "a cross-origin page calls the API with a JWT" '200 GET /orders' 'x-user: ann' 'x-roles: reader,writer'
+    expect_shown "the page can read a 401 response" '401 401 Unauthorized'
+    expect_shown "an event stream is rejected, since browsers send no token for it" 'events: refused'
     end_example
     key=$(grep --only-matching 'query: access_token' "$APUS_ROOT/$PAGE")
     start_example 'JWT and CORS' "s|^( *)audience: .*|&\n\1$key|"
     browse "$provider/authorize/?$query"
-    expect_shown "unless it may come in the URL" 'events: GET /events?from=1' 'x-user: ann'
-    expect "from where it gets into no log" test "$(grep --count access_token "$WORK/access.log")" = 0
+    expect_shown "an event stream is accepted with a token in the query" 'events: GET /events?from=1' 'x-user: ann'
+    expect "the token is not in the access log" test "$(grep --count access_token "$WORK/access.log")" = 0
     end_example
 }
 

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Takes pools of a node away in each way that there is, and waits for the alert that Prometheus raises by the package's rules, with
-# short intervals. While all is well there must be none. One line a check.
+# Makes a node's pools fail in every possible way, and waits for Prometheus to fire the matching alert from the packaged rules, with
+# shortened intervals. No alert may fire while the pools are healthy. Prints one line per check.
 #
 #   APUS         the program to check; default: built from this repository
-#   APUS_KEEP    set it to keep the folder with configurations and logs
+#   APUS_KEEP    set it to keep the directory with configurations and logs
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -41,7 +41,7 @@ admin: {address: ["unix:$WORK/a.sock", "127.0.0.1:$METRICS"]}
 YAML
 }
 
-# Without the times for which a state has to last, and with rates of seconds.
+# Starts Prometheus with the packaged rules, changed to `for: 0s` and 5-second rate windows.
 start_prometheus() {
     sed -e 's/^\( *for:\) .*/\1 0s/' -e 's/\[5m\]/[5s]/g' "$APUS_ROOT/Packaging/monitoring/apus.rules.yaml" >"$WORK/rules.yaml"
     cat >"$WORK/prometheus.yaml" <<YAML
@@ -54,7 +54,7 @@ YAML
         --web.listen-address="$PROMETHEUS"
 }
 
-# The alerts that are raised now, each as "NAME POOL".
+# Prints each firing alert as "NAME POOL".
 alerts() {
     curl --silent --fail "http://$PROMETHEUS/api/v1/alerts" |
         jq --raw-output '.data.alerts[] | select(.state == "firing") | "\(.labels.alertname) \(.labels.pool // "")"'
@@ -76,7 +76,7 @@ ask() {
     curl --silent --max-time "${2:-5}" --output /dev/null "http://$NODE_ADDRESS/$1" || true
 }
 
-# Requests to the pools that fail only by what clients get, until the end.
+# Continuously sends requests to the pools whose failures show only in client responses.
 keep_asking() {
     while sleep 0.2; do
         ask refusing/tiny
@@ -105,11 +105,11 @@ write_node >"$WORK/a.yaml"
 start_node a "$WORK/a.yaml"
 NODE=$STARTED
 start_prometheus
-wait_until 20 knows_the_node || die "Prometheus does not come up: $(tail -n 3 "$WORK/prometheus.log")"
+wait_until 20 knows_the_node || die "Prometheus did not start: $(tail -n 3 "$WORK/prometheus.log")"
 for pool in "${POOLS[@]}"; do ask "$pool/tiny"; done
-# Alerts come with the evaluation after the one that knows the node.
+# Alerts fire one evaluation after Prometheus first sees the node.
 sleep 1
-expect "no alert while all is well: $(alerts | xargs)" test -z "$(alerts)"
+expect "no alert fires while the pools are healthy: $(alerts | xargs)" test -z "$(alerts)"
 
 kill_group "$FRAGILE_GROUP"
 command_node drain "drained/$STEADY"
@@ -119,20 +119,20 @@ echo '[]' >"$WORK/empty.list"
 echo '<html>' >"$WORK/wrong.list"
 start asking bash -c "$(declare -f keep_asking ask); NODE_ADDRESS=$NODE_ADDRESS; keep_asking"
 for _ in 1 2 3; do start slow curl --silent --output /dev/null "http://$NODE_ADDRESS/full/slow"; done
-expect_alert "a backend that its checks find dead" 'ApusPoolDown checked'
-expect_alert "one of connections" 'ApusPoolDown stream'
-expect_alert "a backend without checks that refuses connections" 'ApusErrors refusing'
-expect_alert "a backend that answers with errors" 'ApusErrors failing'
+expect_alert "a backend fails its HTTP health checks" 'ApusPoolDown checked'
+expect_alert "a backend fails its TCP health checks" 'ApusPoolDown stream'
+expect_alert "a backend without health checks refuses connections" 'ApusErrors refusing'
+expect_alert "a backend responds with errors" 'ApusErrors failing'
 expect_alert "all backends drained" 'ApusPoolDown drained'
-expect_alert "all backends without weight" 'ApusPoolDown unweighted'
-expect_alert "all backends full" 'ApusPoolFull full'
-for pool in "${LISTS[@]}"; do expect_alert "a list that is $pool, while the last one is in use" "ApusListOutdated $pool"; done
-expect "  and these pools go on" not_raised 'ApusPoolDown (missing|empty|wrong)'
+expect_alert "all backends have weight 0" 'ApusPoolDown unweighted'
+expect_alert "all backends are at their connection limit" 'ApusPoolFull full'
+for pool in "${LISTS[@]}"; do expect_alert "a backend list is $pool, so the previous one is used" "ApusListOutdated $pool"; done
+expect "  these pools stay up" not_raised 'ApusPoolDown (missing|empty|wrong)'
 
-log "restarting the node, which has no good list then"
+log "restarting the node without valid backend lists"
 kill_group "$NODE"
 start a "$APUS" run --config "$WORK/a.yaml"
-for pool in "${LISTS[@]}"; do expect_alert "a list that is $pool at the start" "ApusPoolDown $pool"; done
+for pool in "${LISTS[@]}"; do expect_alert "a backend list is $pool at startup" "ApusPoolDown $pool"; done
 command_node node drain
-expect_alert "a node that is drained" 'ApusNodeNotReady '
+expect_alert "the node is drained" 'ApusNodeNotReady '
 summarize

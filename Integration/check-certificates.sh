@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Checks certificates that a cluster orders by itself, with a real ACME authority, Debian's pebble, which asks through a front
-# that gives each connection to another node. One line a check.
+# Checks automatic certificates in a cluster against a real ACME server, Debian's Pebble. Pebble validates challenges through a layer 4
+# load balancer that sends each connection to a different node. Prints one line per check.
 #
 #   APUS       the program to check; default: built from this repository
-#   APUS_KEEP  set it to keep the folder with configurations and logs
+#   APUS_KEEP  set it to keep the directory with configurations and logs
 #
-# check-certificates.sh [CHECK...]: all checks, or those named, such as `partition`. Only by name: `caddy` and `vault`, other
-# authorities, and `updates`, a name server that takes them.
+# check-certificates.sh [CHECK...] runs all checks, or the named ones, such as `partition`. Three run only when named: `caddy` and
+# `vault` (other ACME servers), and `updates` (dynamic DNS updates).
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -30,23 +30,23 @@ source "$SUPPORT/partition.sh"
 # shellcheck source-path=SCRIPTDIR source=support/other_authorities.sh
 source "$SUPPORT/other_authorities.sh"
 
-# A single node orders its first certificate and then serves a site by HTTPS.
+# A single node orders its first certificate and then serves a site over HTTPS.
 check_alone() {
     local orders
     orders=$(orders_placed)
     write_certified alone off a.test b.test
     start_certified alone
     expect "a node is ready before it has a certificate" is_ready alone
-    expect "it says which are pending, or has them already" matches "$(readiness_of alone certificates)" 'pending: |all issued'
-    expect "a node alone gets its certificates" wait_until 20 has_certificates alone 2
-    expect "clients that trust the authority are served" serves alone a.test b.test
+    expect "readiness reports the certificates as pending or issued" matches "$(readiness_of alone certificates)" 'pending: |all issued'
+    expect "a standalone node obtains its certificates" wait_until 20 has_certificates alone 2
+    expect "clients that trust the CA are served" serves alone a.test b.test
     expect "two names take two orders" test "$(($(orders_placed) - orders))" = 2
-    expect "a name that nobody asked for gets one of the certificates" test -n "$(certificate_of alone other.test)"
-    expect "only this user may read the keys" test "$(stat --format=%a "$WORK"/state-alone/certificates-*)" = 600
+    expect "an unconfigured server name gets one of the certificates" test -n "$(certificate_of alone other.test)"
+    expect "only the owner can read the private keys" test "$(stat --format=%a "$WORK"/state-alone/certificates-*)" = 600
     kill_group "${PID[alone]}"
 }
 
-# Three nodes start together behind a front that gives connections to them in turn.
+# Three nodes start together behind a round-robin layer 4 load balancer.
 check_cluster() {
     local name orders capture
     orders=$(orders_placed)
@@ -58,11 +58,11 @@ check_cluster() {
     for name in a b c; do start_later "$name"; done
     for name in a b c; do await_certified "$name"; done
     expect "three nodes get their certificates" wait_until 30 all_have_certificates 3 a b c
-    expect "clients are served by each" serves_all one.test a b c
-    expect "all nodes have the same ones" have_same three.test a b c
+    expect "every node serves clients" serves_all one.test a b c
+    expect "all nodes have the same certificates" have_same three.test a b c
     expect "each name was ordered once" test "$(($(orders_placed) - orders))" = 3
-    expect "no key is in a log" test "$(cat "$WORK"/*.log | grep --count --text 'PRIVATE KEY')" = 0
-    expect "nor on the wire" no_key_in "$WORK/gossip.pcap"
+    expect "no private key is logged" test "$(cat "$WORK"/*.log | grep --count --text 'PRIVATE KEY')" = 0
+    expect "no private key is visible in cluster traffic" no_key_in "$WORK/gossip.pcap"
     kill_group "$capture"
 }
 
@@ -72,31 +72,31 @@ check_joining() {
     write_certified d "${GOSSIP[d]}" one.test two.test three.test
     start_certified d
     expect "a node that joins has all certificates at once" has_certificates d 3
-    expect "the same as the others" have_same one.test a d
+    expect "the new node has the same certificate as the others" have_same one.test a d
     terminate "${PID[d]}" 10
     unset "GOSSIP[d]"
 }
 
-# The member that orders is killed after it has placed the order.
+# Kills the ordering member after it has placed the order.
 check_takeover() {
     local owner before orders name left=()
     before=$(certificate_of a one.test) orders=$(orders_placed)
     echo "/authZ/ slow 1" >"$WORK/front/trouble"
     "$APUS" certificates renew one.test --admin "unix:$WORK/a.sock" >/dev/null
-    wait_until 10 more_than "$orders" orders_placed || die "nobody orders"
+    wait_until 10 more_than "$orders" orders_placed || die "no node placed an order"
     owner=$(owner_of one.test a)
-    expect "a member says that it orders ($owner)" matches "$owner" '^[abc]$'
+    expect "a member owns the order ($owner)" matches "$owner" '^[abc]$'
     for name in a b c; do [[ $name == "$owner" ]] || left+=("$name"); done
-    # The member tells the others after it has placed the order. If it were killed before that, nobody could continue the order.
-    expect "the others hear of the order" wait_until 8 know_order "${left[@]}"
+    # The member announces the order after placing it. If it were killed before that, no other member could resume the order.
+    expect "the order replicates to the other members" wait_until 8 know_order "${left[@]}"
     kill_group "${PID[$owner]}"
-    expect "another goes on when it is killed" wait_until 40 have_changed one.test "$before" "${left[@]}"
-    expect "with the same order" test "$(($(orders_placed) - orders))" = 1
+    expect "another member takes over when the owner is killed" wait_until 40 have_changed one.test "$before" "${left[@]}"
+    expect "the new owner resumes the same order" test "$(($(orders_placed) - orders))" = 1
     start_certified "$owner"
-    expect "the killed one has the new certificate when it is back" have_same one.test a b c
+    expect "the killed member has the new certificate after a restart" have_same one.test a b c
 }
 
-# All nodes restart while the authority does not run.
+# All nodes restart while the ACME server is unavailable.
 check_restart() {
     local name before
     before=$(certificate_of a two.test)
@@ -104,12 +104,12 @@ check_restart() {
     for name in a b c; do kill_group "${PID[$name]}"; done
     for name in a b c; do start_later "$name"; done
     for name in a b c; do await_certified "$name"; done
-    expect "certificates are there after a restart of all without the authority" \
+    expect "certificates survive a full restart while the ACME server is unavailable" \
         test "$(certificate_of a two.test) $(certificate_of c two.test)" = "$before $before"
     kill -CONT "$PEBBLE"
 }
 
-# The authority asks for an immediate renewal of a certificate, as it does before a revocation (RFC 9773).
+# The CA requests immediate renewal of a certificate, as it does before a revocation (ARI, RFC 9773).
 check_advice() {
     local issued client
     issued=$(certificates_issued)
@@ -118,15 +118,15 @@ check_advice() {
     expect "a client is served" wait_until 10 grep --quiet "200 1" "$WORK/client.log"
     echo next >"$WORK/front/renew"
     "$APUS" certificates renew two.test --admin "unix:$WORK/a.sock" >/dev/null
-    expect "a certificate is renewed when the authority says so" wait_until 30 more_than "$((issued + 1))" certificates_issued
+    expect "a certificate is renewed when the CA requests it" wait_until 30 more_than "$((issued + 1))" certificates_issued
     sleep 1
-    expect "and only then" test "$(($(certificates_issued) - issued))" = 2
+    expect "no further renewal follows" test "$(($(certificates_issued) - issued))" = 2
     touch "$WORK/renewed"
     wait "$client" || true
-    expect "connections of before go on" grep --quiet "200 2" "$WORK/client.log"
+    expect "existing connections stay open" grep --quiet "200 2" "$WORK/client.log"
 }
 
-# The authority answers with 429, 5xx and garbage, or too late.
+# The ACME server responds with 429, 5xx or invalid data, or too slowly.
 check_trouble() {
     local before
     before=$(certificate_of b three.test)
@@ -138,16 +138,16 @@ check_trouble() {
 /authZ/ slow 1
 TROUBLE
     "$APUS" certificates renew three.test --admin "unix:$WORK/b.sock" >/dev/null
-    expect "an authority in trouble issues in the end" wait_until 40 have_changed three.test "$before" a b c
+    expect "an order succeeds despite transient ACME errors" wait_until 40 have_changed three.test "$before" a b c
     echo "/order-plz 503 9" >"$WORK/front/trouble"
     before=$(certificate_of b three.test)
     "$APUS" certificates renew three.test --admin "unix:$WORK/b.sock" >/dev/null
-    expect "why there is none is told" wait_until 30 tells b 'failed once: status 503'
-    expect "and in a metric" matches "$(admin b /metrics)" 'apus_certificate_order_failures\{name="three.test"\} 1'
-    expect "the old certificate stays" test "$(certificate_of b three.test)" = "$before"
+    expect "the reason for a failed order is reported" wait_until 30 tells b 'failed once: status 503'
+    expect "a metric counts the failure" matches "$(admin b /metrics)" 'apus_certificate_order_failures\{name="three.test"\} 1'
+    expect "the old certificate stays in use" test "$(certificate_of b three.test)" = "$before"
     rm "$WORK/front/trouble"
     "$APUS" certificates renew three.test --admin "unix:$WORK/b.sock" >/dev/null
-    expect "until there is a new one" wait_until 20 have_changed three.test "$before" a b c
+    expect "a successful order replaces the old certificate" wait_until 20 have_changed three.test "$before" a b c
 }
 
 # For a node whose clock is more than a year ahead, all certificates have expired.
@@ -157,14 +157,14 @@ check_clock() {
     terminate "${PID[c]}" 10
     cc -shared -fPIC -O -o "$WORK/wrong_clock.so" "$SUPPORT/wrong_clock.c"
     start_certified c env LD_PRELOAD="$WORK/wrong_clock.so" CLOCK_ERROR=$((400 * 86400))
-    expect "a wrong clock is noticed" wait_until 20 grep --quiet "clock skew detected" "$WORK/c.log"
+    expect "clock skew is detected" wait_until 20 grep --quiet "clock skew detected" "$WORK/c.log"
     sleep 2
-    expect "and nothing is ordered by it" test "$(orders_placed)" = "$orders"
+    expect "clock skew triggers no order" test "$(orders_placed)" = "$orders"
     terminate "${PID[c]}" 10
     start_certified c
 }
 
-# A hundred names, and one that leads to another server.
+# Orders certificates for a hundred names, and for one name that resolves to another server.
 check_many() {
     local name names=() before=$SECONDS issued
     issued=$(certificates_issued)
@@ -177,12 +177,12 @@ check_many() {
         "$APUS" reload --admin "unix:$WORK/$name.sock" >/dev/null
     done
     expect "a hundred names get certificates" wait_until 60 all_have_certificates 100 a b c
-    pass "that took $((SECONDS - before)) s"
-    expect "each was issued once" test "$(($(certificates_issued) - issued))" = 100
-    expect "one that leads elsewhere holds up no other, and says why" wait_until 10 tells a 'elsewhere.test .*failed'
+    pass "issuance took $((SECONDS - before)) s"
+    expect "each certificate was issued once" test "$(($(certificates_issued) - issued))" = 100
+    expect "a name that resolves elsewhere is reported and blocks no other order" wait_until 10 tells a 'elsewhere.test .*failed'
 }
 
-# A wildcard needs a DNS record, which a program sets that takes the arguments of lego's programs.
+# A wildcard needs a DNS-01 challenge. A hook with the arguments of lego's exec provider sets the record.
 check_wildcard() {
     cat >"$WORK/hook" <<'HOOK'
 #!/bin/sh
@@ -195,10 +195,10 @@ HOOK
     echo "$RECORDS" >"$WORK/records"
     CERTIFICATE_LINES=", dns: {exec: $WORK/hook, wait: 0s}" write_certified wild off '*.wild.test'
     start_certified wild
-    expect "a wildcard is proved by DNS" wait_until 20 has_certificates wild 1
-    expect "and serves all its names" serves wild www.wild.test
+    expect "a wildcard is validated with DNS-01" wait_until 20 has_certificates wild 1
+    expect "the wildcard certificate serves a subdomain" serves wild www.wild.test
     kill_group "${PID[wild]}"
-    # Two programs that take certbot's variables.
+    # Two hooks that use certbot's environment variables.
     cat >"$WORK/auth" <<'HOOK'
 #!/bin/sh
 exec curl --silent --fail "$RECORDS/set-txt" \
@@ -209,22 +209,22 @@ HOOK
     rm -r "$WORK/state-wild"
     CERTIFICATE_LINES=", dns: {exec: {present: $WORK/auth, cleanup: $WORK/clean}, wait: 0s}" write_certified wild off '*.wild.test'
     start_certified wild env RECORDS="$RECORDS"
-    expect "hooks of certbot do that too" wait_until 20 has_certificates wild 1
-    expect "and clean up" wait_until 5 test -e "$WORK/cleaned"
+    expect "certbot hooks also complete the challenge" wait_until 20 has_certificates wild 1
+    expect "the cleanup hook runs" wait_until 5 test -e "$WORK/cleaned"
     kill_group "${PID[wild]}"
 }
 
-# Port 80 is closed, as far as the authority can see: names are proved on port 443.
+# The ACME server cannot reach port 80, so it validates names on port 443 with TLS-ALPN-01.
 check_closed() {
     CERTIFICATE_LINES=", challenge: tls-alpn-01" write_certified closed off closed.test
     start_certified closed
-    expect "a name is proved on port 443 alone" wait_until 20 has_certificates closed 1
-    expect "and served there" serves closed closed.test
-    expect "apus certificates tells the way" tells closed 'closed.test .*tls-alpn-01'
+    expect "a name is validated using only port 443" wait_until 20 has_certificates closed 1
+    expect "the name is served on that port" serves closed closed.test
+    expect "apus certificates shows the challenge type" tells closed 'closed.test .*tls-alpn-01'
     kill_group "${PID[closed]}"
 }
 
-# A listener has a certificate from a file besides ordered ones.
+# A listener has both a certificate file and ACME certificates.
 check_file() {
     local orders
     orders=$(orders_placed)
@@ -234,17 +234,17 @@ check_file() {
     write_certified filed off own.test ordered.test
     sed -i "s|^    tls: auto|    tls: {certificates: [$WORK/own.pem], auto: true}|" "$WORK/filed.yaml"
     start_certified filed
-    expect "a certificate is ordered beside a file" wait_until 20 serves filed ordered.test
-    expect "the file wins for its name" matches "$(certificate_text filed own.test | openssl x509 -noout -issuer)" "own file"
-    expect "for which none is ordered" test "$(($(orders_placed) - orders))" = 1
+    expect "a listener with a certificate file also gets an ACME certificate" wait_until 20 serves filed ordered.test
+    expect "the file takes precedence for its name" matches "$(certificate_text filed own.test | openssl x509 -noout -issuer)" "own file"
+    expect "no certificate is ordered for that name" test "$(($(orders_placed) - orders))" = 1
     kill_group "${PID[filed]}"
 }
 
-# One of three hosts is cut off from the others while a renewal is due on both sides.
+# One of three hosts is partitioned from the others while a renewal is due on both sides.
 check_partition() {
     local name before
     enter_hosts 8080
-    # The authority starts again inside the hosts' network, with an empty log to count orders in.
+    # Restart the ACME server inside the hosts' network, with an empty log for counting orders.
     kill_group "$PEBBLE"
     start_entrance x y z
     start_authority 8080
@@ -253,18 +253,18 @@ check_partition() {
     expect "three hosts get a certificate" wait_until 30 have_same apart.test x y z
     before=$(certificate_of x apart.test)
     cut_apart
-    expect "a host loses the others" wait_until 20 sees_alive z 1
+    expect "one host is partitioned from the others" wait_until 20 sees_alive z 1
     for name in x z; do "$APUS" certificates renew apart.test --admin "unix:$WORK/$name.sock" >/dev/null; done
-    expect "one side orders" wait_until 20 have_changed apart.test "$before" x y
-    expect "the other one too" wait_until 20 have_changed apart.test "$before" z
-    expect "each once" test "$(certificates_issued)" = 3
+    expect "the majority side renews the certificate" wait_until 20 have_changed apart.test "$before" x y
+    expect "the minority side renews the certificate" wait_until 20 have_changed apart.test "$before" z
+    expect "each side orders once" test "$(certificates_issued)" = 3
     heal
-    expect "they agree when they meet again" wait_until 30 have_same apart.test x y z
-    expect "without another order" test "$(certificates_issued)" = 3
+    expect "all hosts have the same certificate after the partition heals" wait_until 30 have_same apart.test x y z
+    expect "healing triggers no further order" test "$(certificates_issued)" = 3
     end_on_hosts
 }
 
-# The names of the checks, in the order in which they follow from one another.
+# The default checks. Later checks depend on earlier ones.
 CHECKS=(alone file closed wildcard cluster joining takeover restart advice trouble clock many partition)
 (($# == 0)) || CHECKS=("$@")
 make_key

@@ -1,20 +1,20 @@
 #!/usr/bin/env bash
-# Checks a cluster of real nodes on this host: load that the nodes share, decisions, deaths, attacks, cost. One line a check.
+# Checks a cluster of real nodes on this host: load sharing, overrides, node failures, attacks and CPU usage. Prints one line per check.
 #
 # usage: check-cluster.sh [CHECK...]   only these: shared_load decisions deaths pause attack backend_death cost twenty
 #                                      partition clients
 #
 #   APUS                    the program to check; default: built from this repository
 #   APUS_CLUSTER_SECONDS    how long each load lasts; default 20
-#   APUS_PARTITION_SECONDS  how long two namespaces are cut off from a third; default 60
-#   APUS_KEEP               set it to keep the folder with configurations and logs
+#   APUS_PARTITION_SECONDS  how long two namespaces are partitioned from a third; default 60
+#   APUS_KEEP               set it to keep the directory with configurations and logs
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 LOAD_SECONDS=${APUS_CLUSTER_SECONDS:-20}
 PARTITION_SECONDS=${APUS_PARTITION_SECONDS:-60}
-# Single-worker backends: their number, their mean service time, and how busy the load keeps them.
+# Single-worker backends: their number, mean service time and target utilization.
 WORKERS=24
 SERVICE_MS=200
 BUSY_PERCENT=72
@@ -31,7 +31,7 @@ ulimit -Sn 8192 || die "these checks need 8192 open files (ulimit -n)"
 
 declare -A PID ADDRESS_OF GOSSIP
 
-# Starts a member with a gossip port of its own that knows all of GOSSIP as seeds. start_member NAME
+# Starts a member on its gossip port, with all ports in GOSSIP as seeds. start_member NAME
 start_member() {
     local name=$1 seeds
     seeds=$(printf '"127.0.0.1:%s", ' "${GOSSIP[@]}")
@@ -51,14 +51,14 @@ start_workers() {
     start workers python3 "$SUPPORT/worker_backends.py" "$WORKERS" "$SERVICE_MS" "$WORK/workers.ports" \
         "$WORK/workers.json"
     WORKERS_PID=$STARTED
-    wait_until 10 test -e "$WORK/workers.ports" || die "the backends do not start: $(tail -n 2 "$WORK/workers.log")"
+    wait_until 10 test -e "$WORK/workers.ports" || die "the backends did not start: $(tail -n 2 "$WORK/workers.log")"
     BACKENDS=''
     while read -r port; do BACKENDS+="\"127.0.0.1:$port\", "; done <"$WORK/workers.ports"
     BACKENDS=${BACKENDS%, }
 }
 
-# Puts an uneven load on the nodes a, b and c. Prints p99, and how uneven the backends' load was: the highest number of requests
-# in flight at one backend by the mean number, on the average over time.
+# Sends an uneven load to nodes a, b and c. Prints the p99 latency and the backend imbalance: the maximum number of in-flight requests
+# per backend divided by the mean, averaged over time.
 uneven_load() {
     local rate
     rate=$(awk -v workers="$WORKERS" -v ms="$SERVICE_MS" -v busy="$BUSY_PERCENT" \
@@ -68,7 +68,7 @@ uneven_load() {
     python3 "$SUPPORT/poisson_client.py" "$rate" "$LOAD_SECONDS" 5 7 \
         "${ADDRESS_OF[a]}=80" "${ADDRESS_OF[b]}=15" "${ADDRESS_OF[c]}=5" >"$WORK/load.json"
     kill -USR2 "$WORKERS_PID"
-    wait_until 5 test -e "$WORK/workers.json" || die "no figures of the backends"
+    wait_until 5 test -e "$WORK/workers.json" || die "the backends wrote no statistics"
     jq --null-input --raw-output --slurpfile load "$WORK/load.json" --slurpfile backends "$WORK/workers.json" \
         '"\($load[0].p99_ms) \($load[0].mean_ms) \($load[0].failed) \($load[0].answered) \($backends[0].max_over_mean)"'
 }
@@ -81,19 +81,19 @@ check_shared_load() {
         start_node "$name" "$WORK/$name.yaml"
         PID[$name]=$STARTED ADDRESS_OF[$name]=$NODE_ADDRESS
     done
-    log "uneven load (80/15/5) on three nodes, each by itself"
+    log "uneven load (80/15/5) on three standalone nodes"
     off=$(uneven_load)
     stop_all
     GOSSIP=([a]=$(free_port) [b]=$(free_port) [c]=$(free_port))
     for name in a b c; do start_member "$name"; done
-    expect "three nodes find each other" wait_until 10 all_see 3 a b c
+    expect "three nodes form a cluster" wait_until 10 all_see 3 a b c
     log "the same load on the same nodes as a cluster"
     on=$(uneven_load)
     printf '\n%s\n' "| $WORKERS backends with one worker, $SERVICE_MS ms, $BUSY_PERCENT % busy | p99, ms | mean, ms | max/mean in flight |"
     echo '|---|---|---|---|'
-    awk '{ printf "| each node by itself | %s | %s | %.2f |\n", $1, $2, $5 }' <<<"$off"
+    awk '{ printf "| standalone nodes | %s | %s | %.2f |\n", $1, $2, $5 }' <<<"$off"
     awk '{ printf "| as a cluster | %s | %s | %.2f |\n\n", $1, $2, $5 }' <<<"$on"
-    expect "no request failed in either (${off% *} / ${on% *})" \
+    expect "no request failed in either run (${off% *} / ${on% *})" \
         awk -v on="$on" -v off="$off" 'BEGIN { split(on, x); split(off, y); exit !(x[3] == 0 && y[3] == 0 && x[4] > 100) }'
     expect "the cluster's p99 is lower" \
         awk -v on="$on" -v off="$off" 'BEGIN { split(on, x); split(off, y); exit !(x[1] < y[1]) }'
@@ -106,43 +106,43 @@ check_decisions() {
     backend=$(admin a /v1/pools | jq --raw-output '.pools[0].backends[0].name')
     "$APUS" drain "web/$backend" --admin "unix:$WORK/a.sock" >/dev/null
     took=$(time_until_all_say 5 "$backend" state draining a b c)
-    expect_within "a drain on one node holds on all" "$took" 500
+    expect_within "a drain on one node applies on all nodes" "$took" 500
     "$APUS" weight "web/$backend" 7 --admin "unix:$WORK/b.sock" >/dev/null
     took=$(time_until_all_say 5 "$backend" weight 7 a b c)
-    expect_within "a weight on another node holds on all" "$took" 500
+    expect_within "a weight override on another node applies on all nodes" "$took" 500
     terminate "${PID[c]}" 10
     start_member c
-    expect "they hold on a node that restarts" wait_until 10 all_have "$backend" draining c
+    expect "the drain survives a restart of one node" wait_until 10 all_have "$backend" draining c
     for name in a b c; do terminate "${PID[$name]}" 10; done
     for name in a b c; do start_member "$name"; done
-    expect "they hold when all nodes have restarted" wait_until 10 all_have "$backend" draining a b c
-    expect "so does the weight" wait_until 10 all_weigh "$backend" 7 a b c
+    expect "the drain survives a restart of all nodes" wait_until 10 all_have "$backend" draining a b c
+    expect "the weight override survives a restart of all nodes" wait_until 10 all_weigh "$backend" 7 a b c
     "$APUS" undrain "web/$backend" --admin "unix:$WORK/c.sock" >/dev/null
     "$APUS" weight "web/$backend" --reset --admin "unix:$WORK/c.sock" >/dev/null
-    expect "what is taken back is taken back on all" wait_until 5 all_have "$backend" up a b c
-    expect "the cluster is whole again" wait_until 10 all_see 3 a b c
+    expect "removing an override applies on all nodes" wait_until 5 all_have "$backend" up a b c
+    expect "all three members have rejoined" wait_until 10 all_see 3 a b c
     check_waiting_drain "$backend"
     check_node_drain
 }
 
-# A drain that waits ends when no node has a request at the backend any more; the requests come through another node. They
-# keep the backends over 80 % busy: with less load, a node does not use those for which it loses ties against its peers.
+# `apus drain --wait` returns once no node has a request in flight at the backend. The requests arrive through another node and keep
+# backend utilization above 80 %: under less load, a node skips the backends for which its peers win the tie-break.
 check_waiting_drain() {
     local backend=$1 client status=0
     start waited python3 "$SUPPORT/poisson_client.py" 100 6 0 11 "${ADDRESS_OF[b]}=1"
     client=$STARTED
     wait_until 5 in_flight_at "$backend" b || die "no request reaches $backend"
     timeout 10 "$APUS" drain "web/$backend" --wait --admin "unix:$WORK/a.sock" >/dev/null || status=$?
-    expect "a drain that waits ends" test "$status" -eq 0
-    expect "with nothing in flight at the backend through any node" nothing_in_flight_at "$backend" a b c
+    expect "apus drain --wait returns" test "$status" -eq 0
+    expect "no node has a request in flight at the backend" nothing_in_flight_at "$backend" a b c
     wait_until 15 is_over "$client"
-    expect "and no request cut off: $(jq --compact-output '{answered, failed}' "$WORK/waited.log")" \
+    expect "no request was aborted: $(jq --compact-output '{answered, failed}' "$WORK/waited.log")" \
         jq --exit-status '.failed == 0 and .answered > 100' "$WORK/waited.log"
     "$APUS" undrain "web/$backend" --admin "unix:$WORK/a.sock" >/dev/null
-    expect "it is used again" wait_until 5 all_have "$backend" up a b c
+    expect "the undrained backend is up again" wait_until 5 all_have "$backend" up a b c
 }
 
-# The requests that node $2 itself has in flight at backend $1.
+# Prints the number of requests that node $2 itself has in flight at backend $1.
 local_in_flight() {
     admin "$2" /v1/pools | jq --arg name "$1" '.pools[0].backends[] | select(.name == $name) | .in_flight.local'
 }
@@ -158,15 +158,15 @@ nothing_in_flight_at() {
     for node in "$@"; do [[ $(local_in_flight "$backend" "$node") == 0 ]] || return 1; done
 }
 
-# A drained node is not ready, tells the others so, and goes on serving.
+# A drained node is not ready, reports this to the other members, and keeps serving.
 check_node_drain() {
     "$APUS" node drain --admin "unix:$WORK/b.sock" >/dev/null
     expect "a drained node is not ready" test "$(admin_status b /readyz)" = 503
-    expect "the others know" wait_until 2 says_ready false b a c
-    expect "it still answers" curl --silent --fail --output /dev/null "http://${ADDRESS_OF[b]}/"
+    expect "the other members see the node as not ready" wait_until 2 says_ready false b a c
+    expect "the drained node still responds" curl --silent --fail --output /dev/null "http://${ADDRESS_OF[b]}/"
     "$APUS" node undrain --admin "unix:$WORK/b.sock" >/dev/null
-    expect "it is ready again" test "$(admin_status b /readyz)" = 200
-    expect "and the others know" wait_until 2 says_ready true b a c
+    expect "the undrained node is ready" test "$(admin_status b /readyz)" = 200
+    expect "the other members see the node as ready" wait_until 2 says_ready true b a c
 }
 
 # The status code of a GET on node $1's admin socket.
@@ -194,7 +194,7 @@ all_weigh() {
     done
 }
 
-# Whether node $1 counts only its own requests in flight in the cluster.
+# Whether node $1's cluster-wide in-flight counts equal its local counts.
 counts_own_only() {
     admin "$1" /v1/pools | jq --exit-status '[.pools[].backends[].in_flight | .cluster == .local] | all'
 }
@@ -205,16 +205,16 @@ check_deaths() {
     sleep 2
     kill_group "${PID[c]}"
     took=$(time_until 20 members_say dead c a b)
-    expect_within "a killed node is dead to the others" "$took" 8000
-    expect "its counts are gone with it" wait_until 2 counts_own_only a
+    expect_within "the other members declare a killed node dead" "$took" 8000
+    expect "the dead node's in-flight counts are dropped" wait_until 2 counts_own_only a
     wait_until 30 is_over "$STARTED"
     start_member c
-    expect "it comes back" wait_until 10 all_see 3 a b c
+    expect "the killed node rejoins" wait_until 10 all_see 3 a b c
     terminate "${PID[c]}" 10
     took=$(time_until 5 members_say left c a b)
-    expect_within "a node that ends in order has left" "$took" 2000
+    expect_within "a node that shuts down gracefully is marked as left" "$took" 2000
     start_member c
-    expect "and comes back" wait_until 10 all_see 3 a b c
+    expect "the stopped node rejoins" wait_until 10 all_see 3 a b c
 }
 
 # Whether the nodes report this state of a member: members_say STATE MEMBER NODE...
@@ -224,7 +224,7 @@ members_say() {
     for node in "$@"; do member_is "$node" "$member" "$state" || return 1; done
 }
 
-# How often the nodes a, b and c have logged a member dead by now.
+# Prints how many times nodes a, b and c have logged a member as dead.
 deaths_logged() {
     cat "$WORK"/{a,b,c}.log | grep --count --extended-regexp 'member declared dead' || true
 }
@@ -237,10 +237,10 @@ check_pause() {
     kill -CONT "${PID[b]}"
     expect "a node stopped for 5 s is back within 5 s" wait_until 5 all_see 3 a b c
     sleep 5
-    expect "and stays" all_see 3 a b c
+    expect "the resumed node stays in the cluster" all_see 3 a b c
     after=$(deaths_logged)
     others=$((after - before))
-    expect "it was given up once at most by each of the others, and gave up nobody ($others)" test "$others" -le 2
+    expect "each peer declared the node dead at most once, and the node declared no peer dead ($others)" test "$others" -le 2
 }
 
 check_attack() {
@@ -251,9 +251,9 @@ check_attack() {
     ticks_after=$(cpu_ticks "${PID[a]}" | awk '{ print $1 + $2 }')
     after=$(admin a /v1/members | jq --compact-output '[.members[] | {name, state, address}]')
     expect "an attacker's packets change nothing: $sent" test "$before" = "$after"
-    expect_timed "and cost less than a third of a core ($((ticks_after - ticks_before)) ticks in 7 s)" \
+    expect_timed "the packets cost less than a third of a core ($((ticks_after - ticks_before)) ticks in 7 s)" \
         test "$((ticks_after - ticks_before))" -lt 230
-    expect "they are counted" jq --exit-status --null-input "$(admin a /metrics |
+    expect "a metric counts the rejected packets" jq --exit-status --null-input "$(admin a /metrics |
         awk '/^apus_cluster_packets_total/ && /outcome="(malformed|foreign|bad_seal|replayed|oversized|unknown_key|unsealed)"/ { sum += $NF }
             END { print sum + 0 }') > 1000"
 }
@@ -265,16 +265,16 @@ check_backend_death() {
     stop_all
     BACKENDS="\"127.0.0.1:$port\", $BACKENDS"
     for name in a b c; do start_member "$name"; done
-    expect "a pool with health checks is up on all" wait_until 10 all_have "127.0.0.1:$port" up a b c
+    expect "a health-checked backend is up on all nodes" wait_until 10 all_have "127.0.0.1:$port" up a b c
     kill_group "$pid"
     took=$(time_until_all_say 10 "127.0.0.1:$port" state down a b c)
-    # Two intervals of the check with their jitter, two timeouts, and 500 ms.
-    expect_within "a backend that dies is out on every node" "$took" 2100
+    # The limit is two health check intervals with jitter, two timeouts, and 500 ms.
+    expect_within "a killed backend is marked down on all nodes" "$took" 2100
     start_backend mortal "$port"
-    expect "it is used again on all" wait_until 10 all_have "127.0.0.1:$port" up a b c
+    expect "the restarted backend is up on all nodes" wait_until 10 all_have "127.0.0.1:$port" up a b c
 }
 
-# CPU of the cluster: the same idle node with and without, in hundredths of a core. check_cost
+# Measures the CPU overhead of clustering: an idle member against an idle standalone node, in hundredths of a core.
 check_cost() {
     local name before after with=0 without=0
     stop_all
@@ -308,9 +308,9 @@ check_twenty() {
         PID[$name]=$STARTED
     done
     took=$(time_until 40 all_see 20 "${names[@]}")
-    expect_within "20 nodes find each other" "$took" 30000
+    expect_within "20 nodes form a cluster" "$took" 30000
     for name in "${names[@]}"; do
-        is_alive "${PID[$name]}" || die "node $name has ended: $(tail -n 3 "$WORK/$name.log")"
+        is_alive "${PID[$name]}" || die "node $name exited: $(tail -n 3 "$WORK/$name.log")"
     done
     sleep 3
     before=$(cpu_ticks "${PID[@]}" | awk '{ print $1 + $2 }')
@@ -322,7 +322,7 @@ check_twenty() {
     unset 'PID[n20]'
     mapfile -t names < <(printf '%s\n' "${names[@]}" | grep -v n20)
     took=$(time_until 20 all_see 19 "${names[@]}")
-    expect_within "one of 20 that is killed is gone everywhere" "$took" 10000
+    expect_within "the other 19 nodes detect a killed node" "$took" 10000
     stop_all
 }
 
@@ -334,7 +334,7 @@ no_crash() {
 source "$SUPPORT/partition.sh"
 # shellcheck source-path=SCRIPTDIR source=support/client_limits.sh
 source "$SUPPORT/client_limits.sh"
-# The names of the checks, in the order in which they follow from one another.
+# The default checks. Later checks depend on earlier ones.
 CHECKS=(shared_load decisions deaths pause attack backend_death cost twenty partition clients)
 (($# == 0)) || CHECKS=("$@")
 make_key
@@ -342,11 +342,11 @@ start_workers
 if [[ ${CHECKS[0]} != shared_load ]]; then
     GOSSIP=([a]=$(free_port) [b]=$(free_port) [c]=$(free_port))
     for name in a b c; do start_member "$name"; done
-    expect "three nodes find each other" wait_until 10 all_see 3 a b c
+    expect "three nodes form a cluster" wait_until 10 all_see 3 a b c
 fi
 for name in "${CHECKS[@]}"; do
     declare -F "check_$name" >/dev/null || die "no check is named $name"
     "check_$name"
 done
-expect "no crash is in any node's log" no_crash
+expect "no node logged a crash" no_crash
 summarize

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Builds the container image and runs the site of Packaging/container from it: three nodes behind a front, without root and on a
-# read-only file system, scaled while requests run; then the sites that a node knows by labels alone, whose containers are
-# scaled and replaced while requests run. Compares the manifests for Kubernetes with its published schemas.
+# Builds the container image and runs the examples in Packaging/container. The first has three non-root nodes on a read-only file system
+# behind a layer 4 load balancer, and is scaled under load. The second configures sites only through labels; their containers are scaled
+# and replaced under load. Also validates the Kubernetes manifests against the published schemas.
 #
 #   Integration/check-container.sh
 #
@@ -14,13 +14,13 @@ source "$APUS_ROOT/Integration/support/containers.sh"
 # shellcheck source-path=SCRIPTDIR source=support/checks.sh
 source "$APUS_ROOT/Integration/support/checks.sh"
 
-# The most that the image may have to download.
+# The maximum download size of the image, in bytes.
 DOWNLOAD_MAX=60000000
 WORK=$(mktemp --directory)
 SITE=$WORK/site
 SITE_FILE=docker-compose.yml
 
-# docker-compose, or its successor, for the site.
+# Runs `docker compose` for the site, or falls back to docker-compose.
 site() {
     if docker compose version >/dev/null 2>&1; then
         docker compose --project-name "apus-check-$$" --project-directory "$SITE" --file "$SITE/$SITE_FILE" \
@@ -45,7 +45,7 @@ download_size() {
     docker save "$1" | gzip --fast | wc --bytes
 }
 
-# The site as it is published, but for a port that the kernel chooses and a backend that needs no registry.
+# Writes the published example, changed to use an ephemeral port and a backend image that needs no registry.
 write_site() {
     mkdir -p "$SITE"
     cp "$APUS_ROOT"/Packaging/container/*.y*ml "$SITE/"
@@ -77,11 +77,11 @@ is_served() {
 
 check_site() {
     local served=0 missed=0 end container
-    site up --detach >>"$WORK/compose.log" 2>&1 || die "the site does not start: $(tail -n 5 "$WORK/compose.log")"
+    site up --detach >>"$WORK/compose.log" 2>&1 || die "the site did not start: $(tail -n 5 "$WORK/compose.log")"
     URL=http://$(site port front 8080)/
     wait_until 30 is_served || true
-    expect "the site answers through the front" is_served
-    expect "three nodes are one cluster" wait_until 30 has_members 3
+    expect "the site responds through the layer 4 load balancer" is_served
+    expect "three nodes form a cluster" wait_until 30 has_members 3
     container=$(site ps --quiet apus | head -n 1)
     expect "a node runs without root, on a read-only file system" \
         test "$(docker inspect --format '{{.Config.User}} {{.HostConfig.ReadonlyRootfs}}' "$container")" = "65532:65532 true"
@@ -91,22 +91,23 @@ check_site() {
         if is_served; then served=$((served + 1)); else missed=$((missed + 1)); fi
     done
     wait $!
-    expect "a fourth node joins, and no request is lost ($served served, $missed not)" test "$missed" = 0
+    expect "a fourth node joins, and no request is lost ($served served, $missed failed)" test "$missed" = 0
     expect "all four are members" wait_until 30 has_members 4
-    expect "the engine's health check finds a node well" wait_until 40 is_healthy "$container"
+    expect "the Docker health check reports a node as healthy" wait_until 40 is_healthy "$container"
 }
 
 is_healthy() {
     [[ $(docker inspect --format '{{.State.Health.Status}}' "$1") == healthy ]]
 }
 
-# The sites as they are published, but for a port that the kernel chooses, backends that need no registry, and an authority for
-# certificates that does not answer: until one has, a node shows a certificate of its own.
+# Writes the published label example, changed to use an ephemeral port, backend images that need no registry, and an unreachable ACME
+# server. Until a certificate is issued, the node serves a self-signed one.
 write_labelled_sites() {
     local name
     SITE_FILE=sites.yml
     sed -i 's/"80:8080", "443:8443"/"127.0.0.1::8443"/' "$SITE/sites.yml"
-    sed -i 's|authority: letsencrypt|authority: {url: "https://127.0.0.1:1/directory"}|' "$SITE/sites.yaml"
+    sed -i 's|acme_server: letsencrypt|acme_server: {url: "https://127.0.0.1:1/directory"}|' "$SITE/sites.yaml"
+    grep --quiet 127.0.0.1:1/directory "$SITE/sites.yaml" || die "could not replace the public ACME server in sites.yaml"
     {
         printf 'services:\n  apus: {image: "%s"}\n  engine: {image: "%s"}\n' "$IMAGE" "$IMAGE"
         for name in shop blog wiki; do
@@ -116,7 +117,7 @@ write_labelled_sites() {
     } >"$SITE/override.yml"
 }
 
-# Whether the site of a name answers: is_site_served NAME
+# Whether the named site responds: is_site_served NAME
 is_site_served() {
     curl --silent --fail --insecure --max-time 5 --output /dev/null --connect-to "::$ADDRESS" "https://$1.localhost/"
 }
@@ -129,24 +130,24 @@ check_labels() {
     local name
     site down --volumes --timeout 5 >>"$WORK/compose.log" 2>&1
     write_labelled_sites
-    site up --detach >>"$WORK/compose.log" 2>&1 || die "the sites do not start: $(tail -n 5 "$WORK/compose.log")"
+    site up --detach >>"$WORK/compose.log" 2>&1 || die "the sites did not start: $(tail -n 5 "$WORK/compose.log")"
     ADDRESS=$(site port apus 8443)
     for name in shop blog www wiki; do
-        expect "labels alone make the site $name" wait_until 30 is_site_served "$name"
+        expect "labels alone configure the site $name" wait_until 30 is_site_served "$name"
     done
-    expect "no other site is there" test "$(curl --silent --insecure --output /dev/null --write-out '%{http_code}' \
+    expect "an unknown host gets 404" test "$(curl --silent --insecure --output /dev/null --write-out '%{http_code}' \
         --connect-to "::$ADDRESS" https://other.localhost/)" = 404
-    under_load "the shop grows to 4 containers" scale_shop 4
-    under_load "each of them is replaced" replace_shops
-    under_load "it shrinks to 1" scale_shop 1
+    under_load "the shop scales up to 4 containers" scale_shop 4
+    under_load "each shop container is replaced" replace_shops
+    under_load "the shop scales down to 1 container" scale_shop 1
 }
 
-# Starts or ends containers, and waits until the node uses so many. scale_shop COUNT
+# Scales the shop service, and waits until the node has that many backends up. scale_shop COUNT
 scale_shop() {
     site up --detach --no-recreate --scale "shop=$1" shop >>"$WORK/compose.log" 2>&1 && wait_until 30 has_shops "$1"
 }
 
-# One after the other, each once its successor serves.
+# Replaces the containers one at a time, stopping each once its replacement is up.
 replace_shops() {
     local old container
     mapfile -t old < <(site ps --quiet shop)
@@ -158,7 +159,7 @@ replace_shops() {
     ((${#old[@]} > 0))
 }
 
-# Runs a command while four clients ask the shop without a pause. under_load TEXT COMMAND...
+# Runs a command while four clients continuously send requests to the shop. under_load NAME COMMAND...
 under_load() {
     local client clients=() served missed
     touch "$WORK/loading"
@@ -173,18 +174,18 @@ under_load() {
     rm "$WORK/loading"
     wait "${clients[@]}"
     read -r served missed < <(awk '$1 == 200 { ok++ } END { print ok + 0, NR - ok }' "$WORK"/statuses.*)
-    expect "  and no request is lost ($served served, $missed not)" test "$((served > 0 && missed == 0))" = 1
+    expect "  no request is lost ($served served, $missed failed)" test "$((served > 0 && missed == 0))" = 1
 }
 
-# The schemas are those of the package kubernetes-validate, which has them for each release of Kubernetes.
+# The kubernetes-validate package provides the schemas for each Kubernetes release.
 check_manifests() {
     python3 -m venv "$WORK/venv"
     "$WORK/venv/bin/pip" install --quiet kubernetes-validate || die "kubernetes-validate could not be installed"
-    expect "Kubernetes' schemas know the manifests" "$WORK/venv/bin/kubernetes-validate" --strict \
+    expect "the manifests match the Kubernetes schemas" "$WORK/venv/bin/kubernetes-validate" --strict \
         "$APUS_ROOT/Packaging/kubernetes/apus.yaml"
     sed -n '/apus.yaml: |/,/^---/ { s/^    //p }' "$APUS_ROOT/Packaging/kubernetes/apus.yaml" | grep --invert-match '^---' \
         >"$WORK/kubernetes.yaml"
-    expect "and Apus the configuration in them" \
+    expect "the Apus configuration in the manifests is valid" \
         docker run --rm --volume "$WORK/kubernetes.yaml:/etc/apus/apus.yaml:ro" "$IMAGE" check
 }
 

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Checks calls of gRPC through a real node. One line a check.
+# Checks gRPC calls through a real node. Prints one line per check.
 #
-#   Integration/check-grpc.sh            gRPC's own C library is at both ends (support/calls.py)
-#   Integration/check-grpc.sh --swift    grpc-swift is (Calls), which takes minutes to build
+#   Integration/check-grpc.sh            client and server use the gRPC C library (support/calls.py)
+#   Integration/check-grpc.sh --swift    client and server use grpc-swift (Calls), which takes minutes to build
 #
 #   APUS              the program to check; default: built from this repository
-#   APUS_CHECK_CALLS  how many calls are spread over the servers, and half as many while one is killed; default 10000
-#   APUS_KEEP         set it to keep the folder with configurations and logs
+#   APUS_CHECK_CALLS  the number of calls in the balancing check; the killed-server check makes half as many; default 10000
+#   APUS_KEEP         set it to keep the directory with configurations and logs
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -20,7 +20,7 @@ case ${1:-} in
         require_build_tools
         ;;
     '') require_packages python3-grpcio ;;
-    *) die "unknown: $1; there is --swift" ;;
+    *) die "unknown option $1; the only option is --swift" ;;
 esac
 build_apus
 # shellcheck source-path=SCRIPTDIR source=support/servers.sh
@@ -36,7 +36,7 @@ if [[ ${1:-} == --swift ]]; then
     swift build "${SWIFT_CALLS[@]}" >&2 || die "the build failed"
     CALLS=("$(swift build "${SWIFT_CALLS[@]}" --show-bin-path)/Calls")
 else
-    # Debian's python knows Debian's packages, whatever else is on the PATH.
+    # Use the system Python regardless of PATH, since it finds modules from Debian packages.
     CALLS=(/usr/bin/python3 "$SUPPORT/calls.py")
 fi
 
@@ -59,7 +59,7 @@ drain: {notice: 0s, deadline: 10s}
 YAML
 }
 
-# Has the client make a call of each kind: expect_calls HOW ADDRESS [CA]
+# Makes one call of each kind: expect_calls LABEL ADDRESS [CA]
 expect_calls() {
     local how=$1 line results=$WORK/try-$1.log
     shift
@@ -67,10 +67,10 @@ expect_calls() {
     while read -r line; do
         expect "$how: ${line#* }" test "${line%% *}" = ok
     done <"$results"
-    expect "$how: that was all" test "$(wc --lines <"$results")" = 8
+    expect "$how: the client reported all 8 results" test "$(wc --lines <"$results")" = 8
 }
 
-# How many calls of the client's last count NAME answered: answered FILE NAME
+# Prints how many calls server NAME handled, from the output of the client's `count` command: answered FILE NAME
 answered() {
     sed -n "s/^\([0-9]*\) $2\$/\1/p" "$1"
 }
@@ -91,14 +91,14 @@ write_configuration
 start_node node-grpc "$WORK/node-grpc.yaml"
 NODE=$STARTED ADDRESS=$NODE_ADDRESS
 for name in first second; do
-    expect "the $name server says that it serves" wait_until 10 backend_is node-grpc words "$name" up
+    expect "the $name server passes its gRPC health check" wait_until 10 backend_is node-grpc words "$name" up
 done
 expect_calls "without TLS" "$ADDRESS"
 expect_calls "over TLS" "$(listener_address node-grpc secure)" "$WORK/tls.pem"
-expect "the servers hear of both deadlines" test "$(cat "$WORK/first.log" "$WORK/second.log" | grep --count 'given up')" = 2
+expect "both deadlines propagate to the servers" test "$(cat "$WORK/first.log" "$WORK/second.log" | grep --count 'given up')" = 2
 
 timeout 300 "${CALLS[@]}" count "$ADDRESS" "$COUNT" >"$WORK/even.log" 2>&1 || true
-expect "calls of one connection are balanced each by itself: $(paste --serial --delimiters , "$WORK/even.log")" \
+expect "calls on one connection are balanced individually: $(paste --serial --delimiters , "$WORK/even.log")" \
     test "$(answered "$WORK/even.log" first) $(answered "$WORK/even.log" second)" = "$((COUNT / 2)) $((COUNT / 2))"
 
 start killed timeout 300 "${CALLS[@]}" count "$ADDRESS" "$((COUNT / 2))"
@@ -106,12 +106,12 @@ CLIENT=$STARTED
 wait_until 60 has_calls second "$((COUNT / 2 + COUNT / 16))" || die "the second server gets no calls"
 kill_group "$SECOND"
 wait "$CLIENT" || true
-expect "a server killed under way costs no call: $(paste --serial --delimiters , "$WORK/killed.log")" \
+expect "no call fails when a server is killed under load: $(paste --serial --delimiters , "$WORK/killed.log")" \
     test "$(($(answered "$WORK/killed.log" first) + $(answered "$WORK/killed.log" second)))" = "$((COUNT / 2))"
-expect "it is seen as down" wait_until 10 backend_is node-grpc words second down
+expect "the killed server is marked down" wait_until 10 backend_is node-grpc words second down
 start second "${CALLS[@]}" serve "$SECOND_PORT" second
-expect "and as up when it is back" wait_until 10 backend_is node-grpc words second up
+expect "the restarted server is marked up" wait_until 10 backend_is node-grpc words second up
 terminate "$NODE" 15
-expect "the node ends in order (status $EXIT_STATUS)" test "$EXIT_STATUS" = 0
+expect "the node exits cleanly (status $EXIT_STATUS)" test "$EXIT_STATUS" = 0
 printf '%d passed, %d failed\n' "$PASSED" "$FAILED"
 ((FAILED == 0))

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Checks HTTP/3 with curl of Debian 13, Chromium, aioquic and gtlsclient: requests, the cases of the QUIC interop runner, clients
-# that move to another host, and instances that share their sockets. One line a check; needs root.
+# Checks HTTP/3 with Debian 13's curl, Chromium, aioquic and gtlsclient: requests, the QUIC interop runner's cases, connection migration
+# between hosts, and instances that share sockets. Prints one line per check. Needs root.
 #
 #   APUS       the program to check; default: built from this repository
-#   APUS_KEEP  set it to keep the folder with configurations and logs
+#   APUS_KEEP  set it to keep the directory with configurations and logs
 set -euo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-# The shared sockets belong to this script, as they belong to systemd on a real host: it executes itself again with them.
+# This script owns the shared sockets, as systemd does on a real host. It re-executes itself to inherit them.
 SLOTS=16
 if [[ -z ${APUS_PORTS:-} ]]; then
     APUS_PORTS=$(mktemp -d "${TMPDIR:-/tmp}/apus-ports.XXXXXX")
@@ -36,7 +36,7 @@ source "$SUPPORT/debian_programs.sh"
 
 declare -A PID GOSSIP
 
-# Runs a group of support/http3/cases.py, and counts its lines: cases GROUP ARGUMENT...
+# Runs a group of checks from support/http3/cases.py, and counts the results: cases GROUP ARGUMENT...
 cases() {
     run_checks "$1" "$PYTHON_HOME/bin/python" -B "$SUPPORT/http3/cases.py" "$WORK" "$@"
 }
@@ -49,7 +49,7 @@ make_certificate() {
 
 make_files() {
     local curve=(-newkey ec -pkeyopt ec_paramgen_curve:prime256v1)
-    # So many names make a handshake longer than three times a client's first packet.
+    # This many names push the handshake over the amplification limit, three times the size of the client's first packet.
     make_certificate site check.example "${curve[@]}" \
         -addext "subjectAltName=DNS:check.example$(printf ',DNS:name-%s.check.example' {1..400})"
     make_certificate other other.example -newkey rsa:2048 -addext subjectAltName=DNS:other.example
@@ -61,7 +61,7 @@ make_files() {
     head --bytes 4M /dev/urandom | tee "$WORK/www/large" >"$WORK/www/files/large"
 }
 
-# Writes a member's configuration: write_node NAME HOST PLACE-OF-LISTENER [FURTHER-LISTENERS]
+# Writes a member's configuration: write_node NAME HOST LISTENER-ADDRESS-OR-SOCKET [EXTRA-LISTENERS]
 write_node() {
     mkdir -p "$WORK/state-$1"
     cat >"$WORK/$1.yaml" <<YAML
@@ -95,13 +95,13 @@ port_of() {
     echo "${address##*:}"
 }
 
-# curl of Debian 13 at a port: fetch PORT PATH OPTION...
+# Runs Debian 13's curl against a port: fetch PORT PATH OPTION...
 fetch() {
     run_of_debian trixie /usr/bin/curl --silent --show-error --max-time 60 --cacert "$WORK/site.crt" \
         --connect-to "::127.0.0.1:$1" "${@:3}" "https://check.example$2"
 }
 
-# Whether a node has a metric above 0: has_metric NODE TEXT-OF-SERIES
+# Whether a node has a metric above 0: has_metric NODE SERIES-SUBSTRING
 has_metric() {
     admin "$1" /metrics | grep --fixed-strings "$2" | grep --invert-match ' 0$'
 }
@@ -109,35 +109,35 @@ has_metric() {
 check_curl() {
     local port=$1 got
     got=$(fetch "$port" /tiny --http3-only --write-out ' %{http_version}') || true
-    expect "curl: a page comes by HTTP/3: $got" test "$got" = "ok 3"
-    expect "curl: a download arrives whole" cmp "$WORK/www/large" <(fetch "$port" /large --http3-only)
+    expect "curl: a page is served over HTTP/3: $got" test "$got" = "ok 3"
+    expect "curl: a download arrives intact" cmp "$WORK/www/large" <(fetch "$port" /large --http3-only)
     fetch "$port" /upload/curl --http3-only --upload-file "$WORK/www/large" >/dev/null || true
-    expect "curl: so does an upload" cmp "$WORK/www/large" "$WORK/www/upload/curl"
+    expect "curl: an upload arrives intact" cmp "$WORK/www/large" "$WORK/www/upload/curl"
     got=$(fetch "$port" /down/ --http3-only --output /dev/null --write-out '%{http_code}') || true
-    expect "curl: an error comes: $got" test "$got" = 502
+    expect "curl: an error response arrives: $got" test "$got" = 502
     got=$(fetch "$port" /large --http3-only --head --output /dev/null --write-out '%header{content-length} %{size_download}') || true
-    expect "curl: the answer to HEAD has a length and no body: $got" test "$got" = "4194304 0"
+    expect "curl: a HEAD response has a Content-Length and no body: $got" test "$got" = "4194304 0"
     for path in /tiny /instance /down/ /files/large; do
         got=$(fetch "$port" "$path" --http2 --output /dev/null --write-out '%header{alt-svc}') || true
-        expect "the answer to $path over TCP names the port that was asked for: $got" test "$got" = 'h3=":443"; ma=86400'
+        expect "Alt-Svc for $path over TCP advertises the requested port: $got" test "$got" = 'h3=":443"; ma=86400'
     done
     for _ in first second; do
         got=$(run_of_debian trixie /usr/bin/curl --silent --max-time 60 --cacert "$WORK/site.crt" \
             --resolve "check.example:$port:127.0.0.1" --alt-svc "$WORK/alternatives" --write-out ' %{http_version}' \
             "https://check.example:$port/tiny") || true
     done
-    expect "curl: it follows Alt-Svc: $got" test "$got" = "ok 3"
+    expect "curl follows Alt-Svc: $got" test "$got" = "ok 3"
 }
 
 check_reload() {
     local port=$1
     sed --in-place '0,/http3: true/s//http3: false/' "$WORK/one.yaml"
     "$APUS" reload --admin "unix:$WORK/one.sock" >/dev/null
-    expect "a reload that ends HTTP/3 closes its port" wait_until 30 is_closed "$port"
-    expect "and clients are not told of it" test -z "$(fetch "$port" /tiny --output /dev/null --write-out '%header{alt-svc}')"
+    expect "a reload that disables HTTP/3 closes its port" wait_until 30 is_closed "$port"
+    expect "Alt-Svc is no longer sent" test -z "$(fetch "$port" /tiny --output /dev/null --write-out '%header{alt-svc}')"
     sed --in-place 's/http3: false/http3: true/' "$WORK/one.yaml"
     "$APUS" reload --admin "unix:$WORK/one.sock" >/dev/null
-    expect "another one begins it again" fetch "$port" /tiny --http3-only
+    expect "another reload enables HTTP/3 again" fetch "$port" /tiny --http3-only
 }
 
 is_closed() {
@@ -159,7 +159,7 @@ check_hosts() {
         start_node "$name" "$WORK/$name.yaml"
         PID[$name]=$STARTED
     done
-    wait_until 30 all_see 2 one two || die "the nodes do not find each other"
+    wait_until 30 all_see 2 one two || die "the nodes did not form a cluster"
     port=$(port_of one web) other=$(port_of two web)
     check_curl "$port"
     check_reload "$port"
@@ -169,14 +169,14 @@ check_hosts() {
     cases strays "$port" "$other" "$(port_of one retry)"
     start_driver
     cases browser "$port" "$DRIVER"
-    expect "metrics count requests by their version" has_metric one 'apus_listener_requests_total{listener="web",version="3"}'
-    expect "and packets that went to another host" has_metric two 'apus_quic_packets_total{listener="web",outcome="forwarded"}'
-    expect "the page's numbers have the versions of all members" jq --exit-status \
+    expect "metrics count requests by HTTP version" has_metric one 'apus_listener_requests_total{listener="web",version="3"}'
+    expect "metrics count packets forwarded to another host" has_metric two 'apus_quic_packets_total{listener="web",outcome="forwarded"}'
+    expect "the dashboard data includes the HTTP versions of all members" jq --exit-status \
         '.listeners[] | select(.name == "web") | [.versions[].version] | contains(["2", "3"])' <(admin two /v1/cluster)
-    expect "the access log has the version" wait_until 30 grep --quiet '"protocol":"HTTP/3"' "$WORK/one.access"
+    expect "the access log has the HTTP version" wait_until 30 grep --quiet '"protocol":"HTTP/3"' "$WORK/one.access"
     for name in one two; do
         terminate "${PID[$name]}" 60
-        expect "node $name ends in order (status $EXIT_STATUS)" test "$EXIT_STATUS" = 0
+        expect "node $name exits cleanly (status $EXIT_STATUS)" test "$EXIT_STATUS" = 0
     done
 }
 
@@ -197,7 +197,7 @@ check_instances() {
         write_node "$name" shared 'socket: https'
         start_instance "$name"
     done
-    wait_until 30 all_know_ready 3 a b c || die "the instances do not find each other"
+    wait_until 30 all_know_ready 3 a b c || die "the instances did not form a cluster"
     "$PYTHON_HOME/bin/python" -B "$SUPPORT/http3/cases.py" "$WORK" load "$SHARED" <"$WORK/input" >"$WORK/load.lines" {INPUT}>&- &
     load=$!
     for name in a b c; do

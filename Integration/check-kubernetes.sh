@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
-# Runs Apus as the controller for Ingresses: a real API server with etcd and the controller for EndpointSlices, two nodes as
-# Packaging/kubernetes/ingress.yaml configures them and with its rights alone, and backends on further addresses. All of it has a
-# network of its own. One line a check. Needs root.
+# Runs Apus as an Ingress controller in a private network namespace. The setup has a real API server with etcd and the EndpointSlice
+# controller, two nodes with the configuration and only the RBAC permissions of Packaging/kubernetes/ingress.yaml, and backends on
+# additional addresses. Prints one line per check. Needs root.
 #
 #   Integration/check-kubernetes.sh [--scale]
-#   --scale    measures a node with 5,000 Ingresses and 20,000 endpoints in place of the checks, and fails from 15 % of a
-#              core or 200 MB on: 5 minutes on a quiet machine
+#   --scale    measures a node with 5,000 Ingresses and 20,000 endpoints instead, and fails if it reaches 15 % of a
+#              core or 200 MB; takes 5 minutes on an idle machine
 #
 #   APUS            the program to check; default: built from this repository
-#   APUS_KEEP       set it to keep the folder with configurations and logs
-#   APUS_INGRESSES  with --scale, another number of Ingresses
-#   APUS_ONE_HOST   with --scale, 1 gives all Ingresses one host, and a path each
+#   APUS_KEEP       set it to keep the directory with configurations and logs
+#   APUS_INGRESSES  with --scale, overrides the number of Ingresses
+#   APUS_ONE_HOST   with --scale, set it to 1 to give all Ingresses the same host and different paths
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

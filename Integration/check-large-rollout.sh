@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Rolls out large maps in a cluster of real nodes, which have a network of their own. One line a check. Needs root.
+# Rolls out large maps to a cluster of real nodes in a private network namespace. Prints one line per check. Needs root.
 #
 #   Integration/check-large-rollout.sh [--hundred]
-#   (nothing)  2 MB to 12 nodes that share 20 Mbit/s
+#   (default)  2 MB to 12 nodes that share 20 Mbit/s
 #   --hundred  64 MB to 100 nodes, whose clocks run ten times slower, since they share the cores of one host: needs
 #              24 GB of memory, 13 GB of disk, and some minutes
 #
 #   APUS       the program to check; default: built from this repository
-#   APUS_KEEP  set it to keep the folder with configurations and logs
+#   APUS_KEEP  set it to keep the directory with configurations and logs
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -26,7 +26,7 @@ source "$SUPPORT/checks.sh"
 # shellcheck source-path=SCRIPTDIR source=support/cluster.sh
 source "$SUPPORT/cluster.sh"
 
-# A map has 2 MB.
+# Each map is 2 MB.
 if [[ ${2:-} == --hundred ]]; then
     NODES=100 MAPS=32 PRELOAD=$WORK/slow_clock.so
     cc -O2 -shared -fPIC -o "$PRELOAD" "$SUPPORT/slow_clock.c"
@@ -50,10 +50,10 @@ log: {level: info}
 rollout: true
 YAML
         start "$name" env "LD_PRELOAD=$PRELOAD" "APUS_SHARED_WEB=127.0.1.${name#n}:80" "$APUS" run --config "$WORK/$name.yaml"
-        wait_until 30 test -S "$WORK/$name.sock" || die "$name does not start: $(tail -n 3 "$WORK/$name.log")"
+        wait_until 30 test -S "$WORK/$name.sock" || die "$name did not start: $(tail -n 3 "$WORK/$name.log")"
     done
-    wait_until 120 all_see "$NODES" "${NAMES[@]}" || die "the nodes do not find each other"
-    wait_until 60 all_answer || die "the nodes do not answer each other"
+    wait_until 120 all_see "$NODES" "${NAMES[@]}" || die "the nodes did not form a cluster"
+    wait_until 60 all_answer || die "the nodes do not respond to each other"
 }
 
 all_answer() {

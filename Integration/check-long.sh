@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
-# The checks that take too long for each change, one after the other: all parsers on new inputs, clusters that are simulated from
-# 10,000 seeds, speed, an upgrade from the release and back, the package on hosts with systemd, the container image, a whole site
-# of hosts, and two builds that must be the same.
+# Runs the checks that are too slow for every change, in sequence: parser fuzzing, cluster simulations with 10,000 seeds, performance,
+# upgrades from releases and downgrades, the package under systemd, the container image, the compose suite and reproducible builds.
 #
 #   APUS_RELEASED      the revisions to upgrade from; default: the first and the last release
 #   APUS_GATEWAY_API   a checkout of Gateway API, without which its step fails; see Integration/check-gateways.sh
@@ -36,40 +35,40 @@ build_package() {
     "$APUS_ROOT/Packaging/build-deb.sh" --output "$APUS_ROOT/.build-deb"
 }
 
-step "all parsers on new inputs, for ten minutes" try_parsers
-step "whole clusters on a virtual network, from 10,000 seeds" simulate_clusters
+step "randomized parser tests, ten minutes" try_parsers
+step "cluster simulations, 10,000 seeds" simulate_clusters
 step "fuzzing" "$APUS_ROOT/Integration/fuzz.sh"
 step "data plane tests under AddressSanitizer" test_with_sanitizer
 needed_step "release build" build_apus
 export APUS
 # The limit is far above the noise, so it is only exceeded when every request has become slower.
-step "speed at a glance" "$APUS_ROOT/Integration/bench.sh" --quick --limit 2.0
-step "times of a cluster" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-cluster.sh"
-step "times of the page" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-page.sh"
-step "the cost of a sign-in's cookie" env APUS_TIMED=1 APUS_COST_ROUNDS=45 "$APUS_ROOT/Integration/check-openid.sh"
-step "times of instances that share sockets" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-sockets.sh"
-step "what bans cost" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-bans.sh"
-step "all that is stated as a limit" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-scale.sh"
+step "quick benchmark" "$APUS_ROOT/Integration/bench.sh" --quick --limit 2.0
+step "cluster timing" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-cluster.sh"
+step "dashboard timing" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-page.sh"
+step "OIDC session cookie overhead" env APUS_TIMED=1 APUS_COST_ROUNDS=45 "$APUS_ROOT/Integration/check-openid.sh"
+step "shared socket timing" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-sockets.sh"
+step "ban overhead" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-bans.sh"
+step "documented limits" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-scale.sh"
 step "container labels, compared with Traefik" "$APUS_ROOT/Integration/checks/traefik/check.sh"
 step "1,000 generated nginx and HAProxy sites and their imports" compare_imports
 step "5,000 Ingresses" "$APUS_ROOT/Integration/check-kubernetes.sh" --scale
-step "64 MB to 100 nodes" "$APUS_ROOT/Integration/check-large-rollout.sh" --hundred
-step "the conformance tests of Gateway API" "$APUS_ROOT/Integration/check-gateways.sh"
+step "rollout of 64 MB to 100 nodes" "$APUS_ROOT/Integration/check-large-rollout.sh" --hundred
+step "Gateway API conformance" "$APUS_ROOT/Integration/check-gateways.sh"
 for revision in $APUS_RELEASED; do
-    step "an upgrade from $revision and back" "$APUS_ROOT/Integration/check-upgrade.sh" "$revision"
+    step "upgrade from $revision and downgrade" "$APUS_ROOT/Integration/check-upgrade.sh" "$revision"
 done
-needed_step "the package" build_package
+needed_step "package build" build_package
 APUS_DEB=$(find "$APUS_ROOT/.build-deb" -maxdepth 1 -name 'apus_*.deb' | grep .)
 export APUS_DEB
 step "apt repository on Debian 12 and 13" "$APUS_ROOT/Packaging/check-repository.sh" "$APUS_DEB"
 step "HTTP/3 under systemd on Debian 12 and 13" "$APUS_ROOT/Packaging/check-http3.sh" "$APUS_DEB"
 for revision in $APUS_RELEASED; do
-    step "the package over that of $revision" "$APUS_ROOT/Packaging/check-upgrade.sh" "$revision" "$APUS_DEB"
+    step "package upgrade from $revision" "$APUS_ROOT/Packaging/check-upgrade.sh" "$revision" "$APUS_DEB"
 done
 step "the package on Debian 12 with systemd" "$APUS_ROOT/Packaging/check-install.sh" "$APUS_DEB"
 step "the package on Debian 13 with systemd" env APUS_DEBIAN=trixie "$APUS_ROOT/Packaging/check-install.sh" "$APUS_DEB"
-step "the first day on Debian 12 and 13, by the manual" "$APUS_ROOT/Packaging/check-first-day.sh" "$APUS_DEB"
+step "the manual's setup tasks on Debian 12 and 13" "$APUS_ROOT/Packaging/check-first-day.sh" "$APUS_DEB"
 step "the container image" "$APUS_ROOT/Integration/check-container.sh"
-step "a site of hosts, a front and backends" "$APUS_ROOT/Integration/compose.sh"
-step "two builds are the same bytes" "$APUS_ROOT/Integration/check-reproducible.sh"
+step "compose suite" "$APUS_ROOT/Integration/compose.sh"
+step "reproducible build" "$APUS_ROOT/Integration/check-reproducible.sh"
 end_steps

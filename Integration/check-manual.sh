@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Runs the commands of README and of the manual's pages as they stand there, against nodes with the pages' configurations. They have
-# a network and system folders of their own, so that port 80, 10.0.1.10 and /etc/apus are free for them. Needs root.
+# Runs the commands in the README and the manual verbatim, against nodes with the documented configurations. A private network namespace
+# and private system directories keep port 80, 10.0.1.10 and /etc/apus available. Needs root.
 #
 #   APUS         the program to check; default: built from this repository
-#   APUS_KEEP    set it to keep the folder with configurations and logs
+#   APUS_KEEP    set it to keep the directory with configurations and logs
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -21,7 +21,7 @@ source "$APUS_ROOT/Integration/support/servers.sh"
 # shellcheck source-path=SCRIPTDIR source=support/checks.sh
 source "$SUPPORT/checks.sh"
 
-# Runs a command as its page has it; its output is in WORK/output: typed PAGE BEGINNING [FURTHER-OPTIONS]
+# Runs a documented command and writes its output to WORK/output: typed PAGE COMMAND-PREFIX [EXTRA-OPTIONS]
 typed() {
     find_command "$1" "$2"
     if (($# > 2)); then COMMAND="${COMMAND%%#*} $3"; fi
@@ -40,15 +40,17 @@ check_first_configuration() {
     local node
     example README.md yaml >apus.yaml
     typed README.md 'apus check apus.yaml'
-    expect "it says that the configuration is good" output_has '^apus.yaml: OK'
+    expect "apus check accepts the configuration" output_has '^apus.yaml: OK'
+    typed docs/routing.md 'apus explain '
+    expect "apus explain shows the pool" output_has 'forward to pool api'
     find_command README.md 'apus run apus.yaml'
     start readme bash -c "exec $COMMAND"
     node=$STARTED
-    expect "the node of README comes up" wait_until 20 apus pools
-    expect_status "it serves" 200 http://127.0.0.1:8080/tiny
-    expect_status "it serves the other pool" 200 http://127.0.0.1:8080/api/tiny
+    expect "the README's node starts" wait_until 20 apus pools
+    expect_status "the node serves the default pool" 200 http://127.0.0.1:8080/tiny
+    expect_status "the node serves the api pool" 200 http://127.0.0.1:8080/api/tiny
     terminate "$node" 30
-    expect "it ends in order (status $EXIT_STATUS)" test "$EXIT_STATUS" = 0
+    expect "the node exits cleanly (status $EXIT_STATUS)" test "$EXIT_STATUS" = 0
 }
 
 check_imports() {
@@ -64,7 +66,7 @@ check_imports() {
     typed README.md 'apus import nginx.conf'
 }
 
-# The error that a page shows, and the one that comes.
+# Compares the documented error response with the actual one.
 check_error() {
     local node shown
     cat >error.yaml <<YAML
@@ -73,15 +75,15 @@ pools: {web: {backends: ["127.0.0.1:8001"]}}
 YAML
     start error apus run error.yaml
     node=$STARTED
-    wait_until 20 apus status || die "no node comes up: $(tail -n 3 "$WORK/error.log")"
-    shown=$(example docs/answers.md console)
+    wait_until 20 apus status || die "the node did not start: $(tail -n 3 "$WORK/error.log")"
+    shown=$(example docs/responses.md console)
     bash -c "$(sed -n 's/^\$ //p' <<<"$shown")" >"$WORK/output" 2>/dev/null || true
-    expect "docs/answers.md shows the error that comes: $(<"$WORK/output")" \
+    expect "docs/responses.md shows the actual error response: $(<"$WORK/output")" \
         test "$(jq 'del(.time)' "$WORK/output")" = "$(sed 1d <<<"$shown" | jq 'del(.time)')"
     kill_group "$node"
 }
 
-# The configuration of docs/backends.md with what the package's has besides.
+# Starts a node with the example in docs/backends.md plus the settings that the packaged configuration adds.
 start_site() {
     {
         example docs/backends.md yaml
@@ -98,7 +100,7 @@ check_backends() {
     typed docs/backends.md 'apus backend add'
     expect "the new backend serves" wait_until 10 bash -c 'apus pools | grep "10.0.1.12:8000.* up"'
     typed docs/backends.md 'apus backend remove'
-    expect "the other one has left" wait_until 10 bash -c '! apus pools | grep 10.0.1.10:8000'
+    expect "the removed backend is no longer listed" wait_until 10 bash -c '! apus pools | grep 10.0.1.10:8000'
     typed docs/https.md 'apus certificates '
 }
 
@@ -116,13 +118,13 @@ check_observing() {
     printf 'GET / HTTP/1.1\r\n\r\n' | ADDRESS=127.0.0.1:80 raw_request >/dev/null
     expect "a bad request is logged" wait_until 10 is_logged
     typed docs/observing.md "jq --compact-output 'select(.reason)"
-    expect "it finds the bad request: $(<"$WORK/output")" output_has '"status":400,"reason":"malformed_request"'
+    expect "the jq filter finds the bad request: $(<"$WORK/output")" output_has '"status":400,"reason":"malformed_request"'
     typed docs/observing.md "jq --compact-output 'select(.total_ms"
     find_command docs/observing.md 'curl --silent --unix-socket'
-    expect "the cluster's numbers come" wait_until 20 has_traffic
+    expect "the cluster statistics show traffic" wait_until 20 has_traffic
     typed docs/observing.md 'curl --silent --unix-socket'
     example docs/observing.md json >"$WORK/shown.json"
-    expect "docs/observing.md shows the keys that come: $(jq --compact-output . "$WORK/output")" \
+    expect "docs/observing.md shows the actual JSON keys: $(jq --compact-output . "$WORK/output")" \
         test "$(jq '.traffic | keys' "$WORK/output")" = "$(jq '.traffic | keys' "$WORK/shown.json")"
     find_command docs/observing.md 'apus dashboard '
     check_page "$COMMAND"
@@ -130,14 +132,14 @@ check_observing() {
     check_page "${COMMAND#*example.com }"
 }
 
-# Whether the link that a command prints leads to the page: check_page COMMAND
+# Checks that the link printed by a command opens the dashboard: check_page COMMAND
 check_page() {
     local link
     rm -f "$WORK/page.log"
     start page env --unset=DISPLAY bash -c "exec $1"
-    wait_until 10 grep --quiet http: "$WORK/page.log" || die "no link comes of: $1"
+    wait_until 10 grep --quiet http: "$WORK/page.log" || die "no link was printed by: $1"
     link=$(grep --only-matching 'http:[^ ]*' "$WORK/page.log" | head -n 1)
-    expect_status "the link of '${1%%  *}' leads to the page" 200 --location --cookie-jar "$WORK/jar" "$link"
+    expect_status "the link from '${1%%  *}' opens the dashboard" 200 --location --cookie-jar "$WORK/jar" "$link"
     kill_group "$STARTED"
 }
 
@@ -155,7 +157,7 @@ admin: {address: "unix:/run/apus/admin.sock"}
 YAML
     start tailed apus run tail.yaml
     node=$STARTED
-    wait_until 20 apus status || die "no node comes up: $(tail -n 3 "$WORK/tailed.log")"
+    wait_until 20 apus status || die "the node did not start: $(tail -n 3 "$WORK/tailed.log")"
     find_command docs/bans.md 'apus tail '
     start tail bash -c "exec $COMMAND"
     expect "docs/bans.md: apus tail shows a request that fails" wait_until 10 is_tailed
@@ -169,11 +171,11 @@ check_bans() {
     typed docs/bans.md 'apus ban 192.0.2.8 '
     typed docs/bans.md 'apus unban '
     typed docs/bans.md 'apus bans '
-    expect "it lists the network" output_has '198\.51\.100\.0/24.*scraping'
-    expect "and not the address that was let in again" not output_has '192\.0\.2\.7'
+    expect "apus bans lists the network" output_has '198\.51\.100\.0/24.*scraping'
+    expect "apus bans omits the unbanned address" not output_has '192\.0\.2\.7'
 }
 
-# One host with the two files of the page. Nothing is watched here: check-rollouts.sh does that.
+# Runs one host with the two files in docs/rollouts.md. check-rollouts.sh covers the watch period.
 check_rollouts() {
     local node watch='--watch 1s --requests 0'
     apus keygen >/etc/apus/cluster.key
@@ -185,11 +187,11 @@ check_rollouts() {
     awk '/^```yaml$/ { inside = ++count == 2; next } /^```$/ { inside = 0 } inside' "$APUS_ROOT/docs/rollouts.md" >site.yaml
     start host apus run host.yaml
     node=$STARTED
-    wait_until 20 apus rollout list || die "no node comes up: $(tail -n 3 "$WORK/host.log")"
+    wait_until 20 apus rollout list || die "the node did not start: $(tail -n 3 "$WORK/host.log")"
     typed docs/rollouts.md 'apus rollout site.yaml --note' "$watch"
     expect_status "the shared site serves" 200 http://127.0.0.1/tiny
     typed docs/rollouts.md 'apus rollout list'
-    expect "it lists the note" output_has capacity
+    expect "apus rollout list shows the note" output_has capacity
     typed docs/rollouts.md 'apus rollout diff'
     sed --in-place s/10.0.1.10/10.0.1.11/ site.yaml
     typed docs/rollouts.md 'apus rollout site.yaml --admin' "$watch"
@@ -205,12 +207,12 @@ check_passwords() {
     expect "the file has the user" grep --quiet '^alice:' /etc/apus/users
 }
 
-# Whether something else runs a command, or why nothing can.
+# Whether a documented command is run by another check or is exempt. The comments give the check or the reason.
 is_run_elsewhere() {
     case $1 in
         # .ci/run
         *Integration/demo.sh* | *Integration/test.sh* | *Packaging/build-deb.sh* | 'swift build '* | *'swift test '*) ;;
-        # The same program at the place where it is built.
+        # The same binary, at its build path.
         .build/release/apus\ *) ;;
         # Packaging/check-repository.sh
         'sudo wget '*/apus.sources* | 'sudo apt update && sudo apt install apus'* | 'git tag '* | *Packaging/release.sh*) ;;
@@ -225,7 +227,7 @@ is_run_elsewhere() {
         'cd Packaging/container' | *Packaging/container/build.sh* | 'docker run '* | 'docker compose '* | 'kubectl '*) ;;
         # Integration/check-kubernetes.sh
         'helm install apus '*) ;;
-        # The site of Integration/compose.sh, which has scenarios of its own; a test compares names and ports.
+        # The environment of Integration/compose.sh, which its scenarios cover; a test compares names and ports.
         *Integration/compose* | 'curl http://127.0.0.1:'* | 'xdg-open '* | 'docker '* | 'docker-compose '*) ;;
         # The compose scenario host-lifecycle.
         'sudo apus node drain --host '* | 'sudo apus node undrain --host'*) ;;
@@ -233,7 +235,7 @@ is_run_elsewhere() {
         *Integration/check-upgrade.sh*) ;;
         # Measurements, which take too long.
         *Integration/bench* | *Integration/check-scale.sh* | *Integration/check-kubernetes.sh*) ;;
-        # Steps of .ci/run, here with their measurements.
+        # Steps of .ci/run, documented with their measurement options.
         *Integration/check-openid.sh* | *Integration/check-bans.sh*) ;;
         *) return 1 ;;
     esac
@@ -243,7 +245,7 @@ check_all_are_run() {
     local line
     for line in "${COMMANDS[@]}"; do
         if [[ $'\n'$(printf '%s\n' "${RUN[@]}")$'\n' == *$'\n'"$line"$'\n'* ]] || is_run_elsewhere "${line#*: }"; then continue; fi
-        fail "nothing runs the command of $line"
+        fail "no check runs the command in $line"
     done
 }
 

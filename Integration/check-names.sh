@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Checks backends that come and go. Those found by name, with a real name server, dnsmasq: names with several addresses, records
-# that change and vanish, a server that does not answer, and SRV records. Those listed in a file, in all the ways in which people
-# and programs write one, under load. And those listed at a URL, by good servers and bad ones. One line a check.
+# Checks service discovery. DNS, with dnsmasq: names with several addresses, changed and deleted records, an unresponsive server, and
+# SRV records. Files: each way that editors and tools write a backend list, under load. URLs: working and faulty servers. Prints one
+# line per check.
 #
 #   APUS       the program to check; default: built from this repository
-#   APUS_KEEP  set it to keep the folder with configurations and logs
+#   APUS_KEEP  set it to keep the directory with configurations and logs
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -49,7 +49,7 @@ drain: {notice: 0s, deadline: 1s}
 YAML
 }
 
-# The addresses of the backends that answer a dozen requests, in order: served [HOST]
+# Sends 12 requests and prints the sorted addresses of the backends that respond: served [HOST]
 served() {
     local count=12
     while ((count-- > 0)); do
@@ -69,38 +69,38 @@ expect_served() {
 }
 
 check_changes() {
-    expect_served "all addresses of a name serve" "127.0.1.1 127.0.1.2"
+    expect_served "all addresses of a name receive requests" "127.0.1.1 127.0.1.2"
     name_has app.test 127.0.1.1 127.0.1.2 127.0.1.3
-    expect_served "one that comes is used" "127.0.1.1 127.0.1.2 127.0.1.3"
+    expect_served "an added address receives requests" "127.0.1.1 127.0.1.2 127.0.1.3"
     name_has app.test 127.0.1.3
-    expect_served "those that leave are not" "127.0.1.3"
+    expect_served "removed addresses receive no requests" "127.0.1.3"
 }
 
 check_trouble() {
     name_has app.test
     sleep 3
-    expect "a name that vanishes keeps its last addresses (served by $(served))" served_are "127.0.1.3"
+    expect "a deleted name keeps its last addresses (served by $(served))" served_are "127.0.1.3"
     name_has app.test 127.0.1.1
-    expect_served "and has others when it comes back" "127.0.1.1"
+    expect_served "a restored name uses its new addresses" "127.0.1.1"
     kill -STOP "$NAMES_PROCESS"
     sleep 3
-    expect "so it does while the name server is silent (served by $(served))" served_are "127.0.1.1"
+    expect "addresses are kept while the DNS server is unresponsive (served by $(served))" served_are "127.0.1.1"
     kill -CONT "$NAMES_PROCESS"
     name_has app.test 127.0.1.2
-    expect_served "it is asked again afterwards" "127.0.1.2"
+    expect_served "resolution resumes when the DNS server recovers" "127.0.1.2"
 }
 
 check_services() {
-    expect_served "SRV records bring hosts and ports, lower priorities first" "127.0.1.1 127.0.1.2" services.test
+    expect_served "SRV records supply hosts and ports, lowest priority value first" "127.0.1.1 127.0.1.2" services.test
 }
 
-# A list of backends at these addresses: list_of ADDRESS...
+# Prints a backend list with the given addresses: list_of ADDRESS...
 list_of() {
     printf -- "- %s:$BACKEND\n" "$@"
 }
 
-# Replaces the contents of the folder that the node reads, as Kubernetes does with a mounted ConfigMap: its files are links
-# through ..data, which is replaced in one step. mount_map VERSION ADDRESS...
+# Updates the watched directory as Kubernetes updates a mounted ConfigMap: the files are symlinks through ..data, which is replaced
+# atomically. mount_map VERSION ADDRESS...
 mount_map() {
     local version=..$1
     shift
@@ -116,27 +116,27 @@ check_files() {
     local list=$WORK/map/list.yaml
     # shellcheck disable=SC2034 # for start_load
     URL=http://$NODE_ADDRESS
-    start_load files 8 60
+    start_load files 8 600
     mount_map two 127.0.1.1 127.0.1.2
-    expect_served "a ConfigMap with another list is followed" "127.0.1.1 127.0.1.2" files.test
+    expect_served "an updated ConfigMap is reloaded" "127.0.1.1 127.0.1.2" files.test
     list_of 127.0.1.3 >"$WORK/list.new"
     mv "$WORK/list.new" "$list"
-    expect_served "so is a file that mv puts there" "127.0.1.3" files.test
+    expect_served "a file replaced by mv is reloaded" "127.0.1.3" files.test
     sed --in-place 's/127.0.1.3/127.0.1.1/' "$list"
-    expect_served "one that sed -i has changed" "127.0.1.1" files.test
+    expect_served "a file edited by sed -i is reloaded" "127.0.1.1" files.test
     vim.tiny -u NONE -es '+%s/127.0.1.1/127.0.1.2/' +wq "$list" </dev/null
-    expect_served "one that vim has saved" "127.0.1.2" files.test
+    expect_served "a file saved by vim is reloaded" "127.0.1.2" files.test
     list_of 127.0.1.2 127.0.1.3 >"$list"
-    expect_served "and one that is written in place" "127.0.1.2 127.0.1.3" files.test
+    expect_served "a file written in place is reloaded" "127.0.1.2 127.0.1.3" files.test
     kill -INT "$LOAD"
-    finish_load "no request is lost meanwhile" files
+    finish_load "no request fails during the updates" files
 }
 
 mkdir "$WORK/state" "$WORK/map" "$WORK/wild" "$WORK/www"
 prepare_lists
 # shellcheck disable=SC2034 # for the backend's configuration
 BACKEND_HOSTS=(127.0.0.1 127.0.1.1 127.0.1.2 127.0.1.3)
-# shellcheck disable=SC2034,SC2016 # the same; the variable is nginx's
+# shellcheck disable=SC2034,SC2016 # for the backend's configuration; nginx expands the variable
 BACKEND_LINES='location = /address { return 200 "$server_addr\n"; }'$LISTS_LINES
 start_backend backend
 BACKEND=$PORT

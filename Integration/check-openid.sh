@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Chromium signs in at a provider of OpenID Connect (django-oauth-toolkit), is refused, has its session refreshed and signs out, over a
-# cluster of three and each step at another node. Then measures the CPU time that a valid cookie adds to a request. One line a check.
+# Checks OIDC login, access denial, session refresh and logout with Chromium and django-oauth-toolkit. Each step goes to a different
+# node of a three-node cluster. Then measures the CPU time that a valid cookie adds to a request. Prints one line per check.
 #
 #   APUS              the program to check; default: built from this repository
-#   APUS_COST_ROUNDS  rounds of a second with the cookie and a second without; default: 5
-#   APUS_TIMED        set it to fail where a cookie costs 5 us or more
-#   APUS_KEEP         set it to keep the folder with configurations and logs
+#   APUS_COST_ROUNDS  the number of rounds, each one second with the cookie and one without; default: 5
+#   APUS_TIMED        set it to fail if a cookie costs 5 us or more
+#   APUS_KEEP         set it to keep the directory with configurations and logs
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -17,6 +17,7 @@ PASSWORD='a b:c ü'
 require_packages "${APUS_PEER_PACKAGES[@]}" chromium chromium-driver
 require_python "$PROGRAMS" "${APUS_SIGNED_SITE[@]}"
 build_apus
+isolate_network
 # shellcheck source-path=SCRIPTDIR source=support/servers.sh
 source "$APUS_ROOT/Integration/support/servers.sh"
 # shellcheck source-path=SCRIPTDIR source=support/checks.sh
@@ -28,7 +29,7 @@ declare -A GOSSIP ADDRESS_OF
 FRONT=$(free_port)
 APP=127.0.0.1:$(free_port)
 SITE_PROVIDER=https://127.0.0.1:$(free_port)
-# Browsers and curl take all names below localhost for this host.
+# Browsers and curl resolve all subdomains of localhost to the loopback address.
 HOST=site.localhost:$FRONT
 export SITE_FOLDER=$WORK/site SITE_PROVIDER SITE_ORIGIN=https://$HOST
 
@@ -45,9 +46,9 @@ start_sites() {
     PROVIDER=$STARTED
     start_backend quick
     QUICK=127.0.0.1:$PORT
-    wait_until 30 curl --silent --fail "http://$APP/" || die "the site does not start: $(tail -n 3 "$WORK/app.log")"
+    wait_until 30 curl --silent --fail "http://$APP/" || die "the site did not start: $(tail -n 3 "$WORK/app.log")"
     wait_until 30 curl --silent --fail --cacert "$WORK/tls.pem" "$SITE_PROVIDER/.well-known/jwks.json" ||
-        die "the provider does not start: $(tail -n 3 "$WORK/provider.log")"
+        die "the provider did not start: $(tail -n 3 "$WORK/provider.log")"
 }
 
 # Starts a node that joins the earlier ones: start_member NAME ACCESS-LOG
@@ -86,7 +87,8 @@ YAML
     ADDRESS_OF[$name]=$NODE_ADDRESS
 }
 
-# A browser would stay with one node, so a node outside the cluster sends each step to another, and scripts to the one that they name.
+# A browser would stay on one node, so a proxy outside the cluster routes each step to a different one. Scripts select a node with the
+# `node` query parameter.
 start_front() {
     cat >"$WORK/front.yaml" <<YAML
 node: {name: front, threads: 1, state_directory: "$WORK"}
@@ -108,15 +110,15 @@ YAML
     start_node front "$WORK/front.yaml"
 }
 
-# Runs the checks in the browser, which leaves the cookies of a session that has ended and of one that goes on.
+# Runs the browser checks, which save the cookies of one logged-out session and one active session.
 browse() {
     local line
     timeout 240 python3 "$SUPPORT/openid_check.py" "$DRIVER" "$WORK" "$SITE_ORIGIN" ann "$PASSWORD" >"$WORK/browser.log" ||
-        echo "FAILED the browser comes to its end" >>"$WORK/browser.log"
+        echo "FAILED the browser checks did not complete" >>"$WORK/browser.log"
     while read -r line; do
         if [[ $line == ok* ]]; then pass "${line#ok }"; else fail "${line#FAILED }"; fi
     done <"$WORK/browser.log"
-    [[ -s $WORK/present.cookie ]] || die "the browser has left no cookie"
+    [[ -s $WORK/present.cookie ]] || die "the browser checks saved no cookie"
     COOKIE="Cookie: $(cat "$WORK/present.cookie")"
 }
 
@@ -126,32 +128,32 @@ expect_everywhere() {
     for node in a b c; do expect_status "$1, at $node" "$2" --header "Host: $HOST" "${@:3}" "http://${ADDRESS_OF[$node]}/"; done
 }
 
-# Whether the access log of a node has an answer: has_answered NODE PATH STATUS
+# Whether a node's access log has the given response: has_answered NODE PATH STATUS
 has_answered() {
     wait_until 10 grep --quiet "^$2 $3 " "$WORK/$1.access"
 }
 
 check_nodes() {
-    expect "node a has begun the sign-in" has_answered a /report 303
-    expect "node b has completed it" has_answered b /oauth2/callback 303
-    expect "node c has served the page" has_answered c /report 200
-    expect "node a has ended the session" has_answered a /oauth2/sign_out 303
-    expect_everywhere "a program gets 401" 401
-    expect_everywhere "so does a copy of the cookie of who has left" 401 --header "Cookie: $(cat "$WORK/former.cookie")"
-    expect_status "a cookie counts at no other host" 401 --header "$COOKIE" "http://${ADDRESS_OF[a]}/"
+    expect "node a started the login" has_answered a /report 303
+    expect "node b completed the login" has_answered b /oauth2/callback 303
+    expect "node c served the page" has_answered c /report 200
+    expect "node a ended the session" has_answered a /oauth2/sign_out 303
+    expect_everywhere "a non-browser client gets 401" 401
+    expect_everywhere "a copy of a logged-out session's cookie gets 401" 401 --header "Cookie: $(cat "$WORK/former.cookie")"
+    expect_status "a cookie is invalid for another host" 401 --header "$COOKIE" "http://${ADDRESS_OF[a]}/"
     expect "no log has a code, a state, a token or a cookie" \
         test -z "$(grep --extended-regexp '[?&](code|state)=|eyJ|__Host-' "$WORK"/[abc].{access,log})"
 }
 
 tells_of_trouble() {
     curl --silent --max-time 10 --cacert "$WORK/tls.pem" --header 'Accept: text/html' "$SITE_ORIGIN/" |
-        grep 'Signing in is not possible right now'
+        grep 'Login temporarily unavailable'
 }
 
 check_silent_provider() {
     kill -STOP -- "-$PROVIDER"
-    expect "while the provider is silent, people get a page that says so" wait_until 30 tells_of_trouble
-    expect_everywhere "and who is signed in goes on" 200 --header "$COOKIE"
+    expect "users get an error page while the provider is unresponsive" wait_until 30 tells_of_trouble
+    expect_everywhere "an existing session keeps working" 200 --header "$COOKIE"
     kill_group "$PROVIDER"
 }
 
@@ -160,17 +162,17 @@ cost_of() {
     local before report
     before=$(cpu_ticks "$NODE")
     report=$(wrk --threads 1 --connections 32 --duration 1s --header "Host: $HOST" "${@:2}" "http://${ADDRESS_OF[d]}$1")
-    [[ $report != *Non-2xx* ]] || die "requests for $1 are refused: $report"
+    [[ $report != *Non-2xx* ]] || die "requests for $1 were rejected: $report"
     awk -v ticks="$before $(cpu_ticks "$NODE")" -v rate="$(getconf CLK_TCK)" \
         '/requests in/ { split(ticks, t); printf "%.2f\n", (t[3] + t[4] - t[1] - t[2]) * 1e6 / rate / $1 }' <<<"$report"
 }
 
-# The median of what an expression of awk makes of the rounds.
+# Prints the median of an awk expression over all rounds.
 median() {
     awk "{ print $1 }" "$WORK/rounds" | sort --general-numeric-sort | awk '{ all[NR] = $1 } END { print all[int((NR + 1) / 2)] }'
 }
 
-# The request with the cookie has two claims for its backend; the one without goes to a route that is open to all.
+# Requests with the cookie forward two claims to the backend; requests without it go to a public route.
 check_cost() {
     local round with without more
     start_member d off
@@ -181,7 +183,7 @@ check_cost() {
         without=$(cost_of /api/tiny)
         if ((round > 0)); then echo "$with $without" >>"$WORK/rounds"; fi
     done
-    # shellcheck disable=SC2016 # awk has them
+    # shellcheck disable=SC2016 # awk expands these variables
     with=$(median '$1') without=$(median '$2') more=$(median '$1 - $2')
     expect_timed "a valid cookie of ${#COOKIE} bytes costs less than 5 us: $more us more ($with with it, $without without)" \
         awk -v more="$more" 'BEGIN { exit !(more < 5) }'
@@ -192,7 +194,7 @@ make_key
 for name in a b c; do
     start_member "$name" "{to: \"$WORK/$name.access\", redact: false, format: \"\${path} \${status} \${target} \${header:cookie}\"}"
 done
-wait_until 20 all_know_ready 3 a b c || die "the nodes do not find each other"
+wait_until 20 all_know_ready 3 a b c || die "the nodes did not form a cluster"
 start_front
 start_driver
 browse

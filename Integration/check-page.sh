@@ -1,20 +1,21 @@
 #!/usr/bin/env bash
-# Checks the page of a cluster in Chromium: three nodes under load, of which one is killed, a backend that is drained there and a
-# pool that fails. Then asks a Prometheus that scrapes them each query of the board and the alerts. One line a check.
+# Checks the dashboard in Chromium with three nodes under load: a node is killed, a backend is drained from the dashboard, and a pool
+# fails. Also runs every Grafana and alert query against a Prometheus that scrapes the nodes. Prints one line per check.
 #
 #   APUS               the program to check; default: built from this repository
 #   APUS_PAGE_RESULTS  where screenshots go; default: .build-page
-#   APUS_KEEP          set it to keep the folder with configurations and logs
+#   APUS_KEEP          set it to keep the directory with configurations and logs
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 RESULTS=${APUS_PAGE_RESULTS:-$APUS_ROOT/.build-page}
-# Requests a second: enough for charts, and no load that would slow the browser down.
+# Requests per second: enough to fill the charts without slowing down the browser.
 RATE=300
 
 require_packages "${APUS_PEER_PACKAGES[@]}" chromium chromium-driver prometheus
 build_apus
+isolate_network
 # shellcheck source-path=SCRIPTDIR source=support/servers.sh
 source "$APUS_ROOT/Integration/support/servers.sh"
 # shellcheck source-path=SCRIPTDIR source=support/checks.sh
@@ -24,7 +25,7 @@ source "$SUPPORT/cluster.sh"
 
 declare -A PID GOSSIP ADMIN ADDRESS_OF
 
-# Writes a node that has the page on a port besides its socket. write_page_node NAME
+# Writes the configuration of a node that serves the dashboard on a TCP port and its Unix socket. write_page_node NAME
 write_page_node() {
     local name=$1 seeds
     seeds=$(printf '"127.0.0.1:%s", ' "${GOSSIP[@]}")
@@ -82,7 +83,7 @@ start_backends() {
     done
     start_backend api
     API=$PORT API_PID=$STARTED
-    # A list, of which there are metrics and an alert.
+    # A backend list file provides data for the list metrics and their alert.
     echo "- 127.0.0.1:$API" >"$WORK/stream.list.yaml"
 }
 
@@ -94,10 +95,11 @@ start_cluster() {
     for name in a b c; do GOSSIP[$name]=$(free_port) ADMIN[$name]=$(free_port); done
     for name in a b c; do write_page_node "$name"; done
     for name in a b c; do start_page_node "$name"; done
-    wait_until 10 all_know_ready 3 a b c || die "the nodes do not find each other"
+    wait_until 10 all_know_ready 3 a b c || die "the nodes did not form a cluster"
     # Traffic for each of the queries: failures, a redirect, TLS and a stream.
-    start load python3 "$SUPPORT/poisson_client.py" "$RATE" 100 0 3 "${ADDRESS_OF[a]}=1" "${ADDRESS_OF[b]}=1" "${ADDRESS_OF[c]}=1"
-    # shellcheck disable=SC2016 # the shell that is started has them
+    start load python3 "$SUPPORT/poisson_client.py" "$RATE" 900 0 3 "${ADDRESS_OF[a]}=1" "${ADDRESS_OF[b]}=1" "${ADDRESS_OF[c]}=1"
+    LOAD=$STARTED
+    # shellcheck disable=SC2016 # the child shell expands these variables
     start others bash -c 'while sleep 0.2; do
         curl --silent --output /dev/null "http://$1/old"
         curl --silent --output /dev/null "http://$1/broken"
@@ -118,10 +120,10 @@ scrape_configs:
 YAML
     start prometheus prometheus --config.file="$WORK/prometheus.yaml" --storage.tsdb.path="$WORK/prometheus" \
         --web.listen-address="$PROMETHEUS"
-    wait_until 20 curl --silent --fail --output /dev/null "http://$PROMETHEUS/-/ready" || die "Prometheus does not start"
+    wait_until 20 curl --silent --fail --output /dev/null "http://$PROMETHEUS/-/ready" || die "Prometheus did not start"
 }
 
-# Carries out a step that the browser's checks ask for, and reports when it is done.
+# Performs an action requested by the browser checks, and reports its completion.
 answer_event() {
     local -a words
     read -r -a words <<<"$1"
@@ -135,7 +137,7 @@ answer_event() {
     esac
 }
 
-# Runs the checks in the browser, and prints their lines.
+# Runs the browser checks and prints their results.
 watch_page() {
     local line status=0
     mkdir -p "$RESULTS"
@@ -150,10 +152,10 @@ watch_page() {
         esac
     done
     wait "$pid" || status=$?
-    if [[ -s $WORK/check.log ]]; then tail -n 5 "$WORK/check.log" && fail "the checks came to their end (status $status)"; fi
+    if [[ -s $WORK/check.log ]]; then tail -n 5 "$WORK/check.log" && fail "the browser checks did not complete (status $status)"; fi
 }
 
-# Serves the page with the current answers of a node, unchanged and changed; sets RECORDED to the addresses.
+# Serves the dashboard with original and modified recordings of a node's API responses; sets RECORDED to the addresses.
 start_recorded_pages() {
     local kind
     RECORDED=()
@@ -162,32 +164,32 @@ start_recorded_pages() {
     for kind in cluster top bans; do admin b "/v1/$kind" >"$WORK/answers/$kind.json"; done
     for kind in hostile large same; do
         start "$kind" python3 "$SUPPORT/recorded_page.py" "$APUS_ROOT/Sources/Dashboard/Files" "$WORK/answers" "$kind"
-        wait_until 5 test -s "$WORK/$kind.log" || die "the page is not served"
+        wait_until 5 test -s "$WORK/$kind.log" || die "the dashboard server did not start"
         RECORDED+=("127.0.0.1:$(cat "$WORK/$kind.log")")
     done
 }
 
-# The link of `apus page` opens the page of a node on a Unix socket once.
+# `apus page` prints a single-use link to the dashboard of a node that listens on a Unix socket.
 check_link() {
     local link folder cookie
     start page "$APUS" page --no-browser --admin "unix:$WORK/b.sock"
     wait_until 5 grep --quiet ^http: "$WORK/page.log" || die "apus page prints no link"
     link=$(cat "$WORK/page.log") folder=${link%\?*} cookie=$WORK/cookies
-    expect_status "nobody sees the page without the link" 403 "$folder"
-    expect_status "the link lets one in" 200 --cookie-jar "$cookie" "$link"
-    expect_status "who then has the cluster" 200 --cookie "$cookie" "${folder}v1/cluster"
-    expect_status "it works once" 403 "$link"
-    expect_status "a name that leads here does not" 403 --cookie "$cookie" --header "Host: evil.example" "${folder}v1/cluster"
-    expect_status "another page may change nothing" 403 --cookie "$cookie" --header "Origin: http://evil.example" \
+    expect_status "the dashboard denies access without the link" 403 "$folder"
+    expect_status "the link grants access" 200 --cookie-jar "$cookie" "$link"
+    expect_status "the cookie grants access to the cluster API" 200 --cookie "$cookie" "${folder}v1/cluster"
+    expect_status "the link works only once" 403 "$link"
+    expect_status "a foreign Host header is rejected" 403 --cookie "$cookie" --header "Host: evil.example" "${folder}v1/cluster"
+    expect_status "a cross-origin write is rejected" 403 --cookie "$cookie" --header "Origin: http://evil.example" \
         --request PUT --header "Content-Type: application/json" --data '{"drain": true}' "${folder}v1/pools/web/backends/two"
-    # shellcheck disable=SC2016 # the same
-    expect "apus top shows the same in 80 columns" bash -c '
+    # shellcheck disable=SC2016 # the child shell expands these variables
+    expect "apus top shows the same data in 80 columns" bash -c '
         "$1" top --once --admin "unix:$2" | tee "$3" | grep --quiet "^web " && ! grep --quiet --extended-regexp "^.{80}" "$3"
     ' - "$APUS" "$WORK/b.sock" "$WORK/top.txt"
-    expect "q leaves it" timeout 20 python3 "$SUPPORT/top_keys.py" "$APUS" "unix:$WORK/b.sock"
+    expect "q quits apus top" timeout 20 python3 "$SUPPORT/top_keys.py" "$APUS" "unix:$WORK/b.sock"
 }
 
-# The processor time that the page costs a node with a thousand backends while nobody looks at it.
+# Measures the CPU usage of a node with 1,000 backends while no dashboard is open.
 check_cost() {
     local number ticks begin end before after port
     port=$(free_port)
@@ -206,12 +208,12 @@ check_cost() {
     after=$(cpu_ticks "$STARTED") end=$(date +%s%3N)
     number=$(awk -v before="$before" -v after="$after" -v ticks="$ticks" -v ms=$((end - begin)) \
         'BEGIN { split(before, x); split(after, y); printf "%.2f", (y[1] + y[2] - x[1] - x[2]) * 100000 / ticks / ms }')
-    expect_timed "a node with 1,000 backends that nobody looks at needs less than 1 % of a core, all in all ($number %)" \
+    expect_timed "a node with 1,000 backends and no open dashboard uses less than 1 % of a core in total ($number %)" \
         awk -v used="$number" 'BEGIN { exit !(used < 1) }'
     begin=$(date +%s%3N)
     admin large /v1/cluster >"$WORK/large.json"
     end=$(date +%s%3N)
-    expect_within "its numbers are told at once ($(stat --format=%s "$WORK/large.json") bytes)" $((end - begin)) 500
+    expect_within "/v1/cluster responds quickly ($(stat --format=%s "$WORK/large.json") bytes)" $((end - begin)) 500
 }
 
 # shellcheck source-path=SCRIPTDIR source=support/tls.sh
@@ -220,11 +222,12 @@ start_backends
 start_cluster
 start_prometheus
 start_driver
-expect "Prometheus has something of every query" \
+expect "every Prometheus query returns data" \
     python3 "$SUPPORT/monitoring_check.py" "$PROMETHEUS" "$APUS_ROOT/Packaging/monitoring" "127.0.0.1:${ADMIN[b]}" "$APUS_ROOT/Packaging/man/apus.1"
 start_recorded_pages
 watch_page
 check_link
+kill_group "$LOAD"
 check_cost
 log "screenshots: $RESULTS"
 summarize

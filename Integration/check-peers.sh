@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Sends what backends answer and what clients ask, ordinary and odd, through a node, HAProxy and nginx, and lists where they
-# differ. A difference without a reason in support/messages.txt fails.
+# Sends ordinary and unusual requests and responses through Apus, HAProxy and nginx, and lists the differences. Fails on any difference
+# that support/messages.txt does not explain.
 #
-#   Integration/check-peers.sh          the messages that fail, and a summary
-#   Integration/check-peers.sh --all    every message, and what becomes of it
+#   Integration/check-peers.sh          prints the failing messages and a summary
+#   Integration/check-peers.sh --all    prints every message and its outcome
 #
 #   APUS       the program to check; default: built from this repository
-#   APUS_KEEP  set it to keep the folder with configurations and logs
+#   APUS_KEEP  set it to keep the directory with configurations and logs
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -91,7 +91,7 @@ PROXIES=()
 for name in apus haproxy nginx; do
     front=$(free_port) backend=$(free_port)
     "start_$name" "$front" "$backend"
-    wait_until 10 is_listening "$front" || die "$name does not start: $(tail -n 1 "$WORK/$name.log")"
+    wait_until 10 is_listening "$front" || die "$name did not start: $(tail -n 1 "$WORK/$name.log")"
     PROXIES+=("$name=$front:$backend")
 done
 python3 "$SUPPORT/peers.py" "$SUPPORT/messages.txt" "$@" "${PROXIES[@]}"

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Checks a real node with real peers: nginx backends, curl, wrk, Chromium and plain sockets; PostgreSQL, Redis and openssl
-# behind tcp listeners. One line a check.
+# behind tcp listeners. Prints one line per check.
 #
 #   APUS                 the program to check; default: built from this repository
 #   APUS_CHECK_SECONDS   how long each load lasts; default 30
 #   APUS_CHECK_BYTES     size of the large download and upload; default 1 GiB
-#   APUS_KEEP            set it to keep the folder with configurations and logs
+#   APUS_KEEP            set it to keep the directory with configurations and logs
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -33,7 +33,7 @@ source "$SUPPORT/streams.sh"
 source "$SUPPORT/datagrams.sh"
 ulimit -Sn "$CONNECTIONS_LIMIT" || die "these checks need $CONNECTIONS_LIMIT open files (ulimit -n)"
 
-# The configuration of a node. write_node_configuration NAME
+# Writes a node's configuration. write_node_configuration NAME
 write_node_configuration() {
     cat >"$WORK/$1.yaml" <<YAML
 node: {name: $1}
@@ -75,43 +75,43 @@ YAML
 check_single_requests() {
     local got pipelined
     got=$(curl --silent --max-time 5 "$URL/small") || true
-    expect "a GET is answered by a backend" test "$got" = "A swift stays in the air for ten months."
+    expect "a GET returns the backend's response" test "$got" = "A swift stays in the air for ten months."
     got=$(curl --silent --max-time 5 --head --write-out '%{http_code} %{size_download}' --output /dev/null \
         "$URL/small") || true
-    expect "a HEAD is answered without a body: $got" test "$got" = "200 0"
-    expect_status "a backend's own 404 comes through" 404 "$URL/missing"
+    expect "a HEAD response has no body: $got" test "$got" = "200 0"
+    expect_status "a backend's 404 is passed through" 404 "$URL/missing"
     expect_status "HTTP/1.0 is served" 200 --http1.0 "$URL/small"
     expect_status "a POST with Expect: 100-continue is served" 405 --data-binary "@$WORK/www/download/small" \
         --header 'Expect: 100-continue' "$URL/download/small"
-    expect_status "a host without a route is answered 404" 404 --header 'Host: other.example' "$URL/small"
-    expect_status "a pool without a healthy backend is answered 503" 503 "$URL/nobody"
+    expect_status "a host without a route gets 404" 404 --header 'Host: other.example' "$URL/small"
+    expect_status "a pool without a healthy backend returns 503" 503 "$URL/nobody"
     got=$(curl --silent --max-time 5 --output /dev/null --dump-header - "$URL/nobody" |
         grep -i '^proxy-status:' || true)
-    expect "an answer of the node's own carries Proxy-Status: ${got%$'\r'}" test -n "$got"
+    expect "a local response has Proxy-Status: ${got%$'\r'}" test -n "$got"
     got=$(curl --silent --max-time 5 --header 'X-Forwarded-For: 192.0.2.1' "$URL/fields") || true
-    expect "backends learn who asked, and nobody's own word: $got" \
+    expect "backends receive the real client address, not a forged one: $got" \
         matches "$got" '^127\.0\.0\.1\|http\|127\.0\.0\.1:[0-9]+\|127\.0\.0\.1$'
     got=$(printf '%s\r\n' 'GET /small HTTP/1.1' 'Host: check.example' 'Content-Length: 4' \
         'Transfer-Encoding: chunked' '' 0 '' | raw_request | head -n 1)
-    expect "Content-Length with Transfer-Encoding is refused: ${got%$'\r'}" matches "$got" '^HTTP/1\.1 400 '
+    expect "Content-Length with Transfer-Encoding is rejected: ${got%$'\r'}" matches "$got" '^HTTP/1\.1 400 '
     pipelined=('GET /small HTTP/1.1' 'Host: check.example' '')
     got=$(printf '%s\r\n' "${pipelined[@]}" "${pipelined[@]:0:2}" 'Connection: close' '' | raw_request |
         grep -c '^HTTP/1.1 200' || true)
-    expect "two pipelined requests get two answers" test "$got" = 2
+    expect "two pipelined requests get two responses" test "$got" = 2
 }
 
 check_routes() {
     local got
     got=$(curl --silent --max-time 5 --location "$URL/old/small") || true
     expect "curl follows a redirect" test "$got" = "A swift stays in the air for ten months."
-    expect_status "a fixed answer" 418 "$URL/teapot"
+    expect_status "a route returns a fixed response" 418 "$URL/teapot"
     got=$(curl --silent --max-time 5 --dump-header - "$URL/renamed/small" | tr -d '\r') || true
     expect "a prefix is rewritten" matches "$got" 'A swift stays'
-    expect "a field is set" matches "$got" 'x-route: renamed'
-    expect "a field is removed" test "${got/[Ee][Tt]ag:/}" = "$got"
-    expect_status "a body decides, and curl is told to send it" 403 --header 'Expect: 100-continue' \
+    expect "a header is set" matches "$got" 'x-route: renamed'
+    expect "a header is removed" test "${got/[Ee][Tt]ag:/}" = "$got"
+    expect_status "a route matches on the body after 100 Continue" 403 --header 'Expect: 100-continue' \
         --request PUT --data '{"kind": "secret"}' "$URL/upload/json"
-    expect_status "a body of chunks decides" 403 --header 'Transfer-Encoding: chunked' \
+    expect_status "a route matches on a chunked body" 403 --header 'Transfer-Encoding: chunked' \
         --request PUT --data '{"kind": "secret"}' "$URL/upload/json"
 }
 
@@ -122,25 +122,25 @@ check_load() {
         expect_clean_load "$connections connections for ${LOAD_SECONDS} s" "$connections" "$LOAD_SECONDS"
     done
     after=$(resident "$NODE")
-    expect "the node lives after the load ($before KiB before, $after KiB after)" is_alive "$NODE"
+    expect "the node survives the load ($before KiB before, $after KiB after)" is_alive "$NODE"
 }
 
 check_transfers() {
     local sum=$WORK/www/download/large.sum chunked=$((TRANSFER_BYTES / 8))
     sample_memory start
-    expect "a download of $TRANSFER_BYTES bytes arrives whole" downloads_whole "$sum"
+    expect "a download of $TRANSFER_BYTES bytes arrives intact" downloads_whole "$sum"
     sample_memory stop "the download"
     sample_memory start
-    expect "an upload of $TRANSFER_BYTES bytes arrives whole" uploads_whole
+    expect "an upload of $TRANSFER_BYTES bytes arrives intact" uploads_whole
     sample_memory stop "the upload"
     rm -f "$WORK/www/upload/large"
     sample_memory start
-    expect "a chunked upload of $chunked bytes arrives whole" uploads_chunked "$chunked"
+    expect "a chunked upload of $chunked bytes arrives intact" uploads_chunked "$chunked"
     sample_memory stop "the chunked upload"
     rm -f "$WORK/www/upload/chunked"
     sample_memory start
-    expect "eight slow readers and eight clients that vanish are borne" bears_slow_clients
-    sample_memory stop "slow and vanished clients"
+    expect "the node tolerates eight slow readers and eight aborted uploads" bears_slow_clients
+    sample_memory stop "slow downloads and aborted uploads"
 }
 
 downloads_whole() {
@@ -168,7 +168,7 @@ bears_slow_clients() {
             --upload-file "$WORK/www/download/large" "$URL/upload/vanished-$number" &
         readers+=("$!")
     done
-    # Each of these clients ends at its own time limit, with an error.
+    # Each of these clients times out and exits with an error.
     wait "${readers[@]}" || true
     rm -f "$WORK"/www/upload/vanished-*
     curl --silent --fail --max-time 5 --output /dev/null "$URL/small"
@@ -178,8 +178,8 @@ check_killed_backend() {
     start_load kill 64 6
     sleep 2
     kill_group "$SECOND"
-    finish_load "a backend killed under load costs no GET" kill
-    expect "the killed backend is seen as down" wait_until 10 backend_is node-1 web second down
+    finish_load "no GET fails when a backend is killed under load" kill
+    expect "the killed backend is marked down" wait_until 10 backend_is node-1 web second down
     start_backend second "$SECOND_PORT"
     SECOND=$STARTED
     expect "the restarted backend is used again" wait_until 10 backend_is node-1 web second up
@@ -193,19 +193,19 @@ check_termination() {
     start clients python3 "$SUPPORT/keepalive_client.py" 32 "$WORK/stop" "$report" \
         "$ADDRESS=$WORK/node-1.sock" "$second_address=$WORK/node-2.sock"
     client=$STARTED
-    # When the signal comes, an answer is under way that takes four seconds, which is longer than the notice.
+    # The signal arrives during a four-second response, which outlasts the drain notice.
     curl --silent --fail --max-time 30 --limit-rate 2M --output "$slow" "http://$second_address/download/medium" &
     reader=$!
     sleep 2
     terminate "$second_node" 25
-    expect "SIGTERM under load ends the node with 0 before its deadline (status $EXIT_STATUS, ${TOOK} s)" \
+    expect "after SIGTERM under load, the node exits with 0 before its deadline (status $EXIT_STATUS, ${TOOK} s)" \
         test "$EXIT_STATUS" = 0
-    expect "an answer under way at SIGTERM comes whole" completes "$reader" "$slow" "$WORK/www/download/medium"
+    expect "a response in flight at SIGTERM completes" completes "$reader" "$slow" "$WORK/www/download/medium"
     sleep 1
     touch "$WORK/stop"
-    wait_until 30 test -e "$report" || die "the clients do not end: $(tail -n 3 "$WORK/clients.log")"
+    wait_until 30 test -e "$report" || die "the clients did not exit: $(tail -n 3 "$WORK/clients.log")"
     kill_group "$client"
-    expect "SIGTERM under load costs no request: $(jq --compact-output . "$report")" \
+    expect "no request fails on SIGTERM under load: $(jq --compact-output . "$report")" \
         jq --exit-status '.failed == 0 and (.by_node | length) == 2 and .answered > 100' "$report"
 }
 
@@ -213,7 +213,7 @@ completes() {
     wait "$1" && cmp --silent "$2" "$3"
 }
 
-# A node from the manual's first configuration, whose addresses alone are replaced by those of this check.
+# Runs the manual's first configuration with only its addresses replaced.
 check_manual_configuration() {
     local configuration=$WORK/manual.yaml node
     awk '/^```yaml$/ { inside = 1; next } /^```$/ && inside { exit } inside' "$APUS_ROOT/docs/configuration.md" \
@@ -222,18 +222,18 @@ check_manual_configuration() {
     sed -e "s|\[::\]:8080|127.0.0.1:0|; s|0\.0\.0\.0:9902|127.0.0.1:0|; s|127\.0\.0\.1:9901|unix:$WORK/manual.sock|" \
         -e "s|127\.0\.0\.1:8001|127.0.0.1:$FIRST_PORT|; s|127\.0\.0\.1:8002|127.0.0.1:$SECOND_PORT|" \
         -e "s|127\.0\.0\.1:8003|127.0.0.1:$THIRD_PORT|" "$WORK/manual.md.yaml" >"$configuration"
-    expect "its addresses are the ones that this check knows" \
+    expect "all addresses in the manual's configuration were replaced" \
         test "$(grep --count --extended-regexp ':(8080|990[12]|800[123])' "$configuration")" = 0
     start_node manual "$configuration"
     node=$STARTED
     URL=http://$NODE_ADDRESS expect_clean_load "the manual's configuration under 64 connections for ${LOAD_SECONDS} s" \
         64 "$LOAD_SECONDS"
-    expect_status "its api route is served" 200 --header 'Host: one.example.com' "http://$NODE_ADDRESS/api/tiny"
+    expect_status "the api route is served" 200 --header 'Host: one.example.com' "http://$NODE_ADDRESS/api/tiny"
     terminate "$node" 40
-    expect "it ends in order (status $EXIT_STATUS, ${TOOK} s)" test "$EXIT_STATUS" = 0
+    expect "the node exits cleanly (status $EXIT_STATUS, ${TOOK} s)" test "$EXIT_STATUS" = 0
 }
 
-# A node behind real fronts: curl and HAProxy speak the PROXY protocol, and a cookie keeps a client at its backend.
+# Checks the PROXY protocol with curl and HAProxy, and cookie-based sticky sessions.
 check_fronts() {
     local node address version front port got chain receiver jar=$WORK/cookies
     chain=$(free_port) receiver=$(free_port)
@@ -266,7 +266,7 @@ YAML
     got=$(curl --silent --max-time 5 --haproxy-protocol "http://$address/fields") || true
     expect "curl's PROXY header is read: $got" matches "$got" '^127\.0\.0\.1\|http\|'
     got=$(curl --silent --max-time 5 --output /dev/null --write-out '%{http_code}' "http://$address/fields") || true
-    expect "a front that sends none is not answered: $got" test "$got" = 000
+    expect "a connection without a PROXY header gets no response: $got" test "$got" = 000
     for version in send-proxy send-proxy-v2; do
         port=$(free_port)
         cat >"$WORK/$version.cfg" <<CFG
@@ -285,7 +285,7 @@ CFG
             curl --silent --fail --max-time 2 --output /dev/null "http://127.0.0.1:$port/small"
         got=$(curl --silent --max-time 5 --interface 127.0.0.9 --header 'X-Forwarded-For: 192.0.2.1' \
             "http://127.0.0.1:$port/fields") || true
-        expect "backends learn of HAProxy's client by $version: $got" matches "$got" '^127\.0\.0\.9\|http\|'
+        expect "backends receive the address of HAProxy's client with $version: $got" matches "$got" '^127\.0\.0\.9\|http\|'
         rm -f "$jar"
         for _ in 1 2 3 4 5 6; do
             curl --silent --max-time 5 --cookie "$jar" --cookie-jar "$jar" --output /dev/null \
@@ -294,11 +294,11 @@ CFG
         kill_group "$front"
     done
     got=$(curl --silent --max-time 5 --interface 127.0.0.8 "http://127.0.0.1:$chain/") || true
-    expect "HAProxy as a backend learns of the client, and takes checks: $got" test "$got" = 127.0.0.8
+    expect "an HAProxy backend receives the client address and passes health checks: $got" test "$got" = 127.0.0.8
     got=$(admin node-4 /metrics | sed -n 's/^apus_sticky_requests_total{pool="web",result="kept"} //p') || true
-    expect "curl's cookie jar keeps it at its backend: $got of 12 requests" test "$got" = 10
+    expect "the sticky cookie keeps curl on one backend: $got of 12 requests" test "$got" = 10
     terminate "$node" 25
-    expect "it ends in order (status $EXIT_STATUS)" test "$EXIT_STATUS" = 0
+    expect "the node exits cleanly (status $EXIT_STATUS)" test "$EXIT_STATUS" = 0
 }
 
 # How often node $1 has logged a message.
@@ -306,7 +306,7 @@ times_logged() {
     grep --count --fixed-strings "$2" "$WORK/$1.log" || true
 }
 
-# 200 connections come to a node that may open 96 files, and go again. bears_a_lack_of_descriptors NAME
+# Opens and closes 200 connections to a node limited to 96 file descriptors. bears_a_lack_of_descriptors NAME LOG-MESSAGE
 bears_a_lack_of_descriptors() {
     local holder address before
     start_node "$1" "$WORK/$1.yaml" prlimit --nofile=96:96
@@ -315,16 +315,15 @@ bears_a_lack_of_descriptors() {
     start holder python3 "$SUPPORT/hold_connections.py" "$address" 200 none "$WORK/held"
     holder=$STARTED
     expect "200 connections reach a node that may open 96 files" wait_until 20 test -e "$WORK/held"
-    expect "it says so" wait_until 10 grep --quiet --fixed-strings "$2" "$WORK/$1.log"
-    # Long enough for the node to log it again, if it would: it checks its limits each second, and tries to accept ten times in
-    # one.
+    expect "the node logs that it reached a limit" wait_until 10 grep --quiet --fixed-strings "$2" "$WORK/$1.log"
+    # Wait long enough to catch a repeated message: the node checks its limits every second and retries accept ten times a second.
     before=$(cpu_ticks "$LIMITED" | awk '{ print $1 + $2 }')
     sleep 2
-    expect "it lives" is_alive "$LIMITED"
+    expect "the node is still running" is_alive "$LIMITED"
     before=$(($(cpu_ticks "$LIMITED" | awk '{ print $1 + $2 }') - before))
-    expect "and does not ask again and again meanwhile ($before ticks in 2 s, at most 60)" test "$before" -le 60
+    expect "the node does not busy-loop ($before ticks in 2 s, at most 60)" test "$before" -le 60
     kill_group "$holder"
-    expect "it serves again when connections go" wait_until 10 \
+    expect "the node serves again after the connections close" wait_until 10 \
         curl --silent --fail --max-time 2 --output /dev/null "http://$address/small"
 }
 
@@ -332,28 +331,28 @@ check_descriptor_limit() {
     local full='connection limit reached' exhausted='cannot accept connections'
     write_node_configuration node-3
     bears_a_lack_of_descriptors node-3 "$full"
-    expect "it said once that there is no room" test "$(times_logged node-3 "$full")" = 1
+    expect "the connection limit is logged once" test "$(times_logged node-3 "$full")" = 1
     # The node keeps some descriptors in reserve, which a burst of connections may take for a moment.
-    expect "and once at most that it cannot accept" test "$(times_logged node-3 "$exhausted")" -le 1
+    expect "the accept failure is logged at most once" test "$(times_logged node-3 "$exhausted")" -le 1
     terminate "$LIMITED" 25
-    expect "it ends in order (status $EXIT_STATUS)" test "$EXIT_STATUS" = 0
+    expect "the node exits cleanly (status $EXIT_STATUS)" test "$EXIT_STATUS" = 0
 
     # An operator may allow more connections than there are descriptors for.
     write_node_configuration node-5
     sed --in-place 's/^node: {name: node-5}/node: {name: node-5, max_connections: 1000}/' "$WORK/node-5.yaml"
     bears_a_lack_of_descriptors node-5 "$exhausted"
-    expect "it said once that it cannot accept" test "$(times_logged node-5 "$exhausted")" = 1
-    expect "and nothing of a limit that it never reached" test "$(times_logged node-5 "$full")" = 0
+    expect "the accept failure is logged once" test "$(times_logged node-5 "$exhausted")" = 1
+    expect "the connection limit, which was not reached, is not logged" test "$(times_logged node-5 "$full")" = 0
     terminate "$LIMITED" 25
-    expect "it ends in order (status $EXIT_STATUS)" test "$EXIT_STATUS" = 0
+    expect "the node exits cleanly (status $EXIT_STATUS)" test "$EXIT_STATUS" = 0
 }
 
 check_end() {
     local old=$NODE
-    expect "the node lives after all this" is_alive "$old"
+    expect "the node is still running after all checks" is_alive "$old"
     terminate "$old" 25
-    expect "it ends in order (status $EXIT_STATUS, ${TOOK} s)" test "$EXIT_STATUS" = 0
-    expect "no crash is in any node's log" no_crash
+    expect "the node exits cleanly (status $EXIT_STATUS, ${TOOK} s)" test "$EXIT_STATUS" = 0
+    expect "no node logged a crash" no_crash
 }
 
 no_crash() {

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Builds the Debian package from two clean clones, each as a packager does who has its git URL, and checks that both are the same
-# bytes: the folder, the time, the time zone, the language and the umask make no difference.
+# Builds the Debian package from two clean clones of a git URL, as a packager would, and checks that the results are byte-identical
+# although the directory, time, time zone, locale and umask differ.
 #
 #   Integration/check-reproducible.sh [URL]
 #
-# URL   what to clone; default: what is committed here
+# URL   the repository to clone; default: this one, without uncommitted changes
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -16,7 +16,7 @@ require_build_tools
 WORK=$(mktemp -d "${TMPDIR:-/tmp}/apus-reproducible.XXXXXX")
 trap 'rm -rf "$WORK"' EXIT
 
-# build_in FOLDER: leaves the packages in the folder
+# Builds the packages and leaves them in a directory: build_in DIRECTORY
 build_in() {
     mkdir -p "$WORK/$1"
     git clone --quiet --depth 1 "$URL" "$WORK/$1/apus"
@@ -29,7 +29,7 @@ build_in() {
     rm -rf "$WORK/$1/apus"
 }
 
-# Tells which files of two packages differ: differences PACKAGE PACKAGE
+# Prints the files that differ between two packages: differences PACKAGE PACKAGE
 differences() {
     local tree=$WORK/differences
     dpkg-deb --raw-extract "$1" "$tree/1"
@@ -49,7 +49,7 @@ different=0
 for package in "$WORK"/first/*.deb; do
     again=$WORK/a/second/place/${package##*/}
     if cmp --silent "$package" "$again"; then
-        log "the same bytes: ${package##*/}, $(sha256sum "$package" | cut -c 1-16)"
+        log "identical: ${package##*/}, $(sha256sum "$package" | cut -c 1-16)"
     else
         log "different: ${package##*/}"
         differences "$package" "$again"

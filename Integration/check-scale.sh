@@ -1,12 +1,11 @@
 #!/usr/bin/env bash
-# Tries what the manual states as limits: runs a node with each row of its table of limits at a tenth of the limit and at the limit,
-# then with 10,000 checked backends and with a map of 1,000 expressions, which have no limit of their own, and with
-# thousands of TLS clients that come and go. Prints what a node needs.
-# Fails where that grows more than twice as fast as the number, a request has no answer, a living backend is found down, or a
-# command takes long.
+# Tests the documented limits. For each row of the manual's limits table, runs a node at a tenth of the limit and at the limit. Then
+# tests 10,000 health-checked backends and a map of 1,000 regexes, which have no separate limit, and thousands of short-lived TLS
+# clients. Prints the node's resource usage. Fails if usage grows more than twice as fast as the item count, a request gets no response,
+# a healthy backend is marked down, or a command is slow.
 #
 #   Integration/check-scale.sh [--short] [ROW...]
-#   --short   tries eight rows, for a shorter time and without HAProxy: 1 minute
+#   --short   tests eight rows, for a shorter time and without HAProxy; takes 1 minute
 #   ROW       a row of the table, such as "backends of a pool"; default: all
 #
 #   APUS      the program to check; default: built from this repository
@@ -18,7 +17,7 @@ require_packages "${APUS_PEER_PACKAGES[@]}"
 build_apus
 # shellcheck source-path=SCRIPTDIR source=support/servers.sh
 source "$APUS_ROOT/Integration/support/servers.sh"
-# All addresses of 127.0.0.0/8 are this host's: each backend has one of its own.
+# All of 127.0.0.0/8 is local, so each backend gets a separate address.
 # shellcheck disable=SC2034 # used by servers.sh
 BACKEND_HOSTS=(0.0.0.0)
 ulimit -Sn "$(ulimit -Hn)"

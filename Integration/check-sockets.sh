@@ -1,13 +1,12 @@
 #!/usr/bin/env bash
-# Checks instances of one host that share their sockets, as under systemd: how they share connections, what becomes of them
-# when an instance hangs, dies, ends or begins, what the shared health socket says, and reloads. One line a check.
+# Checks instances that share sockets on one host, as under systemd: connection distribution; the effect on connections when an instance
+# hangs, crashes, stops or starts; the shared health socket; and reloads. Prints one line per check.
 #
 #   APUS       the program to check; default: built from this repository
-#   APUS_KEEP  set it to keep the folder with configurations and logs
+#   APUS_KEEP  set it to keep the directory with configurations and logs
 set -euo pipefail
 HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-# The sockets belong to this script, as they belong to systemd on a real host: it executes itself again with them as descriptors 3
-# and 4.
+# This script owns the sockets, as systemd does on a real host. It re-executes itself to inherit them as descriptors 3 and 4.
 if [[ -z ${APUS_PORTS:-} ]]; then
     APUS_PORTS=$(mktemp -d "${TMPDIR:-/tmp}/apus-ports.XXXXXX")
     export APUS_PORTS
@@ -20,7 +19,7 @@ rm -r "$APUS_PORTS"
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$HERE/lib.sh"
 
-# Connections that the instances must have shared by then may differ from an even share by this much.
+# The allowed deviation of an instance's connection count from an even share.
 TOLERANCE_PERCENT=15
 
 require_packages "${APUS_PEER_PACKAGES[@]}"
@@ -70,7 +69,7 @@ start_instances() {
     for name in "$@"; do
         wait_until 20 is_ready "$name" || die "instance $name is not ready: $(tail -n 5 "$WORK/$name.log")"
     done
-    wait_until 10 all_see "$#" "$@" || die "the instances do not find each other"
+    wait_until 10 all_see "$#" "$@" || die "the instances did not form a cluster"
     wait_until 5 all_know_ready "$#" "$@" || die "the instances do not know that all are ready"
 }
 
@@ -88,8 +87,7 @@ load() {
     python3 "$SUPPORT/connection_load.py" "$WEB" "$@"
 }
 
-# Runs a load and prints how many connections each instance took: shares NAMES LOAD-OPTIONS...; the figures go to
-# WORK/load.json.
+# Runs a load, writes its results to WORK/load.json, and prints how many connections each instance accepted: shares NAMES LOAD-OPTIONS...
 shares() {
     local name names=$1 before=() index=0 took=()
     shift
@@ -102,7 +100,7 @@ shares() {
     echo "${took[*]}"
 }
 
-# Whether numbers differ from their mean by some percent at most: are_even PERCENT COUNT...
+# Whether all counts are within PERCENT of their mean: are_even PERCENT COUNT...
 are_even() {
     awk -v tolerance="$1" -v numbers="${*:2}" 'BEGIN {
         n = split(numbers, x, " "); for (i in x) sum += x[i]; mean = sum / n
@@ -110,34 +108,34 @@ are_even() {
     }'
 }
 
-# A figure of the last load.
+# Prints one value from the results of the last load.
 figure() {
     jq --raw-output ".$1" "$WORK/load.json"
 }
 
-# Connections that come one after another find all instances waiting, so each gets every n-th one. expect_turns WHAT NAMES COUNT
+# Sequential connections find all instances idle, so they are distributed round-robin. expect_turns LABEL NAMES COUNT
 expect_turns() {
     local took
     took=$(shares "$2" "$3" --clients 1)
-    expect "$1, $3 connections one after another: ${took// / + }" are_even "$TOLERANCE_PERCENT" "$took"
-    expect "$1: every request is answered, $(figure failed) were not" test "$(figure failed)" = 0
+    expect "$1, $3 sequential connections: ${took// / + }" are_even "$TOLERANCE_PERCENT" "$took"
+    expect "$1: every request gets a response ($(figure failed) failed)" test "$(figure failed)" = 0
 }
 
-# Connections that overlap pass over an instance that waits for a processor, so their shares are only even on a quiet machine.
-# expect_shared WHAT NAMES LOAD-OPTIONS...
+# Concurrent connections skip an instance that is waiting for a CPU, so the distribution is even only on an idle machine.
+# expect_shared LABEL NAMES LOAD-OPTIONS...
 expect_shared() {
     local what=$1 took
     shift
     took=$(shares "$@")
-    expect "$what: every instance takes some" matches "$took" '^([1-9][0-9]* ?)+$'
+    expect "$what: every instance accepts connections" matches "$took" '^([1-9][0-9]* ?)+$'
     expect_timed "$what: ${took// / + }, p99 $(figure p99_ms) ms" are_even "$TOLERANCE_PERCENT" "$took"
-    expect "$what: every request is answered, $(figure failed) were not" test "$(figure failed)" = 0
+    expect "$what: every request gets a response ($(figure failed) failed)" test "$(figure failed)" = 0
 }
 
 check_shares() {
     local names=$*
     expect_turns "$# instances" "$names" 2000
-    expect_shared "$# instances, 10000 short connections of 16 clients" "$names" 10000 --clients 16
+    expect_shared "$# instances, 10000 short connections from 16 clients" "$names" 10000 --clients 16
     expect_shared "$# instances, 2000 connections held for 3 s, 500 a second" "$names" 2000 --rate 500 --hold 3
 }
 
@@ -156,12 +154,12 @@ check_hang() {
     kill -CONT "${PID[b]}"
     wait "$LOAD"
     # Connections that the instance had accepted before it was stopped wait until it continues.
-    expect "an instance stopped for 3 s of 5 delays only what it had taken: $(figure slow) of $(figure answered) took over 1 s, p99 $(figure p99_ms) ms" \
+    expect "a 3 s hang in 5 s delays only accepted connections: $(figure slow) of $(figure answered) over 1 s, p99 $(figure p99_ms) ms" \
         test "$(figure slow)" -le 8
-    expect "and none fails" test "$(figure failed)" = 0
+    expect "no connection fails" test "$(figure failed)" = 0
     wait_until 10 all_see 4 a b c d || fail "the stopped instance does not come back"
     wait_until 10 all_know_ready 4 a b c d || true
-    expect_turns "it has its share again" "a b c d" 2000
+    expect_turns "the resumed instance gets its share again" "a b c d" 2000
 }
 
 check_death() {
@@ -171,9 +169,9 @@ check_death() {
     kill_group "${PID[d]}"
     unset 'PID[d]'
     wait "$LOAD"
-    expect "an instance that is killed costs only what it had taken: $(figure failed) of 600 failed, $(figure slow) took over 1 s, p99 $(figure p99_ms) ms" \
+    expect "a crash affects only accepted connections: $(figure failed) of 600 failed, $(figure slow) over 1 s, p99 $(figure p99_ms) ms" \
         test "$(($(figure failed) + $(figure slow)))" -le 8
-    expect_turns "the other three share what comes" "a b c" 1500
+    expect_turns "the other three instances share new connections" "a b c" 1500
 }
 
 # The status of the shared health socket.
@@ -190,7 +188,7 @@ own_status() {
         http://admin/readyz || true
 }
 
-# Asks the host's health again and again until the file $1 is gone; prints how often it was ready and how often not.
+# Polls the host's readiness until file $1 is deleted; prints the numbers of ready and not-ready results.
 watch_host() {
     local ready=0 other=0
     while [[ -e $1 ]]; do
@@ -202,29 +200,29 @@ watch_host() {
 check_host_readiness() {
     local name
     expect "the host is ready" host_is 200
-    expect "the answer names the instance's own checks and its siblings" jq --exit-status \
+    expect "the response lists the instance's checks and its siblings" jq --exit-status \
         '.ready and .instance_ready and .checks.listeners.ok and ([.siblings[] | select(.ok)] | length) == 2' \
         "$WORK/health.json"
     "$APUS" node drain --admin "unix:$WORK/a.sock" >/dev/null
-    expect "an instance that an operator drains is not ready itself (got $(own_status a))" test "$(own_status a)" = 503
+    expect "a drained instance is not ready (got $(own_status a))" test "$(own_status a)" = 503
     sleep 0.5
     for _ in 1 2 3 4 5 6 7 8 9 10; do host_is 200 || break; done
-    expect "the host is ready all the same, whoever answers" host_is 200
+    expect "the host stays ready, whichever instance responds" host_is 200
     for name in b c; do "$APUS" node drain --admin "unix:$WORK/$name.sock" >/dev/null; done
     expect "a host whose instances all drain is not ready" wait_until 3 host_is 503
     "$APUS" node undrain --admin "unix:$WORK/b.sock" >/dev/null
-    expect "one that comes back makes it ready" wait_until 3 host_is 200
+    expect "one undrained instance makes the host ready" wait_until 3 host_is 200
     kill -STOP "${PID[b]}"
-    expect "a ready instance that hangs does not count" wait_until 3 host_is 503
+    expect "a hung instance does not count as ready" wait_until 3 host_is 503
     kill -CONT "${PID[b]}"
-    expect "it counts when it goes on" wait_until 5 host_is 200
+    expect "the instance counts as ready after it resumes" wait_until 5 host_is 200
     for name in a c; do "$APUS" node undrain --admin "unix:$WORK/$name.sock" >/dev/null; done
     wait_until 10 all_know_ready 3 a b c || fail "the instances are not ready again"
 }
 
 check_restart() {
     local watched before after
-    NOTICE=2s
+    NOTICE=5s
     terminate "${PID[c]}" 10
     begin_instance c
     wait_until 20 is_ready c || die "instance c does not come back"
@@ -232,7 +230,7 @@ check_restart() {
     touch "$WORK/watching"
     watch_host "$WORK/watching" >"$WORK/watched" &
     watched=$!
-    load 1000 --rate 200 >"$WORK/load.json" &
+    load 1600 --rate 200 >"$WORK/load.json" &
     LOAD=$!
     sleep 0.5
     kill -TERM "${PID[c]}"
@@ -240,18 +238,18 @@ check_restart() {
     before=$(accepted c)
     sleep 1
     after=$(accepted c)
-    wait_until 10 is_over "${PID[c]}" || fail "instance c does not end"
+    wait_until 10 is_over "${PID[c]}" || fail "instance c did not exit"
     begin_instance c
-    wait_until 20 is_ready c || fail "instance c does not begin"
+    wait_until 20 is_ready c || fail "instance c did not start"
     wait "$LOAD"
     rm "$WORK/watching"
     wait "$watched"
     read -r ready other <"$WORK/watched"
-    expect "the host stays ready while an instance ends and another begins: asked $((ready + other)) times, $other times not" \
+    expect "the host stays ready while an instance restarts: $((ready + other)) probes, $other failed" \
         test "$other" -eq 0
-    expect "no connection fails: $(figure answered) answered, $(figure failed) failed, p99 $(figure p99_ms) ms" \
+    expect "no connection fails: $(figure answered) succeeded, $(figure failed) failed, p99 $(figure p99_ms) ms" \
         test "$(figure failed)" -eq 0
-    expect "an instance that is about to end leaves connections to the others: $((after - before)) in a second" \
+    expect "a terminating instance leaves new connections to the others: it accepted $((after - before)) in a second" \
         test $((after - before)) -le 20
 }
 
@@ -262,22 +260,22 @@ check_reload() {
     port=$(free_port)
     sed --in-place "s/{socket: http, /{address: \"127.0.0.1:$port\", /" "$WORK/a.yaml"
     "$APUS" reload --admin "unix:$WORK/a.sock" >/dev/null
-    expect "a listener leaves the shared socket for an address" curl --silent --fail --max-time 2 "http://127.0.0.1:$port/tiny"
+    expect "a listener moves from the shared socket to an address" curl --silent --fail --max-time 2 "http://127.0.0.1:$port/tiny"
     sed --in-place "s/{address: \"127.0.0.1:$port\", /{socket: http, &/; s/http, {address/http, address/" "$WORK/a.yaml"
     "$APUS" reload --admin "unix:$WORK/a.sock" >/dev/null
-    expect "and comes back to it, which goes before the address" refuses "$port"
+    expect "the listener moves back, since socket takes precedence over address" refuses "$port"
     printf 'pools: {web: {backends: []}}\nnode: {nmae: a}\n' >"$WORK/a.yaml"
     "$APUS" check --config "$WORK/a.yaml" 2>"$WORK/check.err" || true
     "$APUS" reload --admin "unix:$WORK/a.sock" 2>"$WORK/reload.err" || status=$?
-    expect "a bad file is refused with 78 (got $status)" test "$status" = 78
-    expect "with the errors of apus check: $(wc -l <"$WORK/reload.err") of them" cmp "$WORK/check.err" "$WORK/reload.err"
+    expect "an invalid file is rejected with status 78 (got $status)" test "$status" = 78
+    expect "apus reload prints the same $(wc -l <"$WORK/reload.err") errors as apus check" cmp "$WORK/check.err" "$WORK/reload.err"
     told=$(grep --count --fixed-strings --file="$WORK/check.err" "$WORK/a.log" || true)
     kill -HUP "${PID[a]}"
     expect "SIGHUP logs the same errors" wait_until 5 logs_again "$((told * 2))"
-    expect "and the node serves as before" curl --silent --fail --max-time 2 "http://$WEB/tiny"
+    expect "the node keeps serving" curl --silent --fail --max-time 2 "http://$WEB/tiny"
 }
 
-# Instances that cannot start leave nobody waiting at the sockets that stay open.
+# An instance that cannot start must not leave clients waiting on the shared sockets, which stay open.
 check_refused_configuration() {
     local status=0 client
     start client curl --silent --max-time 20 --output /dev/null --write-out '%{http_code}' "http://$WEB/tiny"
@@ -285,12 +283,12 @@ check_refused_configuration() {
     printf 'node: {nmae: a}\n' >"$WORK/refused.yaml"
     wait_until 5 bash -c "ss --no-header --tcp state established '( dport = :${WEB##*:} )' | grep --quiet ." || true
     python3 "$SUPPORT/activate.py" http=3 health=4 -- "$APUS" run --config "$WORK/refused.yaml" 2>"$WORK/refused.log" || status=$?
-    expect "a configuration that is refused ends an instance with 78 (got $status)" test "$status" = 78
+    expect "an instance with an invalid configuration exits with 78 (got $status)" test "$status" = 78
     wait "$client" 2>/dev/null || true
-    expect "and who waits is answered: $(<"$WORK/client.log")" grep --quiet 503 "$WORK/client.log"
+    expect "a waiting client gets a response: $(<"$WORK/client.log")" grep --quiet 503 "$WORK/client.log"
 }
 
-# Whether nobody listens on port $1 of the loopback.
+# Whether loopback port $1 refuses connections.
 refuses() {
     local status=0
     curl --silent --max-time 2 "http://127.0.0.1:$1/tiny" || status=$?
@@ -329,5 +327,5 @@ check_reload
 check_restart
 stop_all
 check_refused_configuration
-expect "no crash is in any instance's log" no_crash
+expect "no instance logged a crash" no_crash
 summarize

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
-# Checks traces through real nodes: client and backend have OpenTelemetry's own library, and a collector reads what nodes send
-# with OpenTelemetry's own schema. One line a check.
+# Checks tracing through real nodes. The client and the backend use the OpenTelemetry SDK, and a collector decodes the nodes' spans with
+# the official OTLP schema. Prints one line per check.
 #
 #   APUS       the program to check; default: built from this repository
-#   APUS_KEEP  set it to keep the folder with configurations, logs and spans
+#   APUS_KEEP  set it to keep the directory with configurations, logs and spans
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-# The library and its exporter, the schema, and gRPC for the calls.
+# The OpenTelemetry SDK, its exporter with the OTLP schema, and gRPC.
 PYTHON_PACKAGES=(opentelemetry-sdk==1.46.2 opentelemetry-exporter-otlp-proto-http==1.46.1 grpcio)
 PYTHON_HOME=$APUS_ROOT/.build-traces/1.46
 
@@ -23,7 +23,7 @@ source "$SUPPORT/checks.sh"
 TRACES=("$PYTHON_HOME/bin/python" "$SUPPORT/traces.py")
 SPANS=$WORK/spans.jsonl
 
-# The node of this name, which leads to these pools: write_node NAME POOLS [KEYS-OF-TRACES]
+# Writes a node's configuration with the given pools: write_node NAME POOLS [TRACING-OPTIONS]
 write_node() {
     cat >"$WORK/$1.yaml" <<YAML
 node: {name: $1, zone: eu-1a, state_directory: "$WORK"}
@@ -71,7 +71,7 @@ expect_way() {
     expect "$1 ($(way))" has_way "$2"
 }
 
-# Whether a node's span of the trace meets an expression of jq: span_is NODE EXPRESSION
+# Whether a node's span in the trace satisfies a jq expression: span_is NODE EXPRESSION
 span_is() {
     jq --slurp --exit-status --arg trace "$TRACE" --arg node "$1" \
         "map(select(.trace == \$trace and .resource[\"service.instance.id\"] == \$node)) | length > 0 and all($2)" "$SPANS"
@@ -89,82 +89,83 @@ exceeds() {
 check_ways() {
     ask /a/b?c=d\&sig=secret
     expect_way "a node's span is between the client's and the backend's" "client > edge > inner > backend"
-    expect "it has what OpenTelemetry's conventions name" span_is edge '
+    expect "the span follows the OpenTelemetry semantic conventions" span_is edge '
         .name == "GET /*" and .kind == "server" and (.failed | not) and .ended > .began
         and .attributes["http.request.method"] == "GET" and .attributes["http.response.status_code"] == "200"
         and .attributes["url.path"] == "/a/b" and .attributes["url.query"] == "c=d&sig=REDACTED"
         and .attributes["server.address"] == "127.0.0.1" and .attributes["http.route"] == "/*"
         and .attributes["apus.pool"] == "app" and .resource["cloud.availability_zone"] == "eu-1a"
         and .resource["service.version"] != null'
-    expect "the access log names the trace" grep --quiet "^$TRACE [0-9a-f]* /a/b$" "$WORK/inner.access"
+    expect "the access log has the trace ID" grep --quiet "^$TRACE [0-9a-f]* /a/b$" "$WORK/inner.access"
     ask /a/broken
-    expect_way "so it is where the backend fails" "client > edge > inner > backend"
-    expect "which is an error" span_is edge '.failed and .attributes["error.type"] == "500"'
+    expect_way "the trace is complete when the backend fails" "client > edge > inner > backend"
+    expect "the span is marked as an error" span_is edge '.failed and .attributes["error.type"] == "500"'
     ask /gone
-    expect_way "an answer of the node's own has a span" "client > edge"
+    expect_way "a local response has a span" "client > edge"
     ask /quiet
-    expect_way "a route without traces leaves the client's context to who comes next" "client > backend"
+    expect_way "a route with tracing off forwards the client's trace context" "client > backend"
     ask /a drop
     ask_others "$TRACE"
 }
 
-# A trace that the client does not sample is sampled nowhere; another one that came later is there.
+# Checks that a trace that the client did not sample is not exported, while a later trace is.
 ask_others() {
     local dropped=$1
     ask /a
-    expect_way "a trace goes on after one that is not sampled" "client > edge > inner > backend"
-    expect "of which nobody sees anything" test "$(grep --count "$dropped" "$SPANS")" = 0
-    expect "though the log knows it" grep --quiet "^$dropped " "$WORK/edge.access"
+    expect_way "a trace that follows an unsampled one is exported" "client > edge > inner > backend"
+    expect "the unsampled trace has no spans" test "$(grep --count "$dropped" "$SPANS")" = 0
+    expect "the access log has the unsampled trace's ID" grep --quiet "^$dropped " "$WORK/edge.access"
 }
 
 check_kinds() {
-    # Of 257 requests one goes to the running backend at once, and has no retry.
+    # One in 257 requests goes directly to the running backend and is not retried.
     for _ in 1 2 3; do
         ask /retry
         wait_until 10 has_way "client > edge > inner > backend" || true
         if span_is edge '.events != []' >/dev/null; then break; fi
     done
-    expect_way "a request that is sent again has one span" "client > edge > inner > backend"
-    expect "with an event that names backend and reason" span_is edge '
+    expect_way "a retried request has one span" "client > edge > inner > backend"
+    expect "the retry event has the backend and the reason" span_is edge '
         .events[0].name == "retry" and .events[0]["apus.backend"] == "first"
         and .events[0]["apus.reason"] == "connection refused" and .attributes["apus.backend"] == "second"'
     TRACE=$("${TRACES[@]}" call "127.0.0.1:$COLLECTOR" "$INNER")
-    expect_way "a call of gRPC has a span" "client > inner > backend"
+    expect_way "a gRPC call has a span" "client > inner > backend"
     wait_until 5 span_is inner '.attributes["rpc.system"] == "grpc"' || true
     # shellcheck disable=SC2016 # the variable is jq's
-    expect "that tells what became of it" span_is inner '
+    expect "the span has the gRPC status" span_is inner '
         .attributes["rpc.grpc.status_code"] as $status | ($status == "0" and (.failed | not))
         or ($status == "14" and .failed and .attributes["error.type"] == "UNAVAILABLE")'
     TRACE=$(printf '%032x' 77)
     curl --silent --max-time 5 --output /dev/null --header "traceparent: 00-$TRACE-000000000000004d-01" \
         --header 'Connection: Upgrade' --header 'Upgrade: websocket' "http://$INNER/socket" || true
     wait_until 5 span_is inner true || true
-    expect "a WebSocket has one" span_is inner '.attributes["http.response.status_code"] == "101"'
+    expect "a WebSocket has a span" span_is inner '.attributes["http.response.status_code"] == "101"'
 }
 
 check_trouble() {
     echo busy >"$WORK/mode"
     ask /busy
     wait_until 5 grep --quiet "failed to export spans" "$WORK/edge.log" || true
-    expect "a collector that is busy is told of" grep --quiet "429.*failed to export spans" "$WORK/edge.log"
+    expect "a 429 from the collector is logged" grep --quiet "429.*failed to export spans" "$WORK/edge.log"
     echo take >"$WORK/mode"
-    expect_way "and gets the spans later" "client > edge > backend"
+    expect_way "the collector receives the spans after it recovers" "client > edge > backend"
     echo hang >"$WORK/mode"
     # shellcheck disable=SC2034 # for the load
     URL=http://$EDGE
-    expect_clean_load "no request waits for one that hangs" 8 3
+    expect_clean_load "a hung collector delays no request" 8 3
     wait_until 5 exceeds edge 'apus_spans_lost_total.reason="queue_full"' 0 || true
-    expect "spans beyond the queue are counted" exceeds edge 'apus_spans_lost_total.reason="queue_full"' 0
+    expect "spans dropped from a full queue are counted" exceeds edge 'apus_spans_lost_total.reason="queue_full"' 0
     terminate "$EDGE_PROCESS" 15
-    expect "the node ends all the same (status $EXIT_STATUS, $TOOK s)" test "$EXIT_STATUS" = 0
-    expect "the log has told of it in a few lines" test "$(grep --count --extended-regexp 'collector|spans|span export' "$WORK/edge.log")" -le 6
+    expect "the node exits cleanly despite the hung collector (status $EXIT_STATUS, $TOOK s)" test "$EXIT_STATUS" = 0
+    expect "export failures produce only a few log lines" \
+        test "$(grep --count --extended-regexp 'collector|spans|span export' "$WORK/edge.log")" -le 6
 }
 
 check_reload() {
     sed --in-place 's/^traces:.*/traces: off/' "$WORK/inner.yaml"
     "$APUS" reload --admin "unix:$WORK/inner.sock" >/dev/null
     ask /a
-    expect_way "a reload switches traces off" "client > edge > backend"
+    expect_way "a reload disables tracing" "client > edge > backend"
 }
 
 COLLECTOR=$(free_port) BACKEND=$(free_port) CALLS=$(free_port) NOBODY=$(free_port)
@@ -172,7 +173,7 @@ echo take >"$WORK/mode"
 touch "$SPANS"
 start collector "${TRACES[@]}" collect "$COLLECTOR" "$SPANS" "$WORK/mode"
 start backend "${TRACES[@]}" serve "$BACKEND" "$CALLS" "127.0.0.1:$COLLECTOR"
-wait_until 15 curl --silent --max-time 1 "http://127.0.0.1:$BACKEND/" || die "the backend does not start: $(tail -n 1 "$WORK/backend.log")"
+wait_until 15 curl --silent --max-time 1 "http://127.0.0.1:$BACKEND/" || die "the backend did not start: $(tail -n 1 "$WORK/backend.log")"
 write_node inner "
   app: {backends: ['127.0.0.1:$BACKEND']}
   half: {backends: ['127.0.0.1:$BACKEND']}

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Shows Apus at work on this machine: installs what is missing, builds, and runs `apus demo` with the given options.
+# Installs missing dependencies, builds Apus and runs `apus demo` with the given options.
 #
-#   Integration/demo.sh [--seconds S]    S: ends after so many seconds, with a summary
+#   Integration/demo.sh [--seconds S]    stops after S seconds and prints a summary
 #
 #   APUS    the program to run; default: a debug build, which the tests reuse
 set -euo pipefail

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Functions that the scripts of this folder share; source it, do not run it.
+# Shared shell functions. Source this file; do not run it.
 
 APUS_ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd -P)
 APUS_STARTED=$SECONDS
@@ -16,11 +16,11 @@ APUS_BUILD_PACKAGES=(
 APUS_PEER_PACKAGES=(curl haproxy iproute2 jq nghttp2-client nginx openssl procps python3 util-linux wrk)
 # shellcheck disable=SC2034
 APUS_AIOQUIC=aioquic==1.9.3
-# What support/signed_site.py needs.
+# The Python packages that support/signed_site.py needs.
 # shellcheck disable=SC2034
 APUS_SIGNED_SITE=(django==5.2.20 django-oauth-toolkit==3.4.2 gunicorn==27.0.1)
 
-# Debian installs servers in folders that are not in an ordinary user's PATH.
+# Debian installs servers in directories that are not in an ordinary user's PATH.
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 
 log() {
@@ -50,15 +50,19 @@ exclusively() {
     } 9<"$APUS_ROOT/Integration/lib.sh"
 }
 
+is_debian_12() {
+    grep --quiet '^VERSION_CODENAME=bookworm$' /etc/os-release
+}
+
 is_installed() {
     [[ $(dpkg-query --show --showformat='${db:Status-Status}' "$1" 2>/dev/null) == installed ]]
 }
 
-# Installs those of the named Debian packages that are missing. Servers among them are neither started nor enabled.
+# Installs the named Debian packages if they are missing, without starting or enabling their services.
 require_packages() {
     local package missing=()
     command -v dpkg-query >/dev/null ||
-        die "this script installs Debian packages, and this is no Debian: please install by hand: $*"
+        die "this script can install packages only on Debian; install these manually: $*"
     for package in "$@"; do
         is_installed "$package" || missing+=("$package")
     done
@@ -75,23 +79,21 @@ install_packages() {
     log "installing $*"
     # A new machine has no package lists yet, and old lists name versions that no longer exist.
     if apt-get install --simulate --no-install-recommends "$@" >/dev/null 2>&1 && install_quietly "$@"; then return; fi
-    as_root apt-get update --quiet >&2 || die "apt-get update failed"
+    # The update fails if any source is broken, but the other sources may still have the packages.
+    as_root apt-get update --quiet >&2 || exit_if_interrupted "$?"
     install_quietly "$@" || die "could not install: $*"
 }
 
-# A policy of "101" (forbidden) keeps package scripts from starting what they install.
 install_quietly() {
-    local policy=/usr/sbin/policy-rc.d status=0 placed=no
-    if [[ ! -e $policy ]]; then
-        printf '#!/bin/sh\nexit 101\n' | as_root tee "$policy" >/dev/null
-        as_root chmod 755 "$policy"
-        placed=yes
-    fi
-    # Waits for other installations, such as automatic updates.
-    as_root env DEBIAN_FRONTEND=noninteractive apt-get install --option DPkg::Lock::Timeout=300 --yes --quiet \
-        --no-install-recommends "$@" >&2 || status=$?
-    if [[ $placed == yes ]]; then as_root rm -f "$policy"; fi
+    local status=0
+    as_root "$APUS_ROOT/Integration/support/apt-install" "$@" >&2 || status=$?
+    exit_if_interrupted "$status"
     return "$status"
+}
+
+# sudo runs its command in a separate terminal, so Ctrl-C may not reach the calling script: exit_if_interrupted STATUS
+exit_if_interrupted() {
+    if (($1 > 128)); then exit "$1"; fi
 }
 
 # Keeps a server from starting at boot: the tests start their own servers, so the packaged service is not needed.
@@ -100,8 +102,8 @@ keep_from_boot() {
     if command -v update-rc.d >/dev/null; then as_root update-rc.d "$1" disable >&2 || true; fi
 }
 
-# Makes a folder with Python and packages of PyPI, which stays for later runs; its program is FOLDER/bin/python.
-# require_python FOLDER PACKAGE...
+# Installs PyPI packages into a virtual environment, which later runs reuse. The interpreter is DIRECTORY/bin/python.
+# require_python DIRECTORY PACKAGE...
 require_python() {
     require_packages python3-venv
     exclusively install_python "$@"
@@ -112,27 +114,27 @@ install_python() {
     shift
     if [[ ! -x $folder/bin/python ]]; then
         log "installing $*"
-        python3 -m venv "$folder" >&2 || die "no Python environment"
+        python3 -m venv "$folder" >&2 || die "could not create a Python virtual environment"
     fi
     "$folder/bin/python" -m pip install --quiet --disable-pip-version-check "$@" >&2 || die "could not install: $*"
 }
 
-# Installs a program that conda-forge has and Debian has not, for this and later runs, as FOLDER/bin/NAME.
-# require_program FOLDER NAME PACKAGE=VERSION...
+# Installs a program that Debian lacks from conda-forge, as DIRECTORY/bin/NAME. Later runs reuse it.
+# require_program DIRECTORY NAME PACKAGE=VERSION...
 require_program() {
     exclusively install_program "$@"
 }
 
 install_program() {
     [[ -x $1/bin/$2 ]] && return
-    command -v micromamba >/dev/null || die "micromamba is missing, which installs $2 from conda-forge"
+    command -v micromamba >/dev/null || die "micromamba is required to install $2 from conda-forge"
     log "installing ${*:3}"
     micromamba create --yes --quiet --prefix "$1" --channel conda-forge "${@:3}" >&2 || die "$2 could not be installed"
 }
 
-# Puts `swift` on the PATH, or says what to do.
+# Puts `swift` on the PATH, or exits with installation instructions.
 require_swift() {
-    local folder version
+    local folder output version
     if ! command -v swift >/dev/null; then
         for folder in "${SWIFT_HOME:-}/usr/bin" "$HOME/.local/share/swiftly/bin" /usr/local/swift/usr/bin \
             /usr/libexec/swift/bin; do
@@ -144,8 +146,11 @@ require_swift() {
     fi
     command -v swift >/dev/null ||
         die "no Swift toolchain on the PATH: install Swift 6.3 from https://www.swift.org/install/linux/"
-    version=$(swift --version 2>/dev/null | sed -n 's/.*Swift version \([0-9]*\.[0-9]*\).*/\1/p' | head -n 1)
-    [[ -n $version ]] || die "swift --version does not answer: is the toolchain complete? ($(command -v swift))"
+    # The toolchain needs these libraries, but its archive does not include them.
+    if is_debian_12; then require_packages libcurl4 libncurses6 libsqlite3-0 libxml2; fi
+    output=$(swift --version 2>&1) || die "swift --version failed: $output"
+    version=$(sed -n 's/.*Swift version \([0-9]*\.[0-9]*\).*/\1/p' <<<"$output" | head -n 1)
+    [[ -n $version ]] || die "swift --version printed no version: is the toolchain complete? ($(command -v swift))"
     [[ $(printf '%s\n' 6.1 "$version" | sort --version-sort | head -n 1) == 6.1 ]] ||
         die "Swift $version is too old: install Swift 6.3"
     [[ $version == 6.3 ]] || log "warning: this is Swift $version, and Apus is tested only with Swift 6.3"
@@ -164,10 +169,11 @@ has_quic_libraries() {
 require_quic_libraries() {
     local packages=(libngtcp2-dev libngtcp2-crypto-gnutls-dev libnghttp3-dev) list=/etc/apt/sources.list.d/apus-backports.list
     if has_quic_libraries; then return; fi
-    if grep --quiet '^VERSION_CODENAME=bookworm$' /etc/os-release; then
+    if is_debian_12; then
         if [[ $(apt-get indextargets --no-release-info) != *bookworm-backports* ]]; then
             log "adding bookworm-backports to $list"
             echo "deb ${APUS_DEBIAN_MIRROR:-http://deb.debian.org/debian} bookworm-backports main" | as_root tee "$list" >/dev/null
+            as_root chmod 644 "$list"
         fi
         packages=("${packages[@]/%//bookworm-backports}")
     fi
@@ -181,39 +187,38 @@ require_build_packages() {
 }
 
 require_build_tools() {
-    require_build_packages
     require_swift
+    require_build_packages
 }
 
-# The version that a tag names, such as 1.2.0 of v1.2.0 and 1.3.0-rc.1 of v1.3.0-rc.1. Fails for tags that name none.
+# Prints a tag's version, such as 1.2.0 for v1.2.0 or 1.3.0-rc.1 for v1.3.0-rc.1. Fails if the tag is not a version tag.
 version_of_tag() {
     [[ $1 =~ ^v?([0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?)$ ]] || return 1
     printf '%s\n' "${BASH_REMATCH[1]}"
 }
 
-# The version that the tags on what is checked out name, of several the highest; nothing where there is none.
+# Prints the highest version among the tags on HEAD, or nothing if HEAD has no version tag.
 tagged_version() {
     local tag
-    # A tree without .git may lie in another project's.
+    # A source tree without .git may be inside another project's repository.
     [[ -e $APUS_ROOT/.git ]] || return 0
     for tag in $(git -C "$APUS_ROOT" -c versionsort.suffix=- tag --points-at HEAD --sort=-version:refname); do
         if version_of_tag "$tag"; then return; fi
     done
 }
 
-# The same version for dpkg, to which 1.3.0~rc.1 comes before 1.3.0.
+# Converts a version to Debian's format, in which 1.3.0~rc.1 sorts before 1.3.0.
 debian_version() {
     printf '%s\n' "${1//-/\~}"
 }
 
-# How a release is built, for benchmarks, checks and the package. Exclusivity is checked at run time in tests and not in
-# releases: the checks cost 3 % of a request's time. The program finds its libraries where the system keeps them, and all that it
-# calls is resolved before it takes traffic. Debugging information ends at functions and lines, which is what a backtrace shows:
-# the rest takes a tenth of the build.
+# The release build flags, used for benchmarks, checks and the package. Run-time exclusivity checks cost 3 % of a request's time, so only
+# tests have them. The binary loads libraries from the system paths and resolves all symbols at startup. Debugging information covers only
+# functions and lines, which backtraces need; the rest would take a tenth of the build time.
 #
-# The program is the same whatever folder it is built in: paths in it begin at the top of the repository, and neither places in the
-# compiler's cache nor hashes of what had such paths get into it. Integration/check-reproducible.sh proves that. Swift has
-# -file-prefix-map for it, too, but that also changes the index by which SwiftPM finds tests.
+# The binary does not depend on the build directory. Its paths are relative to the repository root, and it contains neither compiler cache
+# paths nor hashes derived from such paths. Integration/check-reproducible.sh verifies this. Swift's -file-prefix-map is not used, because
+# it also changes the index from which SwiftPM discovers tests.
 APUS_RELEASE_FLAGS=(
     --configuration release
     -Xswiftc -gline-tables-only
@@ -230,17 +235,17 @@ APUS_RELEASE_FLAGS=(
     -Xswiftc -Xfrontend -Xswiftc -disable-incremental-llvm-codegen
 )
 
-# Lets SwiftPM compile C with Integration/support/clang, which is quicker. Whoever sets CC keeps it.
+# Makes SwiftPM compile C with Integration/support/clang, which is faster, unless CC is already set.
 use_quick_clang() {
     if [[ -n ${CC:-} ]]; then return; fi
     APUS_CLANG=$(swift -print-target-info | sed -n 's|.*"runtimeResourcePath": "\(.*\)/lib/swift".*|\1/bin/clang|p')
     if [[ -x $APUS_CLANG ]]; then export APUS_CLANG CC=$APUS_ROOT/Integration/support/clang; fi
 }
 
-# Builds for release and sets APUS to the binary. An APUS that is set already is taken as it is.
+# Builds for release and sets APUS to the binary. Skips the build if APUS is already set.
 build_apus() {
     if [[ -n ${APUS:-} ]]; then
-        [[ -x $APUS ]] || die "APUS=$APUS is no program"
+        [[ -x $APUS ]] || die "APUS=$APUS is not executable"
         return
     fi
     require_build_tools
@@ -249,23 +254,23 @@ build_apus() {
         use_quick_clang
         unset APUS_TESTED
         export APUS_VERSION=${APUS_VERSION-$(tagged_version)}
-        # The folder where a build is started gets into the program, too.
+        # The build's working directory is also recorded in the binary.
         cd "$APUS_ROOT"
         export APUS_STATIC=1
-        # SwiftPM begins with modules whose names are late in the alphabet. Those that the largest modules wait for come first here, so
-        # that one core is not left with them alone in the end.
+        # SwiftPM starts with modules whose names are late in the alphabet. Building the dependencies of the largest modules first keeps
+        # the end of the build from running on a single core.
         swift build "${APUS_RELEASE_FLAGS[@]}" --target Backends >&2 &&
             swift build "${APUS_RELEASE_FLAGS[@]}" --product apus >&2
     ) || die "the build failed"
     APUS=$(swift build "${APUS_RELEASE_FLAGS[@]}" --package-path "$APUS_ROOT" --show-bin-path)/apus
-    [[ -x $APUS ]] || die "the build left no program at $APUS"
+    [[ -x $APUS ]] || die "the build produced no binary at $APUS"
 }
 
 # Prepares the debug build that the demo and the tests share. Sets DEBUG_FLAGS to its SwiftPM options and DEBUG_PRODUCTS to its
 # output directory. It omits debugging information and the editor index, and compiles each module as a whole; each saves a third.
 prepare_debug_build() {
     local directory=$APUS_ROOT/.build-debug
-    # A subset of the modules depends on other packages than the whole.
+    # A subset of the modules has different package dependencies from the full build.
     if [[ -n ${APUS_ONLY:-} ]]; then directory=$APUS_ROOT/.build-only; fi
     directory=${APUS_BUILD_DIRECTORY:-$directory}
     require_build_tools
@@ -280,7 +285,16 @@ prepare_debug_build() {
     export APUS_TESTED=1 APUS_TEST_INDEX=$DEBUG_PRODUCTS/index/store
 }
 
-# Runs a command again and again until it succeeds: wait_until SECONDS COMMAND...
+# As root, restarts the script in a network namespace with only the loopback interface. Chromium aborts its requests whenever an
+# address of the machine changes, for example when a container starts. Call this function after installing and building.
+isolate_network() {
+    if [[ $EUID -ne 0 || -n ${APUS_NETWORK_IS_ISOLATED:-} ]]; then return; fi
+    require_packages iproute2
+    export APUS APUS_NETWORK_IS_ISOLATED=yes
+    exec unshare --net sh -c 'ip link set lo up && exec "$@"' sh "$BASH" "$0"
+}
+
+# Retries a command until it succeeds: wait_until SECONDS COMMAND...
 # APUS_TIMEOUT_FACTOR multiplies the timeout, for a machine that is busy with other checks.
 wait_until() {
     local end=$((SECONDS + $1 * ${APUS_TIMEOUT_FACTOR:-1}))

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Keeps a node under mixed load for two hours, with reloads, decisions, backends that fail and a member that comes and goes. Every
-# five minutes the load rests, and the node's memory, descriptors and threads are read: they must end as they were after the first
-# five minutes. Clients, backends and node take about a tenth of a core.
+# Runs a node under mixed load for two hours, with reloads, overrides, backend failures, and a member that joins and leaves. Every five
+# minutes the load pauses and the node's memory, file descriptors and threads are measured. The final values must match those after the
+# first five minutes. Clients, backends and node use about a tenth of a core.
 #
 #   Integration/soak.sh [--minutes N]     default 120
-#   Integration/soak.sh --judge FILE      judges the figures that an earlier run has kept
+#   Integration/soak.sh --judge FILE      evaluates the measurements saved by an earlier run
 #
 #   APUS        the program to check; default: built from this repository
-#   APUS_KEEP   set it to keep the folder with configurations and logs
+#   APUS_KEEP   set it to keep the directory with configurations and logs
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -22,11 +22,11 @@ while (($# > 0)); do
             ;;
         --judge)
             JUDGED=${2:-}
-            [[ -f $JUDGED && -r $JUDGED ]] || die "--judge needs a file of figures"
+            [[ -f $JUDGED && -r $JUDGED ]] || die "--judge needs a measurements file"
             shift 2
             ;;
         -h | --help) sed -n '2,/^set/ { /^#/ s/^# \{0,1\}//p }' "$0" && exit ;;
-        *) die "no option $1: see --help" ;;
+        *) die "unknown option $1: see --help" ;;
     esac
 done
 
@@ -56,7 +56,7 @@ source "$SUPPORT/soak_load.sh"
 # shellcheck source-path=SCRIPTDIR source=support/soak_events.sh
 source "$SUPPORT/soak_events.sh"
 
-# A round is four parts under load, each of which begins with events, and a rest in which kept connections and sessions end.
+# A round has four load phases, each starting with disruptions, and a pause in which idle connections and sessions expire.
 ROUNDS=$((MINUTES < 10 ? 2 : MINUTES / 5))
 ROUND_SECONDS=$((MINUTES * 60 / ROUNDS))
 REST_SECONDS=$((ROUND_SECONDS < 100 ? 20 : ROUND_SECONDS / 5))
@@ -89,7 +89,7 @@ prepare() {
     start_mate
 }
 
-# Runs one part of a round: load_node NUMBER SECONDS
+# Runs one load phase of a round: load_node NUMBER SECONDS
 load_node() {
     local end=$((SECONDS + $2))
     start_steady "$2"
@@ -134,12 +134,12 @@ done
 judge "$FIGURES"
 # Some requests may fail: those that a killed backend was serving, and those that a busy machine delays.
 for kind in "${!SERVED[@]}"; do
-    expect "$kind: ${SERVED[$kind]} served, ${MISSED[$kind]} not" test "${SERVED[$kind]}" -gt $((MISSED[$kind] * 20))
+    expect "$kind: ${SERVED[$kind]} served, ${MISSED[$kind]} failed" test "${SERVED[$kind]}" -gt $((MISSED[$kind] * 20))
 done
 if [[ -s $WORK/missed ]]; then
-    echo "The last that were not served:"
+    echo "Most recent failures:"
     tail -n 20 "$WORK/missed"
 fi
 terminate "$NODE" 25
-expect "the node ends in order (status $EXIT_STATUS)" test "$EXIT_STATUS" = 0
+expect "the node exits cleanly (status $EXIT_STATUS)" test "$EXIT_STATUS" = 0
 summarize

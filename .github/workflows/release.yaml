@@ -1,5 +1,5 @@
-# Makes a release of each tag by Packaging/release.sh, which names what it needs: the secret APUS_RELEASE_KEY and the variable
-# APUS_RELEASE_URL. The artifact `release` has all of it; its folder `repository` belongs at that address.
+# Builds a release for each tag with Packaging/release.sh, which needs the secret APUS_RELEASE_KEY and the variable
+# APUS_RELEASE_URL. The artifact `release` holds the result; publish its `repository` directory at that URL.
 name: release
 on:
   push:

@@ -2,6 +2,7 @@
 
 import base64
 import json
+import os
 import time
 import urllib.error
 import urllib.request
@@ -52,6 +53,7 @@ class Browser:
 
     def until(self, script, *arguments, seconds=20):
         """Waits until a script returns something true; returns that and the seconds it took, or None."""
+        seconds *= int(os.environ.get("APUS_TIMEOUT_FACTOR", 1))
         begin = time.monotonic()
         while time.monotonic() - begin < seconds:
             if value := self.run(script, *arguments):

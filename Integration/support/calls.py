@@ -175,7 +175,7 @@ async def try_all(channel):
         "an error in place of an answer": expect_error(channel, "Fail", code.FAILED_PRECONDITION, "as asked"),
         "an error behind an answer": expect_error(channel, "Break", code.DATA_LOSS, "the rest is gone: 50 %"),
         "a method that is not there": expect_error(channel, "Nothing", code.UNIMPLEMENTED),
-        "a deadline": expect_error(channel, "Wait", code.DEADLINE_EXCEEDED, timeout=0.3),
+        "a deadline": expect_error(channel, "Wait", code.DEADLINE_EXCEEDED, timeout=3),
     }
     for name, check in checks.items():
         try:

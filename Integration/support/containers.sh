@@ -27,6 +27,12 @@ docker() {
     as_root "$(type -P docker)" "$@"
 }
 
+# Keeps an engine from another source, such as docker-ce, which apt would remove to install docker.io.
+require_docker() {
+    type -P dockerd >/dev/null || require_packages docker.io
+    require_packages iptables
+}
+
 engine_answers() {
     docker info >/dev/null 2>&1
 }
@@ -40,7 +46,7 @@ skip_without_engine() {
 # Starts the Docker engine where none runs, by systemd or, where that is not PID 1, by hand. Its log goes to the file $1.
 start_engine() {
     local log_file=${1:-/dev/null}
-    require_packages docker.io iptables
+    require_docker
     if engine_answers; then return; fi
     log "starting the Docker engine"
     if [[ -d /run/systemd/system ]]; then

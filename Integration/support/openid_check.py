@@ -60,8 +60,8 @@ def check_first_session(browser, folder, origin, login):
     expect("the cookie is Secure, HttpOnly and of one host", is_bound, cookie)
     check_refresh(browser, folder, 1)
     for name, path, wanted in [
-        ("an answer that no sign-in has asked for is refused", "/oauth2/callback?code=a&state=b", "This sign-in cannot be completed"),
-        ("so is who is not in a route's group", "/admin", "You may not see this page"),
+        ("an answer that no sign-in has asked for is refused", "/oauth2/callback?code=a&state=b", "Login could not be completed"),
+        ("so is who is not in a route's group", "/admin", "Access denied"),
     ]:
         browser.open(origin + path)
         expect(name, (title := browser.run(TITLE)) == wanted, title)

@@ -202,8 +202,8 @@ check_refused_updates() {
         kill_group "${PID[x]}"
         rm -rf "$WORK/state-x"
     done <<'CASES'
-apus|wrong|*.open.test|has a key apus that differs
-other|dns|*.open.test|has no key other
+apus|wrong|*.open.test|has a TSIG key apus that differs
+other|dns|*.open.test|has no TSIG key other
 apus|dns|*.fixed.test|rejected the update
 apus|dns|*.nowhere.test|has no zone for _acme-challenge.nowhere.test
 CASES

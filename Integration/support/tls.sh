@@ -33,7 +33,7 @@ check_tls() {
 # Checks that connections which have loaded a page need little memory while they are idle, and work afterwards.
 # check_idle_pages tls|h2 MOST_KIB
 check_idle_pages() {
-    local node before held=$WORK/pages-$1
+    local node before status=0 held=$WORK/pages-$1
     head --bytes 200000 /dev/urandom >"$WORK/www/download/page"
     # A node of its own has no freed memory that these connections could use without growing.
     write_tls_configuration "node-pages-$1"
@@ -43,7 +43,8 @@ check_idle_pages() {
     expect "$IDLE_PAGES connections ($1) load a page each" wait_until 120 test -e "$held"
     expect "soon each of them needs $2 KiB at most" wait_until 20 has_written_at_most "$node" "$((before + $2 * IDLE_PAGES))"
     kill -USR1 "$STARTED"
-    expect "all of them load it once more" wait "$STARTED"
+    wait "$STARTED" || status=$?
+    expect "all of them load it once more ($1) $(tail -n 1 "$WORK/pages-$1.log")" test "$status" = 0
     terminate "$node" 25
 }
 
@@ -57,7 +58,8 @@ write_tls_configuration() {
     cat >"$WORK/$1.yaml" <<YAML
 node: {name: $1, threads: 2}
 listeners:
-  web: {address: "127.0.0.1:0", pool: web, tls: {certificates: [$WORK/tls-both.pem]}}
+  # On a busy machine, the first connection of check_idle_pages is idle for minutes while the others load their pages.
+  web: {address: "127.0.0.1:0", pool: web, timeouts: {idle: 1h}, tls: {certificates: [$WORK/tls-both.pem]}}
 pools:
   web:
     health_check: {path: /health, interval: 500ms, timeout: 2s}

@@ -101,6 +101,10 @@ def check_reports(plane, pods):
     lines = review.stdout.splitlines()
     is_right = review.returncode == 1 and "shop/paths: compatible" in lines and "shop/guarded: differs" in lines
     expect(f"apus import ingress: {lines[-1:]}", is_right, review.stdout + review.stderr)
+    expect("the review mentions merged slashes", "//a/b and /x/../a/b become /a/b" in review.stdout, review.stdout)
+    notes = [line for line in lines if line.startswith("note: ")]
+    for topic in ("underscores", "X-Original-Forwarded-For", "X-Auth-Request-Redirect", "X-Sent-From", "429", "proxy-request-buffering"):
+        expect(f"the review mentions {topic} once", sum(topic in note for note in notes) == 1, notes)
 
 
 def check_namespaces(plane, pods, chain):
