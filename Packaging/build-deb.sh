@@ -3,11 +3,11 @@
 #
 #   Packaging/build-deb.sh [--output DIR] [--version VERSION]
 #
-# --output    where the packages go; default .build-deb
-# --version   the package's version, when it is not the program's: a build between releases, or an upgrade to try
+# --output    where the packages go; default .build-deb, which keeps only the latest build
+# --version   the package's version, if it differs from the binary's, as for a build between releases or an upgrade test
 #
-# The program has the version of the tag that is checked out, and without one that of Sources/CVersion.
-# A program that the environment variable APUS names is packed as it is; without it, one is built.
+# The binary takes its version from the checked-out tag, or else from Sources/CVersion.
+# If the environment variable APUS names a binary, that binary is packaged. Otherwise the script builds one.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../Integration/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../Integration/lib.sh"
@@ -28,34 +28,34 @@ while (($# > 0)); do
     esac
 done
 
-# The version that the program says of itself.
+# Prints the version that the binary reports.
 program_version() {
     "$APUS" version | sed -n '1s/^apus //p'
 }
 
-# The topmost entry's version.
+# Prints the version of the first changelog entry.
 changelog_version() {
     sed -n '1s/^apus (\([^)]*\)).*/\1/p' "$1"
 }
 
-# The files of the repository, tracked or about to be, so that what the tools leave behind is not among them: lay_out DIR
+# Copies the repository's tracked and new files, without ignored build artifacts: lay_out DIR
 lay_out() {
     local list
     rm -rf "$1"
     mkdir -p "$1"
     list=$(mktemp)
-    if git -C "$APUS_ROOT" rev-parse --git-dir >/dev/null 2>&1; then
+    if [[ -e $APUS_ROOT/.git ]] && git -C "$APUS_ROOT" rev-parse --git-dir >/dev/null 2>&1; then
         git -C "$APUS_ROOT" ls-files --cached --others --exclude-standard -z >"$list"
     else
         (cd "$APUS_ROOT" && find . -name '.build*' -prune -o -type f -print0) >"$list"
     fi
-    # Files that are deleted and not yet committed are listed, too.
+    # The list includes files whose deletion is not yet committed.
     tar --directory "$APUS_ROOT" --create --null --files-from "$list" --ignore-failed-read 2>/dev/null |
         tar --directory "$1" --extract
     rm -f "$list"
 }
 
-# Puts an entry for version $2 on top of the changelog $1, with the date of what is checked out.
+# Prepends an entry for version $2 to changelog $1, with the date of the HEAD commit.
 add_entry() {
     local rest signature
     rest=$(<"$1")
@@ -68,24 +68,32 @@ add_entry() {
 }
 
 require_build_packages
-require_packages debhelper dpkg-dev
+require_packages build-essential debhelper dpkg-dev
 build_apus
 APUS=$(readlink -f "$APUS")
 export APUS
 mkdir -p "$OUTPUT"
 OUTPUT=$(readlink -f "$OUTPUT")
 
-tree=$OUTPUT/tree/apus
+staging=$OUTPUT/tree
+# debhelper passes the build directory to a shell without quoting it.
+if [[ $staging == *[^[:alnum:]/._-]* ]]; then
+    staging=$(mktemp -d)
+    trap 'rm -rf "$staging"' EXIT
+fi
+tree=$staging/apus
 lay_out "$tree"
 VERSION=${VERSION:-$(debian_version "$(program_version)")}
 if [[ $VERSION != "$(changelog_version "$tree/debian/changelog")" ]]; then add_entry "$tree/debian/changelog" "$VERSION"; fi
 log "building the package $VERSION"
 (cd "$tree" && dpkg-buildpackage --build=binary --no-sign) >"$OUTPUT/build.log" 2>&1 || {
     tail -n 40 "$OUTPUT/build.log" >&2
-    die "dpkg-buildpackage failed; all it said is in $OUTPUT/build.log"
+    die "dpkg-buildpackage failed; its full output is in $OUTPUT/build.log"
 }
-for package in "$OUTPUT"/tree/*.deb; do
+# The documented `apt install ./.build-deb/apus_*.deb` must match only the new package.
+if [[ $OUTPUT -ef $APUS_ROOT/.build-deb ]]; then rm -f "$OUTPUT"/apus{,-dbgsym}_*.deb; fi
+for package in "$staging"/*.deb; do
     mv "$package" "$OUTPUT/"
     printf '%s\n' "$OUTPUT/${package##*/}"
 done
-rm -rf "$OUTPUT/tree"
+rm -rf "$staging"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# What an administrator does on the first day, by the commands and examples of the manual as they stand there, on hosts with Debian 12 and
-# Debian 13: install the package, move over from nginx, get a certificate, redirect, keep sessions, ask for a password, limit a rate, show
-# a maintenance page, read logs, drain, upgrade, add a second host. One line a check. Needs root.
+# Performs an administrator's first tasks on Debian 12 and 13, using the manual's commands and examples verbatim: installation, migration
+# from nginx, certificates, redirects, sticky sessions, basic authentication, rate limiting, a maintenance page, logs, draining, upgrading
+# and adding a second host. Prints one line per check. Needs root.
 #
 #   Packaging/check-first-day.sh [DEB]
 #
@@ -38,24 +38,24 @@ write() {
     on sh -c 'cat >"$1"' sh "$1"
 }
 
-# Runs a command that was taken from a page, and shows what it said when it fails: run_command PAGE
+# Runs COMMAND, which comes from a page of the manual, and prints its output if it fails: run_command PAGE
 run_command() {
     expect "$1: ${COMMAND%%  *}" on bash -c "$COMMAND"
 }
 
-# Runs a command of a page's examples: typed PAGE BEGINNING
+# Runs a command from a page's code blocks: typed PAGE PREFIX
 typed() {
     find_command "$1" "$2"
     COMMAND=${COMMAND//\$APUS_RELEASE_URL/$APUS_RELEASE_URL}
     run_command "$1"
 }
 
-# Sets COMMAND to one that stands in a page's text: find_inline PAGE BEGINNING
+# Sets COMMAND to an inline command from a page's text: find_inline PAGE PREFIX
 find_inline() {
-    COMMAND=$(grep --only-matching "\`$2[^\`]*\`" "$APUS_ROOT/$1" | head -n 1 | tr -d '\`') || die "$1 does not say: $2"
+    COMMAND=$(grep --only-matching "\`$2[^\`]*\`" "$APUS_ROOT/$1" | head -n 1 | tr -d '\`') || die "$1 does not contain: $2"
 }
 
-# Runs such a command, with other words in place of some: inline PAGE BEGINNING [WORD VALUE]...
+# Runs an inline command after replacing its placeholders: inline PAGE PREFIX [PLACEHOLDER VALUE]...
 inline() {
     local page=$1
     find_inline "$1" "$2"
@@ -67,7 +67,7 @@ inline() {
     run_command "$page"
 }
 
-# Puts the sections of an example in the place of those that the host's file has, as docs/systemd.md says: put PAGE HEADING
+# Replaces sections of the host's configuration with those of an example, as docs/systemd.md describes: put PAGE HEADING
 put() {
     local sections
     example "$1" yaml "$2" >"$WORK/$HOST.example"
@@ -77,14 +77,14 @@ put() {
     cat "$WORK/$HOST.kept" "$WORK/$HOST.example" | write /etc/apus/apus.yaml
 }
 
-# The same, and puts it into effect: use PAGE HEADING
+# Calls put, then validates and reloads the configuration: use PAGE HEADING
 use() {
     put "$@"
     expect "$1: the example of '$2' is valid: $(on apus check 2>&1 | tail -n 1)" on runuser --user=apus -- apus check
     expect "  and takes effect" on systemctl reload 'apus@*'
 }
 
-# The status of a request's answer: status_of CURL-OPTIONS...
+# Sends a request and prints the response status: status_of CURL-OPTIONS...
 status_of() {
     on curl --silent --insecure --max-time 5 --output /dev/null --write-out '%{http_code}' "$@"
 }
@@ -98,7 +98,7 @@ has_status() {
     [[ $(status_of "${@:2}") == "$1" ]]
 }
 
-# All addresses of the manual's backends are this host's, and each answers with its own.
+# Serves all of the manual's backend addresses on this host. Each backend responds with its address.
 start_site() {
     on ip route add local 10.0.0.0/8 dev lo
     write /srv/site.conf <<'CONF'
@@ -133,7 +133,7 @@ serve_releases() {
 check_package() {
     install_package
     typed README.md 'sudo systemctl enable'
-    expect_answer "the site is there" 200 http://localhost/
+    expect_answer "the site responds" 200 http://localhost/
     typed README.md 'sudo systemctl enable --now apus@3'
     find_command README.md 'sudo apus members'
     expect "the third node joins the cluster" wait_until 10 on bash -c "test \$(${COMMAND%%#*} | grep --count alive) = 3"
@@ -151,7 +151,7 @@ check_certificate() {
 
 check_redirect() {
     use docs/https.md 'Enabling HTTPS'
-    expect "plain HTTP is sent to HTTPS" wait_until 5 is_sent_to_https
+    expect "plain HTTP is redirected to HTTPS" wait_until 5 is_sent_to_https
 }
 
 is_sent_to_https() {
@@ -161,7 +161,7 @@ is_sent_to_https() {
 check_sticky() {
     use docs/balancing.md 'Sticky sessions'
     expect_answer "the pool serves" 200 http://localhost/
-    expect "a client stays at its backend" test "$(on sh -c 'for _ in 1 2 3 4 5 6; do
+    expect "a client sticks to one backend" test "$(on sh -c 'for _ in 1 2 3 4 5 6; do
         curl --silent --cookie /srv/jar --cookie-jar /srv/jar http://localhost/
     done' | sort --unique | wc --lines)" = 1
 }
@@ -170,28 +170,28 @@ check_password() {
     find_inline docs/access.md 'apus passwd alice '
     expect "docs/access.md: $COMMAND" on bash -c "$COMMAND <<<'a password'"
     use docs/access.md 'Basic authentication'
-    expect_answer "without the password" 401 https://localhost/
-    expect_answer "with it" 200 --user 'alice:a password' https://localhost/
+    expect_answer "a request without the password is rejected" 401 https://localhost/
+    expect_answer "a request with the password is accepted" 200 --user 'alice:a password' https://localhost/
 }
 
 check_rate() {
     use docs/clients.md 'Rate limits'
-    expect_answer "a client is let in" 200 http://localhost/login
-    expect "and refused when it asks too often" wait_until 5 has_status 429 http://localhost/login
+    expect_answer "a client under the rate limit is served" 200 http://localhost/login
+    expect "a client over the rate limit is rejected" wait_until 5 has_status 429 http://localhost/login
 }
 
 check_maintenance() {
     on mkdir -p /etc/apus/pages
     write /etc/apus/pages/maintenance.html <<<'<h1>Back at noon</h1>'
-    use docs/answers.md 'A maintenance page'
+    use docs/responses.md 'A maintenance page'
     expect_answer "visitors get 503" 503 http://localhost/
-    expect "  with the page" on sh -c 'curl --silent --header "Accept: text/html" http://localhost/ | grep "Back at noon"'
-    expect_answer "your own network gets the site" 200 --interface 10.0.0.9 http://10.0.0.1/
+    expect "  with the maintenance page" on sh -c 'curl --silent --header "Accept: text/html" http://localhost/ | grep "Back at noon"'
+    expect_answer "the internal network still reaches the site" 200 --interface 10.0.0.9 http://10.0.0.1/
 }
 
 check_logs() {
     typed docs/observing.md "jq --compact-output 'select(.reason)"
-    expect "it shows who asked too often" on bash -c "$COMMAND | grep '\"status\":429'"
+    expect "the access log shows the rate-limited requests" on bash -c "$COMMAND | grep '\"status\":429'"
     inline docs/operating.md 'journalctl '
 }
 
@@ -202,7 +202,7 @@ backends_that_answer() {
 check_drain() {
     use docs/balancing.md 'Retries and hedging'
     inline docs/operating.md 'apus drain ' POOL/BACKEND web/10.0.1.10:8000
-    expect "requests go elsewhere" test "$(backends_that_answer)" = 10.0.1.11
+    expect "the drained backend gets no requests" test "$(backends_that_answer)" = 10.0.1.11
 }
 
 check_upgrade() {
@@ -214,11 +214,11 @@ check_upgrade() {
     on systemctl stop visitor
     failed=$(on journalctl --unit=visitor --output=cat | grep --count '^failed' || true)
     expect "the next release runs" on sh -c "apus members | grep -c alive; dpkg --status apus | grep '^Version: 99'"
-    expect "no visitor noticed ($failed failed)" test "$failed" = 0
+    expect "no request fails during the upgrade ($failed failed)" test "$failed" = 0
     expect "the backend is still drained" test "$(backends_that_answer)" = 10.0.1.11
 }
 
-# The second host has a site on nginx, and moves over by the manual's page from its first command to its last.
+# The second host migrates a site from nginx by running every command of the migration guide.
 check_import() {
     local line old
     make_certificate shop.example /etc/nginx/shop
@@ -241,24 +241,24 @@ CONF
         [[ $line == docs/moving.md:* ]] || continue
         COMMAND=${line#*: }
         case $COMMAND in
-            diff*) expect "both answer the same: $(on tail -n 1 new)" test "$(on tail -n 1 old)" = "$(on tail -n 1 new)" ;;
-            # The way back comes last.
+            diff*) expect "the responses match: $(on tail -n 1 new)" test "$(on tail -n 1 old)" = "$(on tail -n 1 new)" ;;
+            # The rollback to nginx runs last.
             *'enable --now nginx') old=$COMMAND ;;
             'curl '*' >new') wait_until 15 has_status 200 --header 'Host: shop.example' http://127.0.0.1:8080/ || true && run_command docs/moving.md ;;
             *) run_command docs/moving.md ;;
         esac
     done
-    expect_answer "Apus has port 80" 200 --header 'Host: shop.example' http://localhost/
+    expect_answer "Apus serves port 80" 200 --header 'Host: shop.example' http://localhost/
     expect_answer "  and port 443" 200 --resolve shop.example:443:127.0.0.1 https://shop.example/
     expect "  on both instances" on systemctl --quiet is-active apus@1 apus@2
-    expect "  and nginx has none" not_listening nginx
+    expect "  and nginx listens on neither port" not_listening nginx
     COMMAND=$old run_command docs/moving.md
-    expect_answer "nginx is back" 200 --header 'Host: shop.example' http://localhost/
-    expect "  and Apus has no port" not_listening systemd
-    expect "  nor would it take one at the next boot" on sh -c '! ls /etc/systemd/system/*.target.wants/apus[.-]* 2>/dev/null'
+    expect_answer "nginx serves again after the rollback" 200 --header 'Host: shop.example' http://localhost/
+    expect "  and Apus listens on neither port" not_listening systemd
+    expect "  and Apus does not start at the next boot" on sh -c '! ls /etc/systemd/system/*.target.wants/apus[.-]* 2>/dev/null'
     typed docs/moving.md 'sudo /usr/libexec/apus/hold-port https 443'
     typed docs/moving.md 'sudo systemctl disable --now nginx'
-    expect_answer "Apus has the ports again" 200 --resolve shop.example:443:127.0.0.1 https://shop.example/
+    expect_answer "Apus serves the ports again" 200 --resolve shop.example:443:127.0.0.1 https://shop.example/
 }
 
 not_listening() {
@@ -268,7 +268,7 @@ not_listening() {
 check_second_host() {
     local number
     connect_hosts "$SUITE-1" 192.0.2.1/24 "$SUITE-2" 192.0.2.2/24
-    # What ssh would print.
+    # A stub for ssh prints the first host's cluster key.
     on_host "$SUITE-1" cat /etc/apus/cluster.key | on_host "$SUITE-2" sh -c 'cat >/srv/key'
     on_host "$SUITE-2" sh -c 'printf "#!/bin/sh\ncat /srv/key\n" >/usr/local/bin/ssh; chmod 755 /usr/local/bin/ssh'
     for number in 1 2; do
@@ -283,14 +283,14 @@ check_second_host() {
     typed docs/clusters.md 'apus members --check'
     on apus drain web/10.0.1.10:8000 >/dev/null
     HOST=$SUITE-1
-    expect "what is decided on one host holds on the other" wait_until 5 on sh -c 'apus pools | grep "10.0.1.10:8000.*drain"'
+    expect "an override set on one host applies on the other" wait_until 5 on sh -c 'apus pools | grep "10.0.1.10:8000.*drain"'
 }
 
 has_members() {
     [[ $(on apus members --json | jq '[.members[] | select(.state == "alive")] | length') == "$1" ]]
 }
 
-# Carries out tasks on a host of its own: spend_day_on HOST TASK...
+# Starts a new host and runs tasks on it: spend_day_on HOST TASK...
 spend_day_on() {
     local task
     HOST=$1
@@ -304,7 +304,7 @@ spend_day() {
     spend_day_on "$SUITE-2" import >"$WORK/import-$SUITE.log" 2>&1 &
     moving=$!
     spend_day_on "$SUITE-1" package certificate redirect sticky password rate maintenance logs drain upgrade
-    wait "$moving" || fail "the second host came to no end"
+    wait "$moving" || fail "the checks on the second host did not finish"
     cat "$WORK/import-$SUITE.log"
     check_second_host
 }
@@ -315,6 +315,6 @@ make_key
 release "$DEB" "$WORK/www" repository
 repack "$DEB" "$WORK/next.deb" 99.0.0 true
 release "$WORK/next.deb" "$WORK/next" repository
-for process in "${MAKING[@]}"; do wait "$process" || die "a Debian could not be made: $(tail -n 5 "$WORK"/*.log)"; done
+for process in "${MAKING[@]}"; do wait "$process" || die "could not bootstrap Debian: $(tail -n 5 "$WORK"/*.log)"; done
 on_each spend_day
 summarize

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# HTTP/3 with the package under a real systemd, on Debian 12 and 13: the sockets that it holds, and what becomes of connections when
-# it is reloaded and instances come and go. The client is curl on the host with Debian 13. One line a check. Needs root.
+# Checks HTTP/3 with the package under systemd on Debian 12 and 13: socket activation, and connections during reloads and while instances
+# start and stop. The client is curl on the Debian 13 host. Prints one line per check. Needs root.
 #
 #   Packaging/check-http3.sh DEB
 #
@@ -25,19 +25,19 @@ on() {
     on_host "$SUITE" "$@"
 }
 
-# Asks the host of this check: fetch PATH OPTION...
+# Sends an HTTP/3 request to the host under test: fetch PATH OPTION...
 fetch() {
     on_host trixie curl --silent --show-error --fail --insecure --http3-only --max-time 300 "${@:2}" "https://${ADDRESS[$SUITE]}$1"
 }
 
-# How many connections an instance has, or how many requests it has had: figure INSTANCE METRIC
+# Prints an instance's listener metric, such as its connection or request count: figure INSTANCE METRIC
 figure() {
     local socket=/run/apus/admin-$1.sock
     on curl --silent --unix-socket "${socket/-1./.}" http://admin/metrics |
         awk -v name="$2" 'index($1, name "{listener=\"web\"") == 1 { sum += $2 } END { print sum + 0 }'
 }
 
-# Whether an instance gets requests, of which this sends one.
+# Sends one request, then checks whether an instance has received any.
 is_asked() {
     fetch /small >/dev/null && (($(figure "$1" apus_listener_requests_total) > 0))
 }
@@ -61,27 +61,27 @@ admin: {address: "unix:/run/apus/admin.sock"}
 drain: {notice: 0s, deadline: 30s}
 YAML
     expect "apus check names the command for the missing port" matches "$(on apus check 2>&1)" 'hold-port --http3 https'
-    expect "that command gives it" on /usr/libexec/apus/hold-port --http3 https 443
-    expect "and apus check is content" on apus check
+    expect "that command adds the port" on /usr/libexec/apus/hold-port --http3 https 443
+    expect "apus check then passes" on apus check
     on systemctl enable --quiet --now apus@1 apus@2
     expect "systemd holds 64 sockets" test "$(on ss --no-header --udp --all 'sport = :443' | wc -l)" = 64
     expect "the unit lets a node send files" test "$(fetch /small)" = ok
     expect "instance 1 gets connections" wait_until 60 is_asked 1
-    expect "so does instance 2" wait_until 60 is_asked 2
+    expect "instance 2 gets connections" wait_until 60 is_asked 2
 }
 
-# A download stays under way until the file `gate` is gone, since nobody reads it before.
+# Stops reading the response, which keeps the download in progress, until the file `gate` is removed.
 download() {
     fetch /large | { head --bytes 1000000 && touch "$WORK/begun" && wait_until 200 test ! -e "$WORK/gate" && cat; }
 }
 
 check_changes() {
     local downloading owner other
-    for owner in 1 2; do wait_until 60 is_idle "$owner" || fail "instance $owner keeps a connection"; done
+    for owner in 1 2; do wait_until 60 is_idle "$owner" || fail "instance $owner still has a connection"; done
     rm -f "$WORK/begun" && touch "$WORK/gate"
     download >"$WORK/got" &
     downloading=$!
-    wait_until 60 test -e "$WORK/begun" || fail "no download begins"
+    wait_until 60 test -e "$WORK/begun" || fail "the download did not start"
     if is_idle 1; then owner=2 other=1; else owner=1 other=2; fi
     on systemctl daemon-reload
     on systemctl reload "apus@$owner"
@@ -91,9 +91,9 @@ check_changes() {
     on systemctl start apus@3
     rm "$WORK/gate"
     wait "$downloading" || true
-    expect "a download goes on through a reload, and a restart, death and start of others" cmp "$WORK/large" "$WORK/got"
+    expect "a download survives a reload, and other instances being restarted, killed and started" cmp "$WORK/large" "$WORK/got"
     expect "the instance that was added gets connections" wait_until 60 is_asked 3
-    expect "so does the one that was killed" wait_until 60 is_asked "$other"
+    expect "the instance that was killed gets connections again" wait_until 60 is_asked "$other"
 }
 
 check_rolling_restart() {

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Installs the Debian package on a host with systemd, which is a container, and checks there what an administrator expects
-# of it: one line a check, "N passed, N failed" in the end, and the exit status tells the same.
+# Installs the Debian package in a container that runs systemd, and checks the behaviour that an administrator expects. Prints one line
+# per check, then "N passed, N failed". The exit status is nonzero if a check fails.
 #
 #   Packaging/check-install.sh [DEB]
 #
 # DEB             the package to check; default: Packaging/build-deb.sh builds one
 # APUS_DEBIAN     the host's release: bookworm (Debian 12, the default) or trixie (Debian 13)
-# APUS_KEPT       where journals and loads of failed checks are kept; default: a new folder below /tmp, which is printed
-# APUS_CHECK_NEW_PER_SECOND   new connections each second of the load; default 200
+# APUS_KEPT       where journals and load results of failed checks are kept; default: a new directory in /tmp, which is printed
+# APUS_CHECK_NEW_PER_SECOND   new connections per second in load tests; default 200
 # APUS_CHECKS     the groups of checks to run, each of which may need those before it; default: all, see CHECKS below
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../Integration/lib.sh
@@ -15,7 +15,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/../Integration/lib.sh"
 
 DEB=${1:-}
 HOST=lb
-# The instances of the host; the number of event loops of each is that of the processors.
+# The host's instances. Each runs one event loop per CPU.
 INSTANCES=(apus@1 apus@2 apus@3)
 CHECKS=${APUS_CHECKS:-fresh limits scale starting_sibling rolling upgrades reload killed edits removal autopkgtest}
 # How many instances were made to hang.
@@ -37,7 +37,7 @@ source "$SUPPORT/steady_load.sh"
 source "$SUPPORT/package_life.sh"
 trap 'status=$?; keep_journal; end_containers; end_all "$status"' EXIT
 
-# Builds the package unless one was named, and from it others that differ: a higher version, one with another default
+# Builds the package unless one was given, and derives two variants: one with a higher version, and one with a changed default
 # configuration.
 prepare_packages() {
     if [[ -z $DEB ]]; then
@@ -55,7 +55,7 @@ on() {
     on_host "$HOST" "$@"
 }
 
-# on_within SECONDS COMMAND...: until it succeeds on the host
+# Retries a command on the host until it succeeds: on_within SECONDS COMMAND...
 on_within() {
     local seconds=$1
     shift
@@ -69,17 +69,17 @@ keep_journal() {
     on journalctl --no-pager --output=short-precise >"$KEPT/journal" 2>/dev/null || true
     on systemctl --no-pager status 'apus*' >"$KEPT/status" 2>/dev/null || true
     cp "$WORK"/*.log "$KEPT/" 2>/dev/null || true
-    log "kept: $KEPT"
+    log "logs saved in $KEPT"
 }
 
-# Installs packages/NAME.deb; what dpkg says goes to WORK/dpkg.log. install_deb NAME [DPKG-OPTIONS...]
+# Installs packages/NAME.deb and writes dpkg's output to WORK/dpkg.log: install_deb NAME [DPKG-OPTIONS...]
 install_deb() {
     local name=$1
     shift
     on env DEBIAN_FRONTEND=noninteractive dpkg "$@" --install "/packages/$name.deb" >"$WORK/dpkg.log" 2>&1
 }
 
-# The status code that the host answers: answer_of URL
+# Prints the status code of the host's response: answer_of URL
 answer_of() {
     on curl --silent --max-time 5 --output /dev/null --write-out '%{http_code}' "$1" || true
 }
@@ -92,7 +92,7 @@ pids() {
     on systemctl show --property=MainPID --value "$@" | xargs
 }
 
-# The kernel's numbers of the sockets that listen: others mean that one was closed and opened again.
+# Prints the inode numbers of the listening sockets. A changed number means that a socket was closed and reopened.
 sockets() {
     on ss --listening --tcp --numeric --extended --no-header | sed -n 's/.*:\(80\|9902\) .* ino:\([0-9]*\).*/\1=\2/p' | sort | xargs
 }
@@ -115,12 +115,12 @@ is_open() {
     [[ -n $(on ss --listening --tcp --no-header "( sport = :$1 )") ]]
 }
 
-# The value of a property of a unit is: has UNIT PROPERTY VALUE
+# Whether a unit's property has the given value: has UNIT PROPERTY VALUE
 has() {
     [[ $(on systemctl show --property="$2" --value "$1") == "$3" ]]
 }
 
-# As an administrator does; what the package depends on is in the image, or apt fetches it.
+# Installs the package with apt, as an administrator would. apt fetches any dependencies that the image lacks.
 install_first() {
     on env DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends /packages/apus.deb >"$WORK/apt.log" 2>&1
 }
@@ -131,17 +131,17 @@ check_fresh() {
     expect "the target is enabled" on systemctl --quiet is-enabled apus.target
     expect "nothing listens before an instance is enabled" not is_open 80
     expect "the configuration of the package is valid: $(on apus check 2>&1 | tail -n 1)" on runuser --user=apus -- apus check
-    expect "man pages are there" on sh -c 'exec 2>/dev/null; man apus | grep -q NAME && man 5 apus.yaml | grep -q NAME && man 7 apus-cluster | grep -q NAME'
-    expect "bash completes" on bash -c '. /usr/share/bash-completion/completions/apus && complete -p apus'
-    expect "completions for zsh and fish are there" on sh -c 'test -s /usr/share/zsh/vendor-completions/_apus &&
+    expect "man pages exist" on sh -c 'exec 2>/dev/null; man apus | grep -q NAME && man 5 apus.yaml | grep -q NAME && man 7 apus-cluster | grep -q NAME'
+    expect "bash completion is installed" on bash -c '. /usr/share/bash-completion/completions/apus && complete -p apus'
+    expect "completions for zsh and fish are installed" on sh -c 'test -s /usr/share/zsh/vendor-completions/_apus &&
         test -s /usr/share/fish/vendor_completions.d/apus.fish'
     expect "apus@1 and apus@2 are enabled and start" on systemctl --quiet enable --now apus@1 apus@2
     wait_until 10 answers http://localhost/ 503 || true
-    expect_answer "without a backend the default configuration answers" http://localhost/ '^(200|503)$'
+    expect_answer "without a backend the default configuration responds" http://localhost/ '^(200|503)$'
     expect_answer "the host is ready" http://localhost:9902/readyz '^200$'
-    expect "each instance answers on its own admin socket" on sh -c 'apus status --admin unix:/run/apus/admin.sock &&
+    expect "each instance responds on its own admin socket" on sh -c 'apus status --admin unix:/run/apus/admin.sock &&
         apus status --admin unix:/run/apus/admin-2.sock'
-    expect_answer "over IPv6, too" 'http://[::1]/' '^(200|503)$'
+    expect_answer "the host responds over IPv6" 'http://[::1]/' '^(200|503)$'
 }
 
 # expect_answer NAME URL PATTERN
@@ -166,18 +166,18 @@ check_limits() {
 
 check_scale() {
     on systemctl --quiet is-active backend || start_backend_on "$HOST"
-    expect "each instance uses a backend that is there" wait_until 30 all_use_the_backend
+    expect "each instance sees the running backend as up" wait_until 30 all_use_the_backend
     start_load_on "$HOST"
     expect "a third instance is added" on systemctl --quiet enable --now apus@3
     sleep 3
-    expect "an instance is taken away" on systemctl --quiet disable --now apus@2 2>/dev/null
+    expect "an instance is removed" on systemctl --quiet disable --now apus@2 2>/dev/null
     expect "and added again" on systemctl --quiet enable --now apus@2
     sleep 3
     stop_load_on "$HOST"
     expect_none_failed "scaling the host under load"
 }
 
-# Whether every instance that runs has the backend up: those that share a socket answer in turns.
+# Whether every running instance reports the backend as up. Any instance that shares the socket may get the next request.
 all_use_the_backend() {
     local socket
     for socket in $(on sh -c 'ls /run/apus/admin*.sock'); do
@@ -185,8 +185,8 @@ all_use_the_backend() {
     done
 }
 
-# Runs a command under load, which goes on for a while before and after; its output goes to WORK/during.log and its status
-# to DURING_STATUS, as other checks ask for it. during_load NAME COMMAND...
+# Runs a command under load, which starts before the command and ends after it. Stores the output in WORK/during.log and the exit status
+# in DURING_STATUS for later checks: during_load NAME COMMAND...
 during_load() {
     local name=$1
     shift
@@ -199,12 +199,12 @@ during_load() {
     sleep 3
     stop_load_on "$HOST"
     expect_none_failed "$name"
-    expect_always_ready "  the front found the host ready all the time"
-    expect "  the sockets were left alone ($SOCKETS_BEFORE)" test "$SOCKETS_BEFORE" = "$(sockets)"
+    expect_always_ready "  the host passed every readiness probe"
+    expect "  the sockets stayed open ($SOCKETS_BEFORE)" test "$SOCKETS_BEFORE" = "$(sockets)"
 }
 
 expect_all_renewed() {
-    expect "  it ended well, and each instance was renewed ($BEFORE, then $AFTER)" renewed
+    expect "  the command succeeded, and each instance was restarted ($BEFORE, then $AFTER)" renewed
     expect "  they run the program that is installed" run_the_installed
 }
 
@@ -234,14 +234,14 @@ check_rolling() {
         jq --exit-status '.answered_by_kind | length == 6' "$WORK/load/steady.json"
 }
 
-# A sibling that starts must not leave the others' accept to block: that is so once systemd has started one, and until it
-# has adopted the socket; here it never does.
+# Starting an instance must not make accept block in the other instances. The risk lasts from when systemd starts the instance until the
+# instance adopts the socket, which the service in this check never does.
 check_starting_sibling() {
     on mkdir -p /run/systemd/system/apus@9.service.d
     write_on_host "$HOST" /run/systemd/system/apus@9.service.d/sleeps.conf <<<$'[Service]\nType=exec\nExecStart=\nExecStart=/bin/sleep 60'
     on systemctl daemon-reload
     expect "a service that takes the sockets and does nothing starts" on systemctl start apus@9
-    # The flag belongs to all who have the socket. 04000 is O_NONBLOCK.
+    # All processes that hold the socket share this flag. 04000 is O_NONBLOCK.
     expect "  it leaves the instances' socket non-blocking" is_non_blocking "$(on systemctl show --property=MainPID --value apus@9)"
     on systemctl stop apus@9 2>/dev/null
     on rm -r /run/systemd/system/apus@9.service.d
@@ -264,12 +264,12 @@ check_upgrades() {
     expect "  the old version is installed" installed "$VERSION"
     break_configuration
     during_load "upgrade with a broken configuration, under load" installs_during next
-    expect "  it says so and that the instances are left alone" \
+    expect "  the output reports the error and that the instances keep running" \
         said 'apus\.yaml:[0-9]+:[0-9]+: error: .*listenerz' 'not valid; the running instances stay as they are'
-    expect "  dpkg is content" test "$DURING_STATUS" = 0
+    expect "  dpkg succeeds" test "$DURING_STATUS" = 0
     expect_none_renewed
     mend_configuration
-    during_load "the rolling restart when it is mended" on /usr/libexec/apus/rolling-restart
+    during_load "rolling restart after the configuration is fixed" on /usr/libexec/apus/rolling-restart
     expect_all_renewed
 }
 
@@ -291,8 +291,8 @@ mend_configuration() {
     on sh -c 'cat /srv/apus.yaml.good >/etc/apus/apus.yaml'
 }
 
-# Edits the file as an administrator does: a route to a pool whose backend refuses connections, so that an answer of the
-# balancer's own shows the change.
+# Edits the configuration as an administrator would. The new route's backend refuses connections, so an error response from Apus shows
+# that the change is in effect.
 add_route() {
     on sh -c 'echo "# an edit" >>/etc/apus/apus.yaml'
     on sed -i 's/^    pool: web$/    routes:\n      - match: {path_prefix: \/elsewhere}\n        pool: elsewhere\n      - pool: web/' /etc/apus/apus.yaml
@@ -303,27 +303,27 @@ check_reload() {
     on grep --quiet elsewhere /etc/apus/apus.yaml || add_route
     expect "a changed configuration is valid: $(on apus check 2>&1 | tail -n 1)" on apus check
     during_load "reload of a changed file under load" on systemctl reload "${INSTANCES[@]}"
-    expect "  it ended well" test "$DURING_STATUS" = 0
+    expect "  the reload succeeded" test "$DURING_STATUS" = 0
     expect_none_renewed
     expect_answer "  the change is in effect" http://localhost/elsewhere/ '^50[23]$'
     check_rotation
     break_configuration
     during_load "reload of a broken file under load" on systemctl reload "${INSTANCES[@]}"
-    expect "  it failed" test "$DURING_STATUS" != 0
-    expect "  the journal tells the error" on sh -c 'journalctl --unit=apus@1 --lines=50 | grep -q "error: .*listenerz"'
+    expect "  the reload failed" test "$DURING_STATUS" != 0
+    expect "  the journal shows the error" on sh -c 'journalctl --unit=apus@1 --lines=50 | grep -q "error: .*listenerz"'
     expect_none_renewed
-    expect "  the instances run on" on systemctl --quiet is-active "${INSTANCES[@]}"
+    expect "  the instances keep running" on systemctl --quiet is-active "${INSTANCES[@]}"
     mend_configuration
 }
 
-# Has the access log, which the package turns on, rotated as each night.
+# Forces the nightly rotation of the access log, which the package enables.
 check_rotation() {
-    expect_answer "a request is answered" http://localhost/first '^[2-5]'
+    expect_answer "a request gets a response" http://localhost/first '^[2-5]'
     expect "  the access log has a line for it" on_within 5 grep --quiet '"/first"' /var/log/apus/access.log
-    expect "  and nobody but its group reads it" on sh -c 'stat --format=%a /var/log/apus/access.log | grep --quiet --line-regexp 640'
+    expect "  and is not world-readable" on sh -c 'stat --format=%a /var/log/apus/access.log | grep --quiet --line-regexp 640'
     on logrotate --force /etc/logrotate.d/apus
-    expect "logrotate begins a new one" on grep --quiet '"/first"' /var/log/apus/access.log.1
-    expect "  and the instances let go of the old one" on_within 5 sh -c \
+    expect "logrotate starts a new log file" on grep --quiet '"/first"' /var/log/apus/access.log.1
+    expect "  and the instances close the old one" on_within 5 sh -c \
         '! ls -l /proc/[0-9]*/fd 2>/dev/null | grep --quiet "access.log.1$"'
 }
 
@@ -373,7 +373,7 @@ prepare_packages
 start_engine "$WORK/dockerd.log"
 HOST_IMAGE=$(require_host_image)
 log "booting a host"
-# Only processes that may trace others are told whose a connection is and which program a process runs.
+# SYS_PTRACE is needed to see which process owns a connection and which binary a process runs.
 start_host "$HOST" --cap-add SYS_PTRACE --volume "$WORK/packages:/packages:ro"
 install_backend "$HOST"
 for group in $CHECKS; do

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Makes two releases by Packaging/release.sh and gets them as the manual says: on Debian 12 and on Debian 13 apt installs the first from
-# a repository on loopback, upgrades it to the second, and removes it. One line a check, and "N passed, N failed" in the end.
+# Builds two releases with Packaging/release.sh and installs them as the manual describes. On Debian 12 and 13, apt installs the first
+# from a repository on loopback, upgrades to the second and removes it. Prints one line per check, then "N passed, N failed".
 #
 #   Packaging/check-repository.sh [DEB]
 #
 # DEB             the package to release; default: Packaging/build-deb.sh builds one
-# APUS_RELEASED   the package of the release before; default: DEB with a lower version
+# APUS_RELEASED   the package of the previous release; default: DEB with a lower version
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../Integration/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../Integration/lib.sh"
@@ -26,27 +26,27 @@ source "$SUPPORT/repack.sh"
 source "$SUPPORT/releases.sh"
 trap 'status=$?; end_releases; as_root rm -rf --one-file-system "$WORK"/debian-* "$WORK/image"; end_all "$status"' EXIT
 
-# A whole Debian in a folder, with what an installation of Debian has and the smallest one lacks.
+# Bootstraps a minimal Debian system in a directory, plus wget, which a standard installation has.
 make_debian() {
     as_root unshare --mount --propagation private mmdebstrap --quiet --variant=apt --include=wget --skip=cleanup/apt/lists \
         --dpkgopt=force-unsafe-io --aptopt='Acquire::Languages "none"' --aptopt='APT::Get::Assume-Yes "true"' \
         "$1" "$WORK/debian-$1" "$MIRROR"
 }
 
-# Runs a command in the Debian of the current check.
+# Runs a command in the Debian system under test.
 inside() {
     as_root env --unset=TMPDIR DEBIAN_FRONTEND=noninteractive unshare --mount --pid --fork --kill-child \
         --root="$WORK/debian-$SUITE" --mount-proc "$@"
 }
 
-# What the script says of a release that lacks something: names PATTERN [VARIABLE=VALUE...]
+# Whether release.sh fails with a matching message and creates no output: names PATTERN [VARIABLE=VALUE...]
 names() {
     local said
     said=$(env "${@:2}" "$APUS_ROOT/Packaging/release.sh" --output "$WORK/nothing" v1.2.0 repository 2>&1) && return 1
     [[ $said =~ $1 && ! -e $WORK/nothing ]]
 }
 
-# Runs a command of the release page, without sudo: typed BEGINNING
+# Runs a command from docs/development/releases.md, without sudo: typed PREFIX
 typed() {
     local command
     command=$(sed -n "/^$1/{s/ *#.*//; s/sudo //g; s|\$APUS_RELEASE_URL|$APUS_RELEASE_URL|; p; q}" \
@@ -61,7 +61,7 @@ version_is() {
 check_installation() {
     typed 'sudo wget .*apus.sources'
     typed 'sudo apt update'
-    expect "apt has installed the release before" version_is "$(dpkg-deb --field "$RELEASED" Version)"
+    expect "apt has installed the previous release" version_is "$(dpkg-deb --field "$RELEASED" Version)"
     expect "its configuration is valid" inside apus check
     inside sh -c 'echo "# an edit" >>/etc/apus/apus.yaml; sha256sum /etc/apus/* >/srv/sums'
 }
@@ -69,8 +69,8 @@ check_installation() {
 check_upgrade() {
     inside apt-get update
     expect "apt upgrades" inside apt-get upgrade
-    expect "the new release is there" version_is "$(dpkg-deb --field "$DEB" Version)"
-    expect "the configuration and the key are as they were" inside sha256sum --check /srv/sums
+    expect "the new release is installed" version_is "$(dpkg-deb --field "$DEB" Version)"
+    expect "the configuration and the key are unchanged" inside sha256sum --check /srv/sums
     expect "the configuration is valid" inside apus check
 }
 
@@ -78,18 +78,18 @@ check_removal() {
     expect "apt removes it" inside apt-get remove apus
     expect "the program is gone, the configuration stays" inside sh -c '! command -v apus && grep "^# an edit" /etc/apus/apus.yaml'
     expect "apt purges it" inside apt-get purge apus
-    expect "only the repository's address is left: $(left_files)" test "$(left_files)" = /etc/apt/sources.list.d/apus.sources
+    expect "only the apt source file is left: $(left_files)" test "$(left_files)" = /etc/apt/sources.list.d/apus.sources
 }
 
-# Engines read the image, and its program runs from what it has.
+# Container tools must be able to read the image, and the binary must run with only the image's files.
 check_image() {
     local image root=$WORK/image
     image=$WORK/www/apus_$(dpkg-deb --field "$DEB" Version)_$(dpkg --print-architecture).image.tar.gz
-    expect "the container image is made without an engine" release "$DEB" "$WORK/www" image contents
+    expect "the container image is built without a container engine" release "$DEB" "$WORK/www" image contents
     # `docker load` and `podman load` unpack it themselves; Debian's skopeo wants it unpacked.
     gunzip --stdout "$image" >"$WORK/image.tar"
-    expect "  other programs read it" skopeo inspect --config "docker-archive:$WORK/image.tar"
-    expect "  and there is a list of what is in it" grep --quiet libgnutls30 "${image%.tar.gz}.spdx.json"
+    expect "  skopeo can read it" skopeo inspect --config "docker-archive:$WORK/image.tar"
+    expect "  and an SPDX file lists its contents" grep --quiet libgnutls30 "${image%.tar.gz}.spdx.json"
     mkdir -p "$root/proc"
     tar --extract --gzip --to-stdout --wildcards --file "$image" '*/layer.tar' | as_root tar --extract --directory "$root"
     expect "  and its program runs by itself" as_root unshare --mount --pid --fork --root="$root" --mount-proc \
@@ -100,9 +100,9 @@ left_files() {
     inside find / -xdev \( -path /proc -o -path /var/lib/apt -o -path /var/cache \) -prune -o -name '*apus*' -print | xargs
 }
 
-# Somebody else on the way could change the index.
+# An on-path attacker could modify the index.
 check_forgery() {
-    expect "apt refuses an index that was changed" refuses_index
+    expect "apt rejects a modified index" refuses_index
 }
 
 refuses_index() {
@@ -117,21 +117,21 @@ if [[ -z $RELEASED ]]; then
 fi
 start_backend packages
 export APUS_RELEASE_URL=http://127.0.0.1:$PORT/repository APUS_RELEASE_KEY=''
-expect "a release without a key names it" names APUS_RELEASE_KEY
+expect "release.sh reports a missing signing key" names APUS_RELEASE_KEY
 make_key
-expect "a release without an address names it" names APUS_RELEASE_URL APUS_RELEASE_URL=
-expect "a key that gpg does not have is named" names 'no secret key .*nobody' APUS_RELEASE_KEY=nobody@example.com
+expect "release.sh reports a missing URL" names APUS_RELEASE_URL APUS_RELEASE_URL=
+expect "release.sh reports an unknown signing key" names 'no secret key .*nobody' APUS_RELEASE_KEY=nobody@example.com
 log "releasing"
 release "$RELEASED" "$WORK/www" contents repository checksums
 for process in "${MAKING[@]}"; do
-    wait "$process" || die "a Debian could not be made: $(tail -n 5 "$WORK"/{bookworm,trixie}.log)"
+    wait "$process" || die "could not bootstrap Debian: $(tail -n 5 "$WORK"/{bookworm,trixie}.log)"
 done
 on_each check_installation
 check_image
 release "$DEB" "$WORK/www" contents repository checksums
 on_each check_upgrade
 expect "the checksums are signed" gpg --quiet --verify "$WORK/www/SHA256SUMS.asc" "$WORK/www/SHA256SUMS"
-expect "and right" env --chdir="$WORK/www" sha256sum --check SHA256SUMS
+expect "the checksums match" env --chdir="$WORK/www" sha256sum --check SHA256SUMS
 on_each check_removal
 sed -i 's/^Label: .*/Label: Another/' "$WORK/www/repository/dists/stable/InRelease"
 on_each check_forgery

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Installs the package of an earlier revision on a host with systemd, and over it the one of this revision while clients are served:
-# configuration, decisions, bans, rollouts and connections must stay. The packaged program must also read the certificates, OIDC
-# sessions and other state that earlier releases recorded. One line a check. Needs root.
+# Installs the package of an earlier revision on a systemd host, then upgrades it to this revision under load. The configuration,
+# overrides, bans, rollouts and connections must survive. The packaged binary must also read the certificates, OIDC sessions and other
+# state that earlier releases recorded. Prints one line per check. Needs root.
 #
 #   Packaging/check-upgrade.sh REVISION [DEB]
 #
-# REVISION   any name that git knows for a commit, such as a74541a
+# REVISION   any git revision, such as a74541a
 # DEB        the package to upgrade to; default: Packaging/build-deb.sh builds one
 # APUS_OLD   the program of REVISION; default: built in .build-revisions, and kept there
 #
@@ -37,7 +37,7 @@ on() {
     on_host lb "$@"
 }
 
-# Prints the package that a build-deb.sh makes of a program, without what takes most of the time: pack SCRIPT PROGRAM FOLDER [OPTIONS...]
+# Packages a binary without compression or symbols, which are slow, and prints the path: pack SCRIPT PROGRAM DIRECTORY [OPTIONS...]
 pack() {
     env DPKG_DEB_COMPRESSOR_TYPE=none DEB_BUILD_OPTIONS=noautodbgsym APUS="$2" "$1" --output "$3" "${@:4}" >"$3.list"
     grep '/apus_[^/]*\.deb$' "$3.list"
@@ -64,6 +64,10 @@ CONF
 
 answers_of() {
     on sh -c 'for _ in 1 2 3 4 5 6 7 8; do curl --silent --fail http://localhost/; done' | sort --unique | xargs
+}
+
+only_first_serves() {
+    [[ $(answers_of) == 8000 ]]
 }
 
 both_serve() {
@@ -107,7 +111,7 @@ check_shared_state() {
     expect "$1: both instances list the rollouts" \
         wait_until 10 both_report /v1/rollouts '[.rollouts[] | [.note, .state]] == [["second", "done"], ["first", "done"]]'
     expect "  and serve the last one" wait_until 10 both_respond 127.0.0.1 '^second 200$'
-    expect "$1: both instances answer a cluster-wide inquiry" \
+    expect "$1: both instances respond to a cluster-wide query" \
         wait_until 10 both_report /v1/cluster '[.members[].state] == ["alive", "alive"] and .silent + .older == []'
 }
 
@@ -120,7 +124,7 @@ if [[ -z $DEB ]]; then
     mkdir "$WORK/new"
     DEB=$(pack "$APUS_ROOT/Packaging/build-deb.sh" "$APUS" "$WORK/new")
 fi
-make_debian bookworm >"$WORK/debian.log" 2>&1 || die "no Debian could be made: $(tail -n 5 "$WORK/debian.log")"
+make_debian bookworm >"$WORK/debian.log" 2>&1 || die "could not bootstrap Debian: $(tail -n 5 "$WORK/debian.log")"
 start_host lb bookworm
 for package in "$OLD" "$DEB"; do on sh -c 'cat >"/srv/$1"' sh "${package##*/}" <"$package"; done
 start_backends_there
@@ -132,12 +136,12 @@ if [[ $("$APUS_OLD" help) == *$'\n  rollout '* ]]; then
     HAS_ROLLOUTS=yes
     on sh -c 'echo "rollout: true" >>/etc/apus/apus.yaml'
 else
-    echo "skipped bans, rollouts and inquiries: $REVISION predates them"
+    echo "skipped bans, rollouts and cluster-wide queries: $REVISION predates them"
 fi
 on systemctl --quiet enable --now apus@1 apus@2
 expect "two instances serve from two backends" wait_until 30 both_serve
-expect "one is drained" on apus drain web/127.0.0.1:8001 --admin unix:/run/apus/admin.sock
-expect "  and gets nothing" wait_until 10 test "$(answers_of)" = 8000
+expect "one backend is drained" on apus drain web/127.0.0.1:8001 --admin unix:/run/apus/admin.sock
+expect "  and gets no requests" wait_until 10 only_first_serves
 if [[ -n $HAS_ROLLOUTS ]]; then
     on ip address add "$BANNED/32" dev lo
     for note in first second; do expect "the $note rollout completes" roll_out "$note"; done
@@ -153,20 +157,21 @@ for ((number = 1; number <= DOWNLOADS; number++)); do
         curl --silent --fail --output "/srv/large-$number" http://localhost/large
 done
 sleep 1
-expect "the package of today installs over it" on apt-get install --yes --option Dpkg::Options::=--force-confold "/srv/${DEB##*/}"
-expect "both instances run its program" test "$(programs)" = "$(on sha256sum /usr/bin/apus | cut -d ' ' -f 1)" -a "$(programs)" != "$OLD_PROGRAM"
-expect "configuration and key are as they were" test "$BEFORE" = "$(on sha256sum /etc/apus/apus.yaml /etc/apus/cluster.key)"
+expect "the new package installs over it" on apt-get install --yes --option Dpkg::Options::=--force-confold "/srv/${DEB##*/}"
+expect "both instances run the new binary" \
+    test "$(programs)" = "$(on sha256sum /usr/bin/apus | cut -d ' ' -f 1)" -a "$(programs)" != "$OLD_PROGRAM"
+expect "configuration and key are unchanged" test "$BEFORE" = "$(on sha256sum /etc/apus/apus.yaml /etc/apus/cluster.key)"
 expect "the configuration is valid" on runuser --user=apus -- apus check
-expect "the decision holds" test "$(answers_of)" = 8000
+expect "the override still applies" test "$(answers_of)" = 8000
 expect "  and is listed" on sh -c 'apus decisions | grep "127.0.0.1:8001"'
 whole() {
     [[ $(on sh -c 'sha256sum /srv/www/large /srv/large-* | cut -d " " -f 1 | sort | uniq --count' | xargs | cut -d ' ' -f 1) == $((DOWNLOADS + 1)) ]]
 }
-expect "$DOWNLOADS downloads that were under way are whole" wait_until 30 whole
+expect "$DOWNLOADS downloads that spanned the upgrade are intact" wait_until 30 whole
 on systemctl stop visitor
 FAILURES=$(on journalctl --unit=visitor --output=cat | grep --count '^failed' || true)
-expect "no visitor noticed ($FAILURES failed)" test "$FAILURES" = 0
-expect "the decision can be taken back" on apus undrain web/127.0.0.1:8001
+expect "no request fails during the upgrade ($FAILURES failed)" test "$FAILURES" = 0
+expect "the override can be removed" on apus undrain web/127.0.0.1:8001
 expect "  and both backends serve" wait_until 10 both_serve
 if [[ -n $HAS_ROLLOUTS ]]; then
     check_shared_state "after the upgrade"

@@ -1,22 +1,23 @@
 #!/usr/bin/env bash
-# Makes a release of the tag that is checked out, or some steps of it:
+# Builds a release from the checked-out tag. Runs all steps, or only the named ones:
 #
 #   Packaging/release.sh [--output DIR] TAG [STEP...]
 #
-# --output     where all goes; default .build-release
+# --output     the output directory; default .build-release
 #
 # package      the Debian package, for Debian 12 and 13, and one with its debugging symbols
 # image        the container image, as a file for `docker load`
-# contents     for the package and for the image a list of all that is in it, with versions and licences (SPDX)
-# repository   the folder `repository`, which any web server can show: apt installs the packages of DIR from it. What the folder
-#              has already stays, so a release can be added to those before
+# contents     a software bill of materials for the package and for the image, with versions and licences (SPDX)
+# repository   an apt repository with the packages in DIR, in the directory `repository`, which any web server can serve.
+#              Existing packages are kept, so a release can be added to earlier ones
 # checksums    SHA256SUMS of all files, signed
 #
-# A step takes what the steps before it left in DIR, also on another machine: packages for amd64 and arm64 go into one repository.
+# Each step reads the output of earlier steps from DIR. Steps may run on different machines, so that amd64 and arm64 packages go into one
+# repository.
 #
-# APUS_RELEASE_KEY   the OpenPGP key that signs: its name in gpg's keyring, or what `gpg --armor --export-secret-keys` prints of it
-# APUS_RELEASE_URL   the address at which the repository will be found, such as https://packages.example.com/apus
-# APUS               a program to pack in place of one that is built
+# APUS_RELEASE_KEY   the OpenPGP signing key: its name in gpg's keyring, or the output of `gpg --armor --export-secret-keys`
+# APUS_RELEASE_URL   the URL where the repository will be published, such as https://packages.example.com/apus
+# APUS               a binary to package instead of building one
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../Integration/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../Integration/lib.sh"
@@ -42,7 +43,7 @@ TAG=$1
 shift
 if (($# > 0)); then STEPS=("$@"); fi
 
-APUS_VERSION=$(version_of_tag "$TAG") || die "the tag $TAG names no version: v1.2.0 does, and v1.3.0-rc.1"
+APUS_VERSION=$(version_of_tag "$TAG") || die "$TAG is not a version tag such as v1.2.0 or v1.3.0-rc.1"
 export APUS_VERSION
 VERSION=$(debian_version "$APUS_VERSION")
 WORK=$(mktemp -d "${TMPDIR:-/tmp}/apus-release.XXXXXX")
@@ -53,7 +54,7 @@ end() {
     rm -rf "$WORK"
 }
 
-# Says all that people have to give before anything is built.
+# Reports all missing settings before anything is built.
 check_needs() {
     local step needs_key='' missing=()
     for step in "${STEPS[@]}"; do
@@ -61,67 +62,67 @@ check_needs() {
             repository)
                 needs_key=yes
                 [[ ${APUS_RELEASE_URL:-} =~ ^https?://[^[:space:]]+$ ]] ||
-                    missing+=("APUS_RELEASE_URL: the repository's address, such as https://packages.example.com/apus")
+                    missing+=("APUS_RELEASE_URL: the repository's URL, such as https://packages.example.com/apus")
                 ;;
             checksums) needs_key=yes ;;
             package | image | contents) ;;
-            *) die "there is no step $step: see --help" ;;
+            *) die "unknown step $step: see --help" ;;
         esac
     done
     if [[ -n $needs_key && -z ${APUS_RELEASE_KEY:-} ]]; then
-        missing+=("APUS_RELEASE_KEY: the OpenPGP key that signs, by name or as gpg --armor --export-secret-keys prints it")
+        missing+=("APUS_RELEASE_KEY: the OpenPGP signing key, by name or as gpg --armor --export-secret-keys prints it")
     fi
     if ((${#missing[@]} > 0)); then die "a release needs$(printf '\n  %s' "${missing[@]}")"; fi
     if [[ -n $needs_key ]]; then find_key; fi
 }
 
-# Sets KEY to the fingerprint of the key that signs.
+# Sets KEY to the fingerprint of the signing key.
 find_key() {
     local name=$APUS_RELEASE_KEY
     require_packages gpg gpg-agent
     if [[ $name == *'PRIVATE KEY BLOCK'* ]]; then
         export GNUPGHOME=$WORK/gpg
         mkdir --mode 700 "$GNUPGHOME"
-        gpg --batch --quiet --import <<<"$name" || die "gpg does not read the key in APUS_RELEASE_KEY"
+        gpg --batch --quiet --import <<<"$name" || die "gpg cannot import the key in APUS_RELEASE_KEY"
         name=''
     fi
     KEY=$(gpg --batch --with-colons --list-secret-keys ${name:+"$name"} 2>/dev/null |
         awk -F: '$1 == "fpr" && !seen { print $10; seen = 1 }') || true
-    [[ -n $KEY ]] || die "gpg has no secret key for APUS_RELEASE_KEY${name:+=$name}: gpg --list-secret-keys names those that it has"
+    [[ -n $KEY ]] || die "gpg has no secret key for APUS_RELEASE_KEY${name:+=$name}: gpg --list-secret-keys lists the available keys"
 }
 
 sign() {
-    gpg --batch --yes --quiet --local-user "$KEY" "$@" || die "gpg does not sign with the key $KEY"
+    gpg --batch --yes --quiet --local-user "$KEY" "$@" || die "gpg cannot sign with the key $KEY"
 }
 
-# The names of this release's packages, without those of debugging symbols.
+# Prints the file names of this release's packages, except the debugging symbols packages.
 packages() {
     find . -maxdepth 1 -name "apus_${VERSION}_*.deb" -printf '%P\n' | sort | grep . ||
-        die "$OUTPUT has no package of $VERSION: run the step package first"
+        die "$OUTPUT has no package of $VERSION: run the package step first"
 }
 
 make_package() {
     local package commit
     commit=$(git -C "$APUS_ROOT" rev-parse --verify --quiet "refs/tags/$TAG^{commit}") ||
-        die "there is no tag $TAG: git tag $TAG gives it to what is checked out"
+        die "the tag $TAG does not exist; create it with: git tag $TAG"
     [[ $commit == "$(git -C "$APUS_ROOT" rev-parse HEAD)" ]] ||
-        die "the tag $TAG is not what is checked out here: git checkout $TAG"
-    git -C "$APUS_ROOT" diff --quiet HEAD -- || die "files differ from those of $TAG: git stash puts the changes aside"
+        die "the tag $TAG is not checked out; run: git checkout $TAG"
+    git -C "$APUS_ROOT" diff --quiet HEAD -- || die "the working tree differs from $TAG; set the changes aside with git stash"
     build_apus
     export APUS
     [[ $("$APUS" version) == "apus $APUS_VERSION"$'\n'* ]] ||
-        die "$APUS is not of version $APUS_VERSION: $("$APUS" version | head -n 1)"
+        die "$APUS is not version $APUS_VERSION: $("$APUS" version | head -n 1)"
     "$APUS_ROOT/Packaging/build-deb.sh" --output "$OUTPUT"
     rm -f build.log
     for package in $(packages); do
-        # Debian 13 has the libraries of Debian 12 under their old names, too, but not the other way round.
+        # Debian 13 also provides its libraries under their Debian 12 package names, but Debian 12 lacks the new names.
         if dpkg-deb --field "$package" Depends | grep --quiet t64; then
-            die "the package was built on a newer Debian than 12, where it cannot be installed: build it on Debian 12"
+            die "the package was built on a newer Debian and cannot be installed on Debian 12; build it on Debian 12"
         fi
     done
 }
 
-# Installs the package in a Debian that is gone afterwards, and makes an image of what the program needs there; no engine is needed.
+# Installs the package in a temporary Debian system and builds an image from the files that Apus needs, without a container engine.
 # shellcheck disable=SC2016 # a program for the Debian's shell
 make_image() {
     local name=apus:$APUS_VERSION architecture package
@@ -138,7 +139,7 @@ make_image() {
     mv "$WORK/image.tar.gz" "$package.image.tar.gz"
 }
 
-# A list that is there stays: that of a package is made where the program was built.
+# Keeps an up-to-date SPDX file, because a package's file must be generated on the machine that built the binary.
 make_contents() {
     local file list
     require_packages python3
@@ -152,8 +153,7 @@ make_contents() {
     done
 }
 
-# Writes the indexes of all packages that the repository has. Their names have the hash of what is in them, too, so that apt gets
-# those that belong together while a new release is put in place.
+# Adds this release's packages to the repository, writes the indexes of all its packages and signs the Release file.
 make_repository() {
     local file architecture index
     require_packages apt-utils
@@ -178,10 +178,10 @@ make_repository() {
     sign --output "$WORK/Release.gpg" --armor --detach-sign "$WORK/Release"
     mv "$WORK"/{InRelease,Release,Release.gpg} dists/stable/
     write_source >apus.sources
-    log "$PWD belongs at $APUS_RELEASE_URL"
+    log "publish $PWD at $APUS_RELEASE_URL"
 }
 
-# The file for /etc/apt/sources.list.d, which has the key in it.
+# Prints the file for /etc/apt/sources.list.d, with the public key embedded.
 write_source() {
     cat <<SOURCE
 Types: deb

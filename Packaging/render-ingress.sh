@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prints Packaging/kubernetes/ingress.yaml, which is the chart with its default values, for those who have kubectl alone.
+# Prints Packaging/kubernetes/ingress.yaml, which is the chart with its default values, for users without Helm.
 # Options are passed on to `helm template`.
 set -euo pipefail
 

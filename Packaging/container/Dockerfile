@@ -1,7 +1,6 @@
-# An image with Apus, the libraries that it links with and the certificates of public authorities. It has no shell and no package
-# manager. build.sh makes it.
+# An image with Apus, its shared libraries and the public CA certificates. It has no shell or package manager. Build it with build.sh.
 #
-# BASE is a Debian in which the package is installed; nothing else of it gets into the image.
+# BASE is the Debian image in which the package is installed. Only the files listed above are copied from it.
 ARG BASE=debian:bookworm-slim
 
 FROM ${BASE} AS package
@@ -13,9 +12,9 @@ COPY --from=package /image /
 COPY --from=package --chown=65532:65532 /srv/empty /var/lib/apus
 COPY --from=package --chown=65532:65532 /srv/empty /run/apus
 USER 65532:65532
-# Clients, probes of a layer 4 front, and the other nodes by UDP and TCP.
+# The ports for clients, health probes from a layer 4 load balancer, and cluster traffic (TCP and UDP).
 EXPOSE 8080 9902 7946 7946/udp
-# The command asks the node by /run/apus/admin.sock, which the configuration has to name.
+# The health check queries /run/apus/admin.sock, so the configuration must use that admin address.
 HEALTHCHECK --interval=10s --timeout=3s --start-period=20s CMD ["/usr/bin/apus", "status"]
 ENTRYPOINT ["/usr/bin/apus"]
 CMD ["run"]

@@ -1,4 +1,4 @@
-# Three nodes of Apus behind a front, and a service to balance: put yours in the place of `app`.
+# Three Apus nodes behind a layer 4 load balancer, and an example backend service. Replace `app` with your service.
 #
 #   apus keygen >cluster.key              or: docker run --rm apus keygen >cluster.key
 #   docker compose up --detach

@@ -1,4 +1,4 @@
-# Passes on what a node asks an engine of containers, and nothing else.
+# A proxy for the Docker API that forwards only the requests that an Apus node needs.
 listeners:
   engine:
     address: 0.0.0.0:2375
@@ -9,7 +9,7 @@ listeners:
 pools:
   engine:
     backends: ["unix:/run/docker.sock"]
-    # Events may be far between.
+    # The event stream can be idle for a long time.
     timeouts: {idle: 5m}
 
 admin: {address: "unix:/run/apus/admin.sock"}

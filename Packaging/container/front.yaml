@@ -1,4 +1,4 @@
-# What passes connections on to the nodes that are ready.
+# A layer 4 load balancer that forwards connections to the nodes that are ready.
 listeners:
   web: {address: "0.0.0.0:8080", protocol: tcp, pool: nodes}
 

@@ -1,7 +1,7 @@
-# A node of the site in docker-compose.yml. Its name is the container's.
+# The configuration of the nodes in docker-compose.yml. Each node is named after its container.
 cluster:
   address: 0.0.0.0:7946
-  # The service's name stands for all its containers.
+  # The service name resolves to all of the service's containers.
   join: ["apus:7946"]
   key_file: /run/secrets/cluster-key
 
@@ -9,14 +9,14 @@ listeners:
   web:
     address: 0.0.0.0:8080
     pool: web
-    # The front, which tells by a PROXY header who the client is.
+    # The layer 4 load balancer sends the client's address in a PROXY protocol header from these networks.
     accept_proxy: [172.16.0.0/12, 192.168.0.0/16, 10.0.0.0/8]
 
 pools:
   web:
     algorithm: least_connections
     health_check: {path: /, interval: 1s}
-    # Your service: all containers that it has now, and those that come.
+    # Your service. Apus discovers all of its containers, including those that start later.
     backends: ["app:80"]
 
 health: {address: "0.0.0.0:9902"}

@@ -1,4 +1,4 @@
-# The node of sites.yml: containers bring the sites.
+# The configuration of the node in sites.yml. Container labels define the sites.
 docker: {url: "http://engine:2375", listener: secure}
 certificates: {acme_server: letsencrypt}
 

@@ -1,4 +1,4 @@
-# Three sites with certificates, of which the node in front learns by nothing but labels; docs/labels.md has all of them.
+# Three sites with certificates, configured entirely by container labels. docs/labels.md lists all labels.
 #
 #   echo DOMAIN=example.com >.env
 #   docker compose --file sites.yml up --detach
@@ -21,11 +21,11 @@ services:
     # Longer than drain.notice and drain.deadline together.
     stop_grace_period: 45s
 
-  # What stands between the node and the engine's socket, which belongs to root.
+  # A filtering proxy between the node and the Docker socket, which is owned by root.
   engine:
     <<: *apus
     user: "0:0"
-    # Without capabilities, root too can write only to folders of its own.
+    # Without capabilities, even root can write only to directories that it owns.
     tmpfs: ["/run/apus:mode=0755"]
     volumes: ["./engine.yaml:/etc/apus/apus.yaml:ro", "/var/run/docker.sock:/run/docker.sock"]
     networks: [engine]
@@ -43,7 +43,7 @@ services:
       apus.route.match.host: "blog.${DOMAIN:-localhost}, www.${DOMAIN:-localhost}"
       apus.route.compression: "true"
 
-  # As it was served by Traefik.
+  # This service keeps its Traefik labels.
   wiki:
     image: nginx:stable
     labels:

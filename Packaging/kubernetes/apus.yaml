@@ -1,4 +1,4 @@
-# Three nodes of Apus in Kubernetes. They find one another by a headless service, and get traffic while they are ready.
+# Three Apus nodes in Kubernetes. They discover one another through a headless Service, and receive traffic while they are ready.
 #
 #   kubectl create secret generic apus-cluster --from-literal=cluster.key="$(apus keygen)"
 #   kubectl apply --filename apus.yaml
@@ -21,14 +21,14 @@ data:
       web:
         algorithm: least_connections
         health_check: {path: /, interval: 2s}
-        # A headless service of yours (clusterIP: None): all its pods that are ready.
+        # Your headless Service (clusterIP: None), which resolves to all of its ready pods.
         backends: ["web:8080"]
     health: {address: "0.0.0.0:9902"}
     admin: {address: "unix:/run/apus/admin.sock"}
     metrics: {address: "0.0.0.0:9903"}
     log: {access: stdout}
 ---
-# Where the nodes find one another, ready or not: a node is ready only when it has heard of the others.
+# Nodes discover one another through this Service. It includes unready pods, because a node must find the others to become ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -49,7 +49,7 @@ metadata:
   labels: {app.kubernetes.io/name: apus}
 spec:
   type: LoadBalancer
-  # Keeps clients' addresses.
+  # Preserves client addresses.
   externalTrafficPolicy: Local
   selector: {app.kubernetes.io/name: apus}
   ports:

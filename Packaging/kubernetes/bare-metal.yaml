@@ -1,5 +1,5 @@
-# Values of the chart for a cluster without load balancers and volumes: every Node with a pod serves two high ports.
-# With MetalLB or the like, leave the service out.
+# Chart values for a cluster without load balancers or persistent volumes. Every Node that runs an Apus pod serves two NodePorts.
+# With MetalLB or similar, omit the `service` section.
 service:
   type: NodePort
   nodePorts: {http: 30080, https: 30443}

@@ -104,8 +104,10 @@ rules:
     verbs: [patch]
   # Gateways and BackendTLSPolicies reference CA certificates in ConfigMaps.
   - {apiGroups: [""], resources: [configmaps], verbs: [list, watch]}
+  # The GatewayClass status reports whether Apus supports the version of the CRDs.
+  - {apiGroups: [apiextensions.k8s.io], resources: [customresourcedefinitions], verbs: [list, watch]}
   - {apiGroups: [""], resources: [events], verbs: [create]}
-  # A pod finds its zone there.
+  # A pod reads its zone from its Node.
   - {apiGroups: [""], resources: [nodes], verbs: [get]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -125,7 +127,7 @@ metadata:
 rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [apus-nginx], verbs: [list, watch]}
   - {apiGroups: [""], resources: [secrets], resourceNames: [apus-key], verbs: [get, patch]}
-  # Each Gateway has a Service here.
+  # Apus creates a Service for each Gateway in this namespace.
   - {apiGroups: [""], resources: [services], verbs: [create, patch, delete]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -153,7 +155,7 @@ spec:
     - {name: http, port: 80, targetPort: http}
     - {name: https, port: 443, targetPort: https}
 ---
-# Where the nodes find one another, ready or not: a node is ready only when it has heard of the others.
+# Nodes discover one another through this Service. It includes unready pods, because a node must find the others to become ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -188,7 +190,7 @@ spec:
       annotations:
         prometheus.io/port: "9903"
         prometheus.io/scrape: "true"
-        # Another apus.yaml replaces the pods, one after the other.
+        # A change to apus.yaml triggers a rolling update.
         checksum/configuration: e666f7261e354a7a9281f39d4956b4c726df767c4564f226eb41ae26ba70c8e6
     spec:
       serviceAccountName: apus
@@ -197,7 +199,7 @@ spec:
       securityContext:
         runAsNonRoot: true
         fsGroup: 65532
-        # Otherwise each start would let the group read keys that are the user's alone.
+        # Otherwise every start would make the private keys group-readable.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       topologySpreadConstraints:

@@ -1,4 +1,4 @@
-# Values of the chart for k3s that was started with --disable=traefik: its ServiceLB then gives ports 80 and 443 to Apus.
+# Chart values for k3s. Start k3s with --disable=traefik, so that its ServiceLB assigns ports 80 and 443 to Apus.
 replicas: 2
 class:
   default: true

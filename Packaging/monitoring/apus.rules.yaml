@@ -1,9 +1,9 @@
-# Alerts for Apus. Name the file under `rule_files` of Prometheus, and have it scrape each node's /metrics.
+# Prometheus alerts for Apus. List this file under `rule_files`, and scrape each node's /metrics.
 groups:
   - name: apus
     rules:
       - alert: ApusPoolDown
-        # The first part is for pools without a single backend: no list of them could be read yet.
+        # The first operand covers pools that have no backends because service discovery has not yet succeeded.
         expr: >-
           sum by (instance, pool) (apus_pool_waiting unless on (instance, pool) apus_backend_up)
           or sum by (instance, pool) (apus_backend_up * (apus_backend_weight > bool 0)) == 0

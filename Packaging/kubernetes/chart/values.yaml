@@ -18,13 +18,13 @@ extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# The IngressClass that is served. Helm refuses to create one that ingress-nginx has installed: then say create: false.
+# The IngressClass to serve. If ingress-nginx has already installed it, Helm cannot create it, so set create: false.
 class:
   name: nginx
   create: true
   default: false
 
-# Whether Ingresses get the Service's address in their status. Say false while ingress-nginx still writes its own there.
+# Whether Apus writes the Service's address to the status of Ingresses. Set to false while ingress-nginx still updates the status.
 status: true
 
 service:
@@ -43,14 +43,14 @@ service:
   ipFamilyPolicy: ""
   ipFamilies: []
 
-# Whether the Gateways are served whose GatewayClass has the controller apus/gateway; a cluster without Gateway API needs no change.
-# Each gets a Service like the one above, with these annotations, or with those above where these are empty.
+# Whether Apus serves Gateways whose GatewayClass has the controller apus/gateway. This can stay enabled without Gateway API.
+# Each Gateway gets a Service like the one above, with these annotations or, if they are empty, with service.annotations.
 gateways:
   enabled: true
   annotations: {}
 
-# Operators' decisions and ordered certificates outlive a restart of all pods where each has a volume.
-# Without one they live as long as any pod does.
+# With a volume per pod, operator overrides and ACME certificates survive a restart of all pods.
+# Without volumes, they last only while at least one pod is running.
 storage:
   enabled: true
   size: 1Gi

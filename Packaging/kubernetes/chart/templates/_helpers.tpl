@@ -19,7 +19,7 @@ labels: {{ include "apus.labels" . }}
 {{ merge (include "apus.labels" (first .) | fromYaml) (last . | default dict) | toYaml }}
 {{- end }}
 
-{{/* What the chart writes into apus.yaml. */}}
+{{/* The chart's default contents of apus.yaml. */}}
 {{- define "apus.defaults" -}}
 include: /run/apus/pod.yaml
 cluster:

@@ -15,7 +15,7 @@ spec:
       annotations:
         {{- $scraping := dict "prometheus.io/scrape" "true" "prometheus.io/port" "9903" }}
         {{- mergeOverwrite $scraping (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
-        # Another apus.yaml replaces the pods, one after the other.
+        # A change to apus.yaml triggers a rolling update.
         checksum/configuration: {{ include "apus.configuration" . | sha256sum }}
     spec:
       serviceAccountName: {{ .Release.Name }}
@@ -25,7 +25,7 @@ spec:
       securityContext:
         runAsNonRoot: true
         fsGroup: 65532
-        # Otherwise each start would let the group read keys that are the user's alone.
+        # Otherwise every start would make the private keys group-readable.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       topologySpreadConstraints:

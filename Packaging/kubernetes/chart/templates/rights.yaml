@@ -34,9 +34,11 @@ rules:
     verbs: [patch]
   # Gateways and BackendTLSPolicies reference CA certificates in ConfigMaps.
   - {apiGroups: [""], resources: [configmaps], verbs: [list, watch]}
+  # The GatewayClass status reports whether Apus supports the version of the CRDs.
+  - {apiGroups: [apiextensions.k8s.io], resources: [customresourcedefinitions], verbs: [list, watch]}
   {{- end }}
   - {apiGroups: [""], resources: [events], verbs: [create]}
-  # A pod finds its zone there.
+  # A pod reads its zone from its Node.
   - {apiGroups: [""], resources: [nodes], verbs: [get]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -56,7 +58,7 @@ rules:
   - {apiGroups: [""], resources: [configmaps], resourceNames: [{{ .Release.Name }}-nginx], verbs: [list, watch]}
   - {apiGroups: [""], resources: [secrets], resourceNames: [{{ .Release.Name }}-key], verbs: [get, patch]}
   {{- if (.Values.gateways).enabled }}
-  # Each Gateway has a Service here.
+  # Apus creates a Service for each Gateway in this namespace.
   - {apiGroups: [""], resources: [services], verbs: [create, patch, delete]}
   {{- end }}
 ---

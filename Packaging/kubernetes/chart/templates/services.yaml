@@ -21,7 +21,7 @@ spec:
       {{- with dig "nodePorts" $name "" $.Values.service }}, nodePort: {{ . }}{{ end }}}
     {{- end }}
 ---
-# Where the nodes find one another, ready or not: a node is ready only when it has heard of the others.
+# Nodes discover one another through this Service. It includes unready pods, because a node must find the others to become ready.
 apiVersion: v1
 kind: Service
 metadata:
