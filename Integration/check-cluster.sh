@@ -202,7 +202,7 @@ counts_own_only() {
 check_deaths() {
     local took
     start hold python3 "$SUPPORT/poisson_client.py" 40 12 0 3 "${ADDRESS_OF[c]}=1"
-    sleep 2
+    expect "a member counts another member's in-flight requests" wait_until 10 not counts_own_only a
     kill_group "${PID[c]}"
     took=$(time_until 20 members_say dead c a b)
     expect_within "the other members declare a killed node dead" "$took" 8000

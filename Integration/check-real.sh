@@ -175,11 +175,13 @@ bears_slow_clients() {
 }
 
 check_killed_backend() {
-    start_load kill 64 6
-    sleep 2
+    start_load kill 64 600
+    wait_for_increase node-1 'apus_backend_requests_total.*backend="second"' 1000
     kill_group "$SECOND"
-    finish_load "no GET fails when a backend is killed under load" kill
     expect "the killed backend is marked down" wait_until 10 backend_is node-1 web second down
+    wait_for_increase node-1 apus_backend_requests_total 1000
+    kill -INT "$LOAD"
+    finish_load "no GET fails when a backend is killed under load" kill
     start_backend second "$SECOND_PORT"
     SECOND=$STARTED
     expect "the restarted backend is used again" wait_until 10 backend_is node-1 web second up
@@ -193,15 +195,16 @@ check_termination() {
     start clients python3 "$SUPPORT/keepalive_client.py" 32 "$WORK/stop" "$report" \
         "$ADDRESS=$WORK/node-1.sock" "$second_address=$WORK/node-2.sock"
     client=$STARTED
+    wait_for_increase node-2 apus_backend_requests_total 1000
     # The signal arrives during a four-second response, which outlasts the drain notice.
     curl --silent --fail --max-time 30 --limit-rate 2M --output "$slow" "http://$second_address/download/medium" &
     reader=$!
-    sleep 2
+    wait_until 10 test -s "$slow" || die "the download did not start"
     terminate "$second_node" 25
     expect "after SIGTERM under load, the node exits with 0 before its deadline (status $EXIT_STATUS, ${TOOK} s)" \
         test "$EXIT_STATUS" = 0
     expect "a response in flight at SIGTERM completes" completes "$reader" "$slow" "$WORK/www/download/medium"
-    sleep 1
+    wait_for_increase node-1 apus_backend_requests_total 1000
     touch "$WORK/stop"
     wait_until 30 test -e "$report" || die "the clients did not exit: $(tail -n 3 "$WORK/clients.log")"
     kill_group "$client"

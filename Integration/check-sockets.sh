@@ -80,11 +80,24 @@ stop_all() {
 }
 
 accepted() {
-    admin "$1" /metrics | awk '$1 == "apus_listener_accepted_total{listener=\"web\"}" { print $2 }'
+    metric "$1" 'apus_listener_accepted_total.listener="web"'
 }
 
 load() {
     python3 "$SUPPORT/connection_load.py" "$WEB" "$@"
+}
+
+has_accepted_more_than() {
+    (($(accepted "$1") > $2))
+}
+
+# Starts 200 connections a second in the background, sets LOAD, and waits until the load reaches an instance: begin_load COUNT INSTANCE
+begin_load() {
+    local before
+    before=$(accepted "$2")
+    load "$1" --rate 200 --timeout 60 >"$WORK/load.json" &
+    LOAD=$!
+    wait_until 10 has_accepted_more_than "$2" "$((before + 10))" || die "the load did not reach instance $2"
 }
 
 # Runs a load, writes its results to WORK/load.json, and prints how many connections each instance accepted: shares NAMES LOAD-OPTIONS...
@@ -146,9 +159,7 @@ idle_latency() {
 }
 
 check_hang() {
-    load 1000 --rate 200 >"$WORK/load.json" &
-    LOAD=$!
-    sleep 1
+    begin_load 1000 b
     kill -STOP "${PID[b]}"
     sleep 3
     kill -CONT "${PID[b]}"
@@ -163,9 +174,7 @@ check_hang() {
 }
 
 check_death() {
-    load 600 --rate 200 >"$WORK/load.json" &
-    LOAD=$!
-    sleep 1
+    begin_load 600 d
     kill_group "${PID[d]}"
     unset 'PID[d]'
     wait "$LOAD"
@@ -230,11 +239,9 @@ check_restart() {
     touch "$WORK/watching"
     watch_host "$WORK/watching" >"$WORK/watched" &
     watched=$!
-    load 1600 --rate 200 >"$WORK/load.json" &
-    LOAD=$!
-    sleep 0.5
+    begin_load 1600 c
     kill -TERM "${PID[c]}"
-    sleep 0.5
+    wait_until 10 not is_ready c || die "instance c ignored SIGTERM"
     before=$(accepted c)
     sleep 1
     after=$(accepted c)

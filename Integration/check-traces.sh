@@ -77,15 +77,6 @@ span_is() {
         "map(select(.trace == \$trace and .resource[\"service.instance.id\"] == \$node)) | length > 0 and all($2)" "$SPANS"
 }
 
-# The sum of a metric's samples whose line matches: metric NODE PATTERN
-metric() {
-    admin "$1" /metrics | awk -v pattern="^$2" '$0 ~ pattern { sum += $2 } END { print sum + 0 }'
-}
-
-exceeds() {
-    (($(metric "$1" "$2") > $3))
-}
-
 check_ways() {
     ask /a/b?c=d\&sig=secret
     expect_way "a node's span is between the client's and the backend's" "client > edge > inner > backend"
@@ -152,9 +143,10 @@ check_trouble() {
     echo hang >"$WORK/mode"
     # shellcheck disable=SC2034 # for the load
     URL=http://$EDGE
-    expect_clean_load "a hung collector delays no request" 8 3
-    wait_until 5 exceeds edge 'apus_spans_lost_total.reason="queue_full"' 0 || true
-    expect "spans dropped from a full queue are counted" exceeds edge 'apus_spans_lost_total.reason="queue_full"' 0
+    start_load hung 8 600
+    expect "spans dropped from a full queue are counted" wait_until 20 metric_exceeds edge 'apus_spans_lost_total.reason="queue_full"' 0
+    kill -INT "$LOAD"
+    finish_load "a hung collector delays no request" hung
     terminate "$EDGE_PROCESS" 15
     expect "the node exits cleanly despite the hung collector (status $EXIT_STATUS, $TOOK s)" test "$EXIT_STATUS" = 0
     expect "export failures produce only a few log lines" \

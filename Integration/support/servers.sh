@@ -139,6 +139,21 @@ is_ready() {
     admin "$1" /readyz
 }
 
+# The sum of a metric's samples whose line matches: metric NODE PATTERN
+metric() {
+    admin "$1" /metrics | awk -v pattern="^$2" '$0 ~ pattern { sum += $2 } END { print sum + 0 }'
+}
+
+# metric_exceeds NODE PATTERN VALUE
+metric_exceeds() {
+    (($(metric "$1" "$2") > $3))
+}
+
+# Waits until a counter has grown by more than COUNT, and exits if it does not: wait_for_increase NODE PATTERN COUNT
+wait_for_increase() {
+    wait_until 30 metric_exceeds "$1" "$2" "$(($(metric "$1" "$2") + $3))" || die "$2 did not increase by more than $3 on node $1"
+}
+
 # The address that the kernel gave a listener. listener_address NODE LISTENER
 listener_address() {
     admin "$1" /v1/status | jq --raw-output --arg name "$2" '.listeners[] | select(.name == $name) | .address'
