@@ -167,6 +167,7 @@ check_watching() {
     expect "apus tail shows only matching requests, without queries" not grep --extended-regexp 'small|hidden' "$WORK/tail.log"
     kill_group "$STARTED"
     start busy wrk --threads 1 --connections 8 --duration 60s "http://${WEB[c]}/tiny"
+    wait_for_increase c apus_backend_requests_total 1000
     expect "apus tail reports when it samples" matches "$(at a tail --seconds 2 2>&1 >/dev/null)" 'sampled: [0-9]+ of [0-9]+'
     kill_group "$STARTED"
     for name in a b c; do curl --silent --interface 127.0.4.2 "http://${WEB[$name]}/<b>x</b>?[1-40]" >/dev/null; done

@@ -54,6 +54,7 @@ check_cluster() {
     start capture tcpdump -Z root -i lo -w "$WORK/gossip.pcap" -U \
         "port ${GOSSIP[a]} or port ${GOSSIP[b]} or port ${GOSSIP[c]}"
     capture=$STARTED
+    wait_until 10 grep --quiet 'listening on' "$WORK/capture.log" || die "tcpdump did not start: $(tail -n 3 "$WORK/capture.log")"
     for name in a b c; do write_certified "$name" "${GOSSIP[$name]}" one.test two.test three.test; done
     for name in a b c; do start_later "$name"; done
     for name in a b c; do await_certified "$name"; done

@@ -75,11 +75,9 @@ answered() {
     sed -n "s/^\([0-9]*\) $2\$/\1/p" "$1"
 }
 
-# Whether the node has sent a backend this many calls: has_calls BACKEND COUNT
-has_calls() {
-    local calls
-    calls=$(admin node-grpc /metrics | sed -n "s/^apus_backend_requests_total{.*backend=\"$1\"} //p")
-    ((calls >= $2))
+# Whether the servers have logged this many cancelled calls: has_cancelled_calls COUNT
+has_cancelled_calls() {
+    [[ $(cat "$WORK/first.log" "$WORK/second.log" | grep --count 'given up') == "$1" ]]
 }
 
 FIRST_PORT=$(free_port) SECOND_PORT=$(free_port)
@@ -95,7 +93,7 @@ for name in first second; do
 done
 expect_calls "without TLS" "$ADDRESS"
 expect_calls "over TLS" "$(listener_address node-grpc secure)" "$WORK/tls.pem"
-expect "both deadlines propagate to the servers" test "$(cat "$WORK/first.log" "$WORK/second.log" | grep --count 'given up')" = 2
+expect "both deadlines propagate to the servers" wait_until 10 has_cancelled_calls 2
 
 timeout 300 "${CALLS[@]}" count "$ADDRESS" "$COUNT" >"$WORK/even.log" 2>&1 || true
 expect "calls on one connection are balanced individually: $(paste --serial --delimiters , "$WORK/even.log")" \
@@ -103,7 +101,8 @@ expect "calls on one connection are balanced individually: $(paste --serial --de
 
 start killed timeout 300 "${CALLS[@]}" count "$ADDRESS" "$((COUNT / 2))"
 CLIENT=$STARTED
-wait_until 60 has_calls second "$((COUNT / 2 + COUNT / 16))" || die "the second server gets no calls"
+wait_until 60 metric_exceeds node-grpc 'apus_backend_requests_total.*backend="second"' "$((COUNT / 2 + COUNT / 16))" ||
+    die "the second server gets no calls"
 kill_group "$SECOND"
 wait "$CLIENT" || true
 expect "no call fails when a server is killed under load: $(paste --serial --delimiters , "$WORK/killed.log")" \

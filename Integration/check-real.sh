@@ -251,6 +251,7 @@ listen receiver
     http-request return status 200 content-type text/plain lf-string "%ci"
 CFG
     start receiver haproxy -db -f "$WORK/receiver.cfg"
+    wait_until 10 curl --silent --haproxy-protocol "http://127.0.0.1:$receiver/" || die "HAProxy did not start"
     cat >"$WORK/node-4.yaml" <<YAML
 node: {name: node-4, state_directory: "$WORK"}
 listeners:

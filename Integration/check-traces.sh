@@ -87,7 +87,7 @@ check_ways() {
         and .attributes["server.address"] == "127.0.0.1" and .attributes["http.route"] == "/*"
         and .attributes["apus.pool"] == "app" and .resource["cloud.availability_zone"] == "eu-1a"
         and .resource["service.version"] != null'
-    expect "the access log has the trace ID" grep --quiet "^$TRACE [0-9a-f]* /a/b$" "$WORK/inner.access"
+    expect "the access log has the trace ID" wait_until 10 grep --quiet "^$TRACE [0-9a-f]* /a/b$" "$WORK/inner.access"
     ask /a/broken
     expect_way "the trace is complete when the backend fails" "client > edge > inner > backend"
     expect "the span is marked as an error" span_is edge '.failed and .attributes["error.type"] == "500"'
@@ -105,7 +105,7 @@ ask_others() {
     ask /a
     expect_way "a trace that follows an unsampled one is exported" "client > edge > inner > backend"
     expect "the unsampled trace has no spans" test "$(grep --count "$dropped" "$SPANS")" = 0
-    expect "the access log has the unsampled trace's ID" grep --quiet "^$dropped " "$WORK/edge.access"
+    expect "the access log has the unsampled trace's ID" wait_until 10 grep --quiet "^$dropped " "$WORK/edge.access"
 }
 
 check_kinds() {
@@ -165,6 +165,7 @@ echo take >"$WORK/mode"
 touch "$SPANS"
 start collector "${TRACES[@]}" collect "$COLLECTOR" "$SPANS" "$WORK/mode"
 start backend "${TRACES[@]}" serve "$BACKEND" "$CALLS" "127.0.0.1:$COLLECTOR"
+wait_until 15 curl --silent "http://127.0.0.1:$COLLECTOR/" || die "the collector did not start: $(tail -n 1 "$WORK/collector.log")"
 wait_until 15 curl --silent --max-time 1 "http://127.0.0.1:$BACKEND/" || die "the backend did not start: $(tail -n 1 "$WORK/backend.log")"
 write_node inner "
   app: {backends: ['127.0.0.1:$BACKEND']}

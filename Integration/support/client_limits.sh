@@ -36,6 +36,7 @@ check_clients() {
     sleep 1
     got=$(let_in 100 0 a b)
     expect "at once it gets $got, at most what both let in alone" test "$got" -le "$((2 * CLIENT_LIMIT))"
+    wait_until 10 has_places a "$CLIENT_LIMIT" || die "closed connections still count toward the limit"
     start held python3 "$SUPPORT/client_connections.py" 12 0 60 "$(listener_address a streams)"
     wait_until 10 test -s "$WORK/held.log"
     expect "while it has 12 at one node, the other lets in 8" wait_until 5 has_places b 8

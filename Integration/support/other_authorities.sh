@@ -24,6 +24,7 @@ enter_hosts() {
     mkdir -p "$WORK/near"
     echo ok >"$WORK/near/health"
     start near "${WITHIN[@]}" python3 -m http.server --bind "$HERE" --directory "$WORK/near" 8000
+    wait_until 10 "${WITHIN[@]}" curl --silent --fail "http://$HERE:8000/health" || die "the backend did not start"
     BACKENDS="\"$HERE:8000\""
 }
 

@@ -61,6 +61,7 @@ check_partition() {
     start_on_host 2
     start_on_host 3
     expect "three hosts find each other" wait_until 15 all_see 3 h1 h2 h3
+    expect "the backend is up on all hosts" wait_until 15 all_have web up h1 h2 h3
 
     as_root ip -n "apus$$-3" route add blackhole 10.231.77.9/32
     took=$(time_until 10 all_have web down h3)

@@ -15,6 +15,7 @@ check_tls_backends() {
         " bind 127.0.0.1:$old ssl crt $WORK/sites.pem force-tlsv12 ciphers AES128-GCM-SHA256" \
         ' http-request return status 204' >"$WORK/old.cfg"
     start old haproxy -db -f "$WORK/old.cfg"
+    wait_until 10 curl --silent --insecure "https://127.0.0.1:$old/" || die "HAProxy did not start: $(tail -n 3 "$WORK/old.log")"
     write_tls_backends "$strict" "$old"
     start_node node-sites "$WORK/node-sites.yaml"
     node=$STARTED
@@ -24,7 +25,7 @@ check_tls_backends() {
     done
     expect_status "a server without ECDHE is reached" 204 "http://$NODE_ADDRESS/old"
     expect_status "but not unless its ciphers are named" 502 "http://$NODE_ADDRESS/unnamed"
-    expect "which the log says" grep --quiet "may need the pool's tls.ciphers" "$WORK/node-sites.log"
+    expect "which the log says" wait_until 10 grep --quiet "may need the pool's tls.ciphers" "$WORK/node-sites.log"
     terminate "$node" 25
 }
 
