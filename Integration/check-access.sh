@@ -76,7 +76,8 @@ end_example() {
 
 # Opens URLs in a new browser as user ann, and stores the displayed text in SHOWN: browse URL...
 browse() {
-    SHOWN=$(timeout 60 python3 "$SUPPORT/visit.py" "$DRIVER" "$(mktemp -d "$WORK/browser.XXXXXX")" ann "$PASSWORD" "$@" 2>&1) || true
+    SHOWN=$(timeout "$((60 * APUS_TIMEOUT_FACTOR))" python3 "$SUPPORT/visit.py" "$DRIVER" \
+        "$(mktemp -d "$WORK/browser.XXXXXX")" ann "$PASSWORD" "$@" 2>&1) || true
 }
 
 # Checks that the browser displayed all the given lines: expect_shown NAME LINE...

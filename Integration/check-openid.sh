@@ -113,7 +113,8 @@ YAML
 # Runs the browser checks, which save the cookies of one logged-out session and one active session.
 browse() {
     local line
-    timeout 240 python3 "$SUPPORT/openid_check.py" "$DRIVER" "$WORK" "$SITE_ORIGIN" ann "$PASSWORD" >"$WORK/browser.log" ||
+    timeout "$((240 * APUS_TIMEOUT_FACTOR))" \
+        python3 "$SUPPORT/openid_check.py" "$DRIVER" "$WORK" "$SITE_ORIGIN" ann "$PASSWORD" >"$WORK/browser.log" ||
         echo "FAILED the browser checks did not complete" >>"$WORK/browser.log"
     while read -r line; do
         if [[ $line == ok* ]]; then pass "${line#ok }"; else fail "${line#FAILED }"; fi

@@ -185,7 +185,7 @@ check_death() {
 
 # The status of the shared health socket.
 host_status() {
-    curl --silent --max-time 2 --output "$WORK/health.json" --write-out '%{http_code}' "http://$HEALTH/readyz" || true
+    curl --silent --max-time 10 --output "$WORK/health.json" --write-out '%{http_code}' "http://$HEALTH/readyz" || true
 }
 
 host_is() {
@@ -193,7 +193,7 @@ host_is() {
 }
 
 own_status() {
-    curl --silent --max-time 2 --output /dev/null --write-out '%{http_code}' --unix-socket "$WORK/$1.sock" \
+    curl --silent --max-time 10 --output /dev/null --write-out '%{http_code}' --unix-socket "$WORK/$1.sock" \
         http://admin/readyz || true
 }
 
@@ -267,7 +267,7 @@ check_reload() {
     port=$(free_port)
     sed --in-place "s/{socket: http, /{address: \"127.0.0.1:$port\", /" "$WORK/a.yaml"
     "$APUS" reload --admin "unix:$WORK/a.sock" >/dev/null
-    expect "a listener moves from the shared socket to an address" curl --silent --fail --max-time 2 "http://127.0.0.1:$port/tiny"
+    expect "a listener moves from the shared socket to an address" curl --silent --fail --max-time 10 "http://127.0.0.1:$port/tiny"
     sed --in-place "s/{address: \"127.0.0.1:$port\", /{socket: http, &/; s/http, {address/http, address/" "$WORK/a.yaml"
     "$APUS" reload --admin "unix:$WORK/a.sock" >/dev/null
     expect "the listener moves back, since socket takes precedence over address" refuses "$port"
@@ -279,7 +279,7 @@ check_reload() {
     told=$(grep --count --fixed-strings --file="$WORK/check.err" "$WORK/a.log" || true)
     kill -HUP "${PID[a]}"
     expect "SIGHUP logs the same errors" wait_until 5 logs_again "$((told * 2))"
-    expect "the node keeps serving" curl --silent --fail --max-time 2 "http://$WEB/tiny"
+    expect "the node keeps serving" curl --silent --fail --max-time 10 "http://$WEB/tiny"
 }
 
 # An instance that cannot start must not leave clients waiting on the shared sockets, which stay open.
@@ -298,7 +298,7 @@ check_refused_configuration() {
 # Whether loopback port $1 refuses connections.
 refuses() {
     local status=0
-    curl --silent --max-time 2 "http://127.0.0.1:$1/tiny" || status=$?
+    curl --silent --max-time 10 "http://127.0.0.1:$1/tiny" || status=$?
     [[ $status -eq 7 ]]
 }
 

@@ -6,6 +6,8 @@ APUS_STARTED=$SECONDS
 # The exit status of a check that cannot run on this machine.
 # shellcheck disable=SC2034 # used by the scripts that source this file
 APUS_SKIPPED=77
+# Multiplies the timeouts of a check, for a machine that is busy with other checks.
+export APUS_TIMEOUT_FACTOR=${APUS_TIMEOUT_FACTOR:-1}
 
 # Debian packages that a build needs besides the Swift toolchain, and programs that the tests use as clients and servers.
 APUS_BUILD_PACKAGES=(
@@ -295,9 +297,8 @@ isolate_network() {
 }
 
 # Retries a command until it succeeds: wait_until SECONDS COMMAND...
-# APUS_TIMEOUT_FACTOR multiplies the timeout, for a machine that is busy with other checks.
 wait_until() {
-    local end=$((SECONDS + $1 * ${APUS_TIMEOUT_FACTOR:-1}))
+    local end=$((SECONDS + $1 * APUS_TIMEOUT_FACTOR))
     shift
     until "$@" >/dev/null 2>&1; do
         if ((SECONDS >= end)); then return 1; fi

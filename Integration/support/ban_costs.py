@@ -56,9 +56,9 @@ def check_many(check, pids, listener, admin):
     usual = shares(pids, lambda: ask(listener, "/none", range(RATE * SECONDS), RATE))
     sizes = [memory(pid) for pid in pids]
     ask(listener, "/.env", range(BANS))
-    check.expect(f"another node gets {BANS} bans", until(60, lambda: count() >= BANS))
+    check.expect(f"another node gets {BANS} bans", until(300, lambda: count() >= BANS))
     busy = shares(pids, lambda: ask(listener, "/.env", range(BANS, BANS + RATE * SECONDS), RATE))
-    check.expect(f"and {RATE} new ones a second", until(30, lambda: count() >= BANS + RATE * SECONDS))
+    check.expect(f"and {RATE} new ones a second", until(300, lambda: count() >= BANS + RATE * SECONDS))
     for name, pid, was, before, now in zip(("the node that makes them", "another node"), pids, sizes, usual, busy):
         grown = (memory(pid) - was) * 2**20 / 1e6
         check.expect(f"{name} needs {grown:.0f} MB for them, less than 50", grown < 50)

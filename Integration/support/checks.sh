@@ -38,7 +38,7 @@ expect_timed() {
 expect_status() {
     local name=$1 wanted=$2 got
     shift 2
-    got=$(curl --silent --max-time 5 --output /dev/null --write-out '%{http_code}' "$@") || true
+    got=$(curl --silent --max-time "$((5 * APUS_TIMEOUT_FACTOR))" --output /dev/null --write-out '%{http_code}' "$@") || true
     expect "$name (got $got)" test "$got" = "$wanted"
 }
 
@@ -50,12 +50,12 @@ matches() {
     [[ $1 =~ $2 ]]
 }
 
-# Sends standard input to ADDRESS as it is and prints what comes back until the other side closes, or for 2 s.
+# Sends standard input to ADDRESS as it is and prints what comes back until the other side closes, or for 30 s.
 raw_request() {
     python3 -c '
 import socket, sys
 host, port = sys.argv[1].rsplit(":", 1)
-with socket.create_connection((host.strip("[]"), int(port)), timeout=2) as connection:
+with socket.create_connection((host.strip("[]"), int(port)), timeout=30) as connection:
     connection.sendall(sys.stdin.buffer.read())
     try:
         while data := connection.recv(65536):

@@ -83,7 +83,7 @@ all_have() {
 time_until() {
     local begin end
     begin=$(date +%s%3N)
-    end=$((begin + $1 * 1000 * ${APUS_TIMEOUT_FACTOR:-1}))
+    end=$((begin + $1 * 1000 * APUS_TIMEOUT_FACTOR))
     shift
     until "$@" >/dev/null 2>&1; do
         if (($(date +%s%3N) >= end)); then
@@ -97,7 +97,7 @@ time_until() {
 
 # Milliseconds until each node says the same of a backend, or `never`. time_until_all_say SECONDS BACKEND KEY VALUE NODE...
 time_until_all_say() {
-    local seconds=$(($1 * ${APUS_TIMEOUT_FACTOR:-1})) backend=$2 key=$3 value=$4
+    local seconds=$(($1 * APUS_TIMEOUT_FACTOR)) backend=$2 key=$3 value=$4
     shift 4
     local sockets=("${@/#/$WORK/}")
     sockets=("${sockets[@]/%/.sock}")

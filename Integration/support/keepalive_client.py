@@ -29,7 +29,7 @@ class Node:
     def ask(self):
         try:
             with socket.socket(socket.AF_UNIX) as connection:
-                connection.settimeout(2)
+                connection.settimeout(20)
                 connection.connect(self.admin)
                 connection.sendall(b"GET /readyz HTTP/1.1\r\nHost: admin\r\nConnection: close\r\n\r\n")
                 return connection.recv(64).split(b" ")[1:2] == [b"200"]

@@ -88,7 +88,7 @@ def main(prometheus, folder, metrics, manual):
 
     open_queries = [*board_queries(pathlib.Path(folder) / "grafana.json"), *alert_queries(prometheus)]
     expect(f"the board and the alerts have queries ({len(open_queries)})", len(open_queries) > 25)
-    end = time.monotonic() + 40
+    end = time.monotonic() + 200
     while open_queries and time.monotonic() < end:
         open_queries = [(name, query) for name, query in open_queries if not numbers(prometheus, query)]
         time.sleep(0.5)

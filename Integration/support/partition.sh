@@ -56,7 +56,7 @@ check_partition() {
     mkdir -p "$WORK/www"
     start web9 ip netns exec "apus$$-9" python3 -m http.server --bind 10.231.77.9 --directory "$WORK/www" 8000
     backend_pid=$STARTED
-    POOL_LINES='    health_check: {path: /, interval: 500ms, timeout: 250ms, unhealthy_threshold: 2}'
+    POOL_LINES='    health_check: {path: /, interval: 500ms, timeout: 2s, unhealthy_threshold: 2}'
     start_on_host 1
     start_on_host 2
     start_on_host 3

@@ -132,7 +132,7 @@ start_driver() {
 
 # GETs a path of a node's admin API.
 admin() {
-    curl --silent --show-error --fail --max-time 5 --unix-socket "$WORK/$1.sock" "http://admin$2"
+    curl --silent --show-error --fail --max-time "$((5 * APUS_TIMEOUT_FACTOR))" --unix-socket "$WORK/$1.sock" "http://admin$2"
 }
 
 is_ready() {

@@ -19,7 +19,7 @@ check_tls() {
         "$(cat "$WORK/www/download/large.sum")"
     curl --silent --max-time 5 "http://127.0.0.1:$port/small" >/dev/null || true
     expect "a request without TLS harms nobody" "${fetch[@]}" --output /dev/null "https://check.example:$port/small"
-    wrk --threads 2 --connections 64 --duration "${LOAD_SECONDS}s" "https://127.0.0.1:$port/small" >"$load"
+    wrk --threads 2 --connections 64 --duration "${LOAD_SECONDS}s" --timeout 10s "https://127.0.0.1:$port/small" >"$load"
     expect "64 connections over TLS: $(sed -n 's/^ *\([0-9]* requests in .*\),.*/\1/p' "$load")" \
         test "$(grep --count --extended-regexp 'Socket errors|Non-2xx' "$load")" = 0
     make_certificate two

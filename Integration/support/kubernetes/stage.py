@@ -34,7 +34,7 @@ def run(*command, **options):
 
 def until(condition, seconds=30):
     """What the condition gives as soon as that is true; else what it gave last."""
-    end = time.monotonic() + seconds
+    end = time.monotonic() + seconds * int(os.environ.get("APUS_TIMEOUT_FACTOR", 1))
     while True:
         try:
             result = condition()
