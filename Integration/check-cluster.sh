@@ -95,7 +95,7 @@ check_shared_load() {
     awk '{ printf "| as a cluster | %s | %s | %.2f |\n\n", $1, $2, $5 }' <<<"$on"
     expect "no request failed in either run (${off% *} / ${on% *})" \
         awk -v on="$on" -v off="$off" 'BEGIN { split(on, x); split(off, y); exit !(x[3] == 0 && y[3] == 0 && x[4] > 100) }'
-    expect "the cluster's p99 is lower" \
+    expect_timed "the cluster's p99 is lower" \
         awk -v on="$on" -v off="$off" 'BEGIN { split(on, x); split(off, y); exit !(x[1] < y[1]) }'
     expect "the cluster's load is more even" \
         awk -v on="$on" -v off="$off" 'BEGIN { split(on, x); split(off, y); exit !(x[5] < y[5]) }'

@@ -161,11 +161,11 @@ idle_latency() {
 check_hang() {
     begin_load 1000 b
     kill -STOP "${PID[b]}"
-    sleep 3
+    expect "the other instances serve all new connections while one hangs" test "$(load 600 --rate 200 | jq .answered)" = 600
     kill -CONT "${PID[b]}"
     wait "$LOAD"
     # Connections that the instance had accepted before it was stopped wait until it continues.
-    expect "a 3 s hang in 5 s delays only accepted connections: $(figure slow) of $(figure answered) over 1 s, p99 $(figure p99_ms) ms" \
+    expect_timed "the hang delays only accepted connections: $(figure slow) of $(figure answered) over 1 s, p99 $(figure p99_ms) ms" \
         test "$(figure slow)" -le 8
     expect "no connection fails" test "$(figure failed)" = 0
     wait_until 10 all_see 4 a b c d || fail "the stopped instance does not come back"
@@ -178,7 +178,8 @@ check_death() {
     kill_group "${PID[d]}"
     unset 'PID[d]'
     wait "$LOAD"
-    expect "a crash affects only accepted connections: $(figure failed) of 600 failed, $(figure slow) over 1 s, p99 $(figure p99_ms) ms" \
+    expect "a crash affects only accepted connections: $(figure failed) of 600 failed" test "$(figure failed)" -le 8
+    expect_timed "the crash delays no other connection: $(figure slow) over 1 s, p99 $(figure p99_ms) ms" \
         test "$(($(figure failed) + $(figure slow)))" -le 8
     expect_turns "the other three instances share new connections" "a b c" 1500
 }

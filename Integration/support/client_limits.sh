@@ -32,7 +32,7 @@ check_clients() {
     expect "and as many afterwards at the other" wait_until 5 has_places b "$CLIENT_LIMIT"
     sleep 1
     got=$(let_in 60 20 a b)
-    expect "at both in turn, 50 a second, it gets $got, at most 24" test "$got" -le 24 -a "$got" -ge "$CLIENT_LIMIT"
+    expect_timed "at both in turn, 50 a second, it gets $got, at most 24" test "$got" -le 24 -a "$got" -ge "$CLIENT_LIMIT"
     sleep 1
     got=$(let_in 100 0 a b)
     expect "at once it gets $got, at most what both let in alone" test "$got" -le "$((2 * CLIENT_LIMIT))"
