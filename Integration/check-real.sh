@@ -9,14 +9,18 @@
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source-path=SCRIPTDIR source=support/datagrams.sh
+source "$APUS_ROOT/Integration/support/datagrams.sh"
 
 LOAD_SECONDS=${APUS_CHECK_SECONDS:-30}
 TRANSFER_BYTES=${APUS_CHECK_BYTES:-1073741824}
 GROWTH_LIMIT_KIB=32768
 CONNECTIONS_LIMIT=8192
 
-require_packages "${APUS_PEER_PACKAGES[@]}"
+require_packages "${APUS_PEER_PACKAGES[@]}" "${DNS_PACKAGES[@]}" apache2 chromium postgresql python3-websockets redis-server
 build_apus
+# The UDP checks open thousands of sockets, which would take the ports of parallel checks.
+isolate_network
 # shellcheck source-path=SCRIPTDIR source=support/servers.sh
 source "$APUS_ROOT/Integration/support/servers.sh"
 # shellcheck source-path=SCRIPTDIR source=support/checks.sh
@@ -29,8 +33,6 @@ source "$SUPPORT/tls_backends.sh"
 source "$SUPPORT/websocket.sh"
 # shellcheck source-path=SCRIPTDIR source=support/streams.sh
 source "$SUPPORT/streams.sh"
-# shellcheck source-path=SCRIPTDIR source=support/datagrams.sh
-source "$SUPPORT/datagrams.sh"
 ulimit -Sn "$CONNECTIONS_LIMIT" || die "these checks need $CONNECTIONS_LIMIT open files (ulimit -n)"
 
 # Writes a node's configuration. write_node_configuration NAME

@@ -7,7 +7,6 @@ FLOOD_SOURCES=20000
 # DNS servers and their clients through a node.
 check_datagrams() {
     local node second got
-    require_packages "${DNS_PACKAGES[@]}"
     start_resolver one
     RESOLVER_ONE=$STARTED RESOLVER_ONE_PORT=$PORT
     start_resolver two

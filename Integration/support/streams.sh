@@ -2,7 +2,6 @@
 # The check of tcp listeners with real servers behind them: PostgreSQL, Redis, openssl and nginx. check-real.sh sources it, after
 # tls.sh, and prepares backends and files.
 
-STREAM_PACKAGES=(postgresql redis-server)
 # Idle connections that are held; fewer if the machine allows too few descriptors, of which the node needs two for each.
 IDLE_STREAMS=10000
 # Resident memory that an idle connection may cost, including the one to the backend.
@@ -12,7 +11,6 @@ check_streams() {
     local NODE postgres redis secured got port descriptors
     descriptors=$(ulimit -Sn)
     raise_descriptors
-    require_packages "${STREAM_PACKAGES[@]}"
     make_certificate streams
     # Servers that run without privileges must be able to reach their own folders in WORK.
     chmod 711 "$WORK"

@@ -4,7 +4,6 @@
 
 check_tls_backends() {
     local node site strict old
-    require_packages apache2
     openssl req -x509 -newkey rsa:2048 -nodes -days 2 -subj "/CN=sites" -addext 'subjectAltName=DNS:one.example,DNS:two.example' \
         -keyout "$WORK/sites.key" -out "$WORK/sites.crt" 2>/dev/null
     cat "$WORK/sites.crt" "$WORK/sites.key" >"$WORK/sites.pem"

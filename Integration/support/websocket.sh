@@ -5,7 +5,6 @@ check_websockets() {
     local node plain secure port holder held=$WORK/websocket-held status=0
     # Debian's python knows Debian's packages, whatever else is on the PATH.
     local peer=(/usr/bin/python3 "$SUPPORT/websocket_peer.py")
-    require_packages chromium python3-websockets
     port=$(free_port)
     start websocket-backend "${peer[@]}" serve "$port"
     make_certificate websocket
