@@ -9,7 +9,7 @@
 #
 # A step that exits with APUS_SKIPPED counts as skipped.
 
-APUS_JOBS=${APUS_JOBS:-5}
+APUS_JOBS=${APUS_JOBS:-3}
 SUMMARY=()
 FAILED=()
 SKIPPED=()
@@ -95,7 +95,7 @@ background_step() {
     log "started: $1"
     # Job control gives the step its own process group, and keeps Bash from making it ignore SIGINT.
     set -m
-    APUS_TIMEOUT_FACTOR=$APUS_JOBS run_step "$@" >"$(output_of "$1")" 2>&1 </dev/null &
+    APUS_TIMEOUT_FACTOR=5 run_step "$@" >"$(output_of "$1")" 2>&1 </dev/null &
     set +m
     RUNNING[$!]=$1
 }
