@@ -133,3 +133,8 @@ package struct RolloutNodeStatus: BinaryPackable, Sendable, Equatable {
         packer.packString(&storageError)
     }
 }
+
+extension RolloutNodeStatus {
+    /// Whether the node has validated a rollout, with or without errors, or does not take part in rollouts.
+    func hasFinishedValidation(ofRollout id: UInt64) -> Bool { lastCheckedRolloutID == id || !hasRolloutsEnabled }
+}

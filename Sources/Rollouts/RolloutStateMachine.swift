@@ -144,9 +144,7 @@ package struct RolloutStateMachine: Sendable {
     /// Determines from all nodes' statuses how many rollout steps (batches of hosts) have validated the new configuration.
     package mutating func recordValidation(_ statuses: [String: RolloutNodeStatus], hostsByLiveNode: [String: String]) {
         guard let rollout = runningRollout, rollout.startedStepCount == 0 else { return }
-        let pending = hostsByLiveNode.filter {
-            statuses[$0.key]?.lastCheckedRolloutID != rollout.id && statuses[$0.key]?.hasRolloutsEnabled != false
-        }
+        let pending = hostsByLiveNode.filter { statuses[$0.key]?.hasFinishedValidation(ofRollout: rollout.id) != true }
         let finished = Set(hostsByLiveNode.values).subtracting(pending.values)
         let steps = rollout.steps.dropFirst(validatedStepCount).prefix { finished.isSuperset(of: $0.hosts) }
         recordValidation(ofRollout: rollout.id, stepCount: validatedStepCount + steps.count)

@@ -21,6 +21,8 @@ struct RolloutSupervisor {
 
     private(set) var rollout: Rollout
     private var validatedStepCount = 0
+    /// The last status of each node that has finished validation, which still counts if the node stops responding.
+    private var validationResultsByNode: [String: RolloutNodeStatus] = [:]
     /// When the current rollout step began validation, loading or observation, whichever is in progress, in monotonic
     /// milliseconds.
     private var phaseStartedAt: UInt64
@@ -61,9 +63,11 @@ struct RolloutSupervisor {
         (rollout, self.validatedStepCount) = (latestRollout, validatedStepCount)
         let hosts = Set(rollout.hosts)
         let participants = statusesByNode.filter { $0.value.hasRolloutsEnabled && hosts.contains($0.value.host) }
-        let errors = Self.deduplicatedErrors(
-            of: participants.filter { $0.value.lastCheckedRolloutID == latestRollout.id }
-        )
+        for (name, status) in statusesByNode
+        where hosts.contains(status.host) && status.hasFinishedValidation(ofRollout: rollout.id) {
+            validationResultsByNode[name] = status
+        }
+        let errors = Self.deduplicatedErrors(of: validationResultsByNode.filter(\.value.hasRolloutsEnabled))
         let verdict =
             rollout.startedStepCount == 0
             ? evaluateValidation(errors, hostsByLiveNode: hostsByLiveNode, now: now)
@@ -82,12 +86,22 @@ struct RolloutSupervisor {
         return verdict
     }
 
+    /// The hosts whose validation results this leader is waiting for.
+    ///
+    /// An earlier leader passes on how many steps have validated but not their errors, so each leader needs the results
+    /// of all hosts.
+    private func hostsPendingValidation(hostsByLiveNode: [String: String]) -> [String] {
+        if let step = rollout.steps.dropFirst(validatedStepCount).first { return step.hosts }
+        let pending = hostsByLiveNode.filter { validationResultsByNode[$0.key] == nil }.values
+        let finished = Set(validationResultsByNode.values.map(\.host)).subtracting(pending)
+        return rollout.hosts.filter { !finished.contains($0) }
+    }
+
     private mutating func evaluateValidation(_ errors: [String], hostsByLiveNode: [String: String], now: UInt64)
         -> Verdict
     {
-        guard let hosts = rollout.steps.dropFirst(validatedStepCount).first?.hosts else {
-            return errors.isEmpty ? .pass : .end(.rejected, errors)
-        }
+        let hosts = hostsPendingValidation(hostsByLiveNode: hostsByLiveNode)
+        if hosts.isEmpty { return errors.isEmpty ? .pass : .end(.rejected, errors) }
         // Early in the phase, keep waiting for the other nodes, so that the operator sees all errors at once.
         if !errors.isEmpty, now - phaseStartedAt > Self.timeoutsInMilliseconds.errors { return .end(.rejected, errors) }
         if let verdict = waitForUnresponsiveHosts(
