@@ -70,8 +70,8 @@ expect_calls() {
     expect "$how: the client reported all 8 results" test "$(wc --lines <"$results")" = 8
 }
 
-# Prints how many calls server NAME handled, from the output of the client's `count` command: answered FILE NAME
-answered() {
+# Prints how many calls server NAME handled, from the output of the client's `count` command: handled FILE NAME
+handled() {
     sed -n "s/^\([0-9]*\) $2\$/\1/p" "$1"
 }
 
@@ -97,7 +97,7 @@ expect "both deadlines propagate to the servers" wait_until 10 has_cancelled_cal
 
 timeout 300 "${CALLS[@]}" count "$ADDRESS" "$COUNT" >"$WORK/even.log" 2>&1 || true
 expect "calls on one connection are balanced individually: $(paste --serial --delimiters , "$WORK/even.log")" \
-    test "$(answered "$WORK/even.log" first) $(answered "$WORK/even.log" second)" = "$((COUNT / 2)) $((COUNT / 2))"
+    test "$(handled "$WORK/even.log" first) $(handled "$WORK/even.log" second)" = "$((COUNT / 2)) $((COUNT / 2))"
 
 start killed timeout 300 "${CALLS[@]}" count "$ADDRESS" "$((COUNT / 2))"
 CLIENT=$STARTED
@@ -106,7 +106,7 @@ wait_until 60 metric_exceeds node-grpc 'apus_backend_requests_total.*backend="se
 kill_group "$SECOND"
 wait "$CLIENT" || true
 expect "no call fails when a server is killed under load: $(paste --serial --delimiters , "$WORK/killed.log")" \
-    test "$(($(answered "$WORK/killed.log" first) + $(answered "$WORK/killed.log" second)))" = "$((COUNT / 2))"
+    test "$(($(handled "$WORK/killed.log" first) + $(handled "$WORK/killed.log" second)))" = "$((COUNT / 2))"
 expect "the killed server is marked down" wait_until 10 backend_is node-grpc words second down
 start second "${CALLS[@]}" serve "$SECOND_PORT" second
 expect "the restarted server is marked up" wait_until 10 backend_is node-grpc words second up

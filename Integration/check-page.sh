@@ -171,17 +171,17 @@ start_recorded_pages() {
 
 # `apus page` prints a single-use link to the dashboard of a node that listens on a Unix socket.
 check_link() {
-    local link folder cookie
+    local link base cookie
     start page "$APUS" page --no-browser --admin "unix:$WORK/b.sock"
     wait_until 5 grep --quiet ^http: "$WORK/page.log" || die "apus page prints no link"
-    link=$(cat "$WORK/page.log") folder=${link%\?*} cookie=$WORK/cookies
-    expect_status "the dashboard denies access without the link" 403 "$folder"
+    link=$(cat "$WORK/page.log") base=${link%\?*} cookie=$WORK/cookies
+    expect_status "the dashboard denies access without the link" 403 "$base"
     expect_status "the link grants access" 200 --cookie-jar "$cookie" "$link"
-    expect_status "the cookie grants access to the cluster API" 200 --cookie "$cookie" "${folder}v1/cluster"
+    expect_status "the cookie grants access to the cluster API" 200 --cookie "$cookie" "${base}v1/cluster"
     expect_status "the link works only once" 403 "$link"
-    expect_status "a foreign Host header is rejected" 403 --cookie "$cookie" --header "Host: evil.example" "${folder}v1/cluster"
+    expect_status "a foreign Host header is rejected" 403 --cookie "$cookie" --header "Host: evil.example" "${base}v1/cluster"
     expect_status "a cross-origin write is rejected" 403 --cookie "$cookie" --header "Origin: http://evil.example" \
-        --request PUT --header "Content-Type: application/json" --data '{"drain": true}' "${folder}v1/pools/web/backends/two"
+        --request PUT --header "Content-Type: application/json" --data '{"drain": true}' "${base}v1/pools/web/backends/two"
     # shellcheck disable=SC2016 # the child shell expands these variables
     expect "apus top shows the same data in 80 columns" bash -c '
         "$1" top --once --admin "unix:$2" | tee "$3" | grep --quiet "^web " && ! grep --quiet --extended-regexp "^.{80}" "$3"

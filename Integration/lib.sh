@@ -112,13 +112,13 @@ require_python() {
 }
 
 install_python() {
-    local folder=$1
+    local directory=$1
     shift
-    if [[ ! -x $folder/bin/python ]]; then
+    if [[ ! -x $directory/bin/python ]]; then
         log "installing $*"
-        python3 -m venv "$folder" >&2 || die "could not create a Python virtual environment"
+        python3 -m venv "$directory" >&2 || die "could not create a Python virtual environment"
     fi
-    "$folder/bin/python" -m pip install --quiet --disable-pip-version-check "$@" >&2 || die "could not install: $*"
+    "$directory/bin/python" -m pip install --quiet --disable-pip-version-check "$@" >&2 || die "could not install: $*"
 }
 
 # Installs a program that Debian lacks from conda-forge, as DIRECTORY/bin/NAME. Later runs reuse it.
@@ -136,12 +136,12 @@ install_program() {
 
 # Puts `swift` on the PATH, or exits with installation instructions.
 require_swift() {
-    local folder output version
+    local directory output version
     if ! command -v swift >/dev/null; then
-        for folder in "${SWIFT_HOME:-}/usr/bin" "$HOME/.local/share/swiftly/bin" /usr/local/swift/usr/bin \
+        for directory in "${SWIFT_HOME:-}/usr/bin" "$HOME/.local/share/swiftly/bin" /usr/local/swift/usr/bin \
             /usr/libexec/swift/bin; do
-            if [[ -x $folder/swift ]]; then
-                PATH=$folder:$PATH
+            if [[ -x $directory/swift ]]; then
+                PATH=$directory:$PATH
                 break
             fi
         done

@@ -61,10 +61,10 @@ check_copyright() {
 
 # The package must contain every page that the README links to.
 check_manual() {
-    local folder=$WORK/package/usr/share/doc/apus page
+    local directory=$WORK/package/usr/share/doc/apus page
     while read -r page; do
-        [[ -e $folder/$page ]] || die "the README links to $page, which is missing from the package"
-    done < <(grep --only-matching '](docs/[^)#]*' "$folder/README.md" | cut --characters=3- | sort --unique)
+        [[ -e $directory/$page ]] || die "the README links to $page, which is missing from the package"
+    done < <(grep --only-matching '](docs/[^)#]*' "$directory/README.md" | cut --characters=3- | sort --unique)
 }
 
 check_sizes() {

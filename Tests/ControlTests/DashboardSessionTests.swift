@@ -26,37 +26,37 @@ struct DashboardSessionTests {
 
     @Test("the link works once, and the cookie for the whole session")
     func link() {
-        var session = DashboardSession(pathPrefix: "folder", singleUseLinkToken: "key", cookieSecret: "secret")
-        #expect(isRefused(decide(&session, "/folder/?key=no")))
-        #expect(isRefused(decide(&session, "/folder/")))
-        #expect(decide(&session, "/folder/?key=key") == .startSession)
-        #expect(isRefused(decide(&session, "/folder/?key=key")))
-        #expect(decide(&session, "/folder/?key=key", cookie) == .startSession)
-        #expect(decide(&session, "/folder/", cookie) == .forward(path: "/"))
-        #expect(decide(&session, "/folder/v1/cluster?pool=", cookie) == .forward(path: "/v1/cluster"))
-        #expect(isRefused(decide(&session, "/folder/", ("Cookie", "apus=secre"))))
-        #expect(session.setCookieHeaderValue == "apus=secret; Path=/folder/; HttpOnly; SameSite=Strict")
+        var session = DashboardSession(pathPrefix: "prefix", singleUseLinkToken: "key", cookieSecret: "secret")
+        #expect(isRefused(decide(&session, "/prefix/?key=no")))
+        #expect(isRefused(decide(&session, "/prefix/")))
+        #expect(decide(&session, "/prefix/?key=key") == .startSession)
+        #expect(isRefused(decide(&session, "/prefix/?key=key")))
+        #expect(decide(&session, "/prefix/?key=key", cookie) == .startSession)
+        #expect(decide(&session, "/prefix/", cookie) == .forward(path: "/"))
+        #expect(decide(&session, "/prefix/v1/cluster?pool=", cookie) == .forward(path: "/v1/cluster"))
+        #expect(isRefused(decide(&session, "/prefix/", ("Cookie", "apus=secre"))))
+        #expect(session.setCookieHeaderValue == "apus=secret; Path=/prefix/; HttpOnly; SameSite=Strict")
     }
 
     @Test(
         "other path prefixes and DNS rebinding are rejected",
         arguments: [
-            ("/", "127.0.0.1"), ("/other/", "127.0.0.1"), ("/folder/", "evil.example"),
-            ("/folder/", "127.0.0.1.evil.example"),
-            ("/folder/", ""),
+            ("/", "127.0.0.1"), ("/other/", "127.0.0.1"), ("/prefix/", "evil.example"),
+            ("/prefix/", "127.0.0.1.evil.example"),
+            ("/prefix/", ""),
         ]
     )
     func wrongPrefixOrHost(uri: String, host: String) {
-        var session = DashboardSession(pathPrefix: "folder", singleUseLinkToken: "key", cookieSecret: "secret")
+        var session = DashboardSession(pathPrefix: "prefix", singleUseLinkToken: "key", cookieSecret: "secret")
         #expect(isRefused(decide(&session, uri, host: host, cookie)))
     }
 
     @Test("cross-origin reads and commands are rejected")
     func site() {
-        var session = DashboardSession(pathPrefix: "folder", singleUseLinkToken: "key", cookieSecret: "secret")
-        let path = "/folder/v1/pools/web/backends/one"
-        #expect(isRefused(decide(&session, "/folder/v1/cluster", cookie, ("Sec-Fetch-Site", "cross-site"))))
-        #expect(isRefused(decide(&session, "/folder/v1/cluster", cookie, ("Sec-Fetch-Site", "same-site"))))
+        var session = DashboardSession(pathPrefix: "prefix", singleUseLinkToken: "key", cookieSecret: "secret")
+        let path = "/prefix/v1/pools/web/backends/one"
+        #expect(isRefused(decide(&session, "/prefix/v1/cluster", cookie, ("Sec-Fetch-Site", "cross-site"))))
+        #expect(isRefused(decide(&session, "/prefix/v1/cluster", cookie, ("Sec-Fetch-Site", "same-site"))))
         #expect(isRefused(decide(&session, path, method: .PUT, cookie)))
         #expect(isRefused(decide(&session, path, method: .PUT, cookie, ("Origin", "http://127.0.0.1:1"))))
         #expect(isRefused(decide(&session, path, method: .PUT, cookie, ("Origin", "null"))))

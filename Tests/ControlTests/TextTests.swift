@@ -94,7 +94,7 @@ struct TextTests {
                 level: "error",
                 text: "apus.pool.algorithm: must be random"
             ),
-            ConfigurationSourceDiagnostic(sourceName: "docker", level: "warning", text: "gives no answer"),
+            ConfigurationSourceDiagnostic(sourceName: "docker", level: "warning", text: "does not respond"),
         ]
         #expect(
             ReportFormatter.pools(pools, sourceErrors: errors).dropFirst(3) == [
@@ -104,7 +104,7 @@ struct TextTests {
                 "",
                 "FROM                  PROBLEM",
                 "container a  error    apus.pool.algorithm: must be random",
-                "docker       warning  gives no answer",
+                "docker       warning  does not respond",
             ]
         )
     }

@@ -23,7 +23,7 @@ struct PreparePodCommand: AsyncParsableCommand {
     var node: String
 
     @Argument(help: "The directory to write cluster.key and pod.yaml to.", completion: .directory)
-    var folder: String
+    var directory: String
 
     func run() async throws {
         let server = Node.kubernetesClient(of: KubernetesSourceSettings(listenerNames: []))
@@ -40,10 +40,11 @@ struct PreparePodCommand: AsyncParsableCommand {
                 keyIfMissing: KeygenCommand.generateClusterKey()
             )
             let settings = try await server.zone(ofNode: node).map { "node: {zone: \"\($0)\"}\n" } ?? "{}\n"
-            try FileOperations.replaceAtomically("\(folder)/cluster.key", with: keys, isPrivate: true)
-            try FileOperations.replaceAtomically("\(folder)/pod.yaml", with: Array(settings.utf8))
+            try FileOperations.replaceAtomically("\(directory)/cluster.key", with: keys, isPrivate: true)
+            try FileOperations.replaceAtomically("\(directory)/pod.yaml", with: Array(settings.utf8))
         } catch {
-            let reason = (error as? KubernetesAPIError).map { "the API server \($0.message)" } ?? "\(folder): \(error)"
+            let reason =
+                (error as? KubernetesAPIError).map { "the API server \($0.message)" } ?? "\(directory): \(error)"
             Console.printError("error: \(reason)")
             throw ExitStatus.failed
         }

@@ -87,6 +87,6 @@ final class FuzzClient {
         guard !self.text.isTunnel, !self.text.isCloseDelimited, self.text.completeCount < self.requestCount else {
             return []
         }
-        return ["\(self.text.completeCount) answers to \(self.requestCount) requests on an open connection"]
+        return ["\(self.text.completeCount) responses to \(self.requestCount) requests on an open connection"]
     }
 }
