@@ -101,7 +101,9 @@ extension ClusterSimulation {
         process.requests.updateValue(mark, forKey: id)
         queue.add(.requestFailed(process, id: id), at: now + timeout)
         guard let target = hostIndices[address], !hosts[process.host].doSendsFail else { return }
-        switch network.connectionOutcome(from: process.host, to: target, using: &random) {
+        let outcome = network.connectionOutcome(from: process.host, to: target, using: &random)
+        log { "\(process.identity) connects to host \(target): \(outcome)" }
+        switch outcome {
         case .blocked: break
         case .refused(let delay): queue.add(.requestFailed(process, id: id), at: now + delay)
         case .delivered(let delay, let responseDelay):
