@@ -22,9 +22,14 @@ import Testing
             let isSettled = simulation.nodes.allSatisfy { $0.queue.isEmpty && $0.machine.approximateLimitReason == nil }
             #expect(isSettled, comment)
             if scenario.fault == nil {
-                var (youngest, overtaking) = (0.0, 0.0)
-                for admission in exact where !admission.request.isRetry {
-                    youngest = max(youngest, admission.request.arrival)
+                let firstAttempts = exact.filter { !$0.request.isRetry }
+                var (youngest, overtaking, next) = (0.0, 0.0, 0)
+                for admission in firstAttempts {
+                    // Admissions within one round trip have no order, because grants travel to their nodes concurrently.
+                    while firstAttempts[next].time < admission.time - scenario.roundTrip {
+                        youngest = max(youngest, firstAttempts[next].request.arrival)
+                        next += 1
+                    }
                     overtaking = max(overtaking, youngest - admission.request.arrival)
                 }
                 #expect(overtaking < 0.15, comment)
