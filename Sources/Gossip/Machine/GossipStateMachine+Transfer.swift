@@ -107,9 +107,10 @@ extension GossipStateMachine {
             localDigest: localDigest,
             peerDigest: peerDigest,
             now: time,
-            gracePeriod: settings.digestComparisonInterval * 0.75
+            gracePeriod: settings.digestComparisonInterval * 0.75,
+            isTransferRunning: pendingTCPRequests.contains(.sync)
         )
-        if !sections.isEmpty, !pendingTCPRequests.contains(.sync) {
+        if !sections.isEmpty {
             let request = encodeState(
                 .stateRequest,
                 sections: sections,
@@ -212,7 +213,8 @@ extension GossipStateMachine {
             peerResolver.receive(content.nameResponses, from: name, batchID: search, now: time)
         case .certificates(let name): pendingEffects.append(.certificates(content.certificates, of: name))
         case .linkCheck: finishLinkCheckTCPProbe(id, didRespond: true)
-        case .sync, .reconnect: break
+        case .sync: antiEntropy.transferCompleted()
+        case .reconnect: break
         }
     }
 

@@ -14,12 +14,13 @@ struct AntiEntropyScheduler: Sendable {
 
     /// Compares the local state hashes with a peer's and returns the tables to synchronize.
     ///
-    /// Returns none until a mismatch has lasted for `gracePeriod`.
+    /// Returns none until a mismatch has lasted for `gracePeriod`, or while another transfer is running.
     mutating func sectionsToTransfer(
         localDigest: GossipStateDigest,
         peerDigest: GossipStateDigest,
         now: Duration,
-        gracePeriod: Duration
+        gracePeriod: Duration,
+        isTransferRunning: Bool
     ) -> StateTransferContentFlags {
         guard localDigest != peerDigest else {
             digestMismatchSince = nil
@@ -29,7 +30,7 @@ struct AntiEntropyScheduler: Sendable {
             digestMismatchSince = now
             return []
         }
-        guard now - since >= gracePeriod, now >= nextTransferAllowedAt else { return [] }
+        guard !isTransferRunning, now - since >= gracePeriod, now >= nextTransferAllowedAt else { return [] }
         let isSame = lastMismatch.map { $0.localDigest == localDigest && $0.peerDigest == peerDigest } ?? false
         if isSame {
             guard now >= retryAt else { return [] }
@@ -39,7 +40,6 @@ struct AntiEntropyScheduler: Sendable {
         }
         lastMismatch = (localDigest, peerDigest)
         retryAt = now + backoff
-        digestMismatchSince = nil
         nextTransferAllowedAt = now + Self.minTransferInterval
         var sections: StateTransferContentFlags = []
         if localDigest.membersHash != peerDigest.membersHash { sections.insert(.members) }
@@ -49,6 +49,11 @@ struct AntiEntropyScheduler: Sendable {
             sections.insert(.overrides)
         }
         return sections
+    }
+
+    /// Restarts the grace period, so that the updates from a completed state transfer have time to spread.
+    mutating func transferCompleted() {
+        digestMismatchSince = nil
     }
 
     /// Resets the backoff after a state transfer fails, since it is meant for transfers that complete but leave states different.

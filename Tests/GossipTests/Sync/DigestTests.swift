@@ -112,6 +112,24 @@ import Testing
         for (earlier, later) in zip(times, times.dropFirst()) { #expect(later - earlier <= .seconds(2)) }
     }
 
+    @Test(arguments: 0...3)
+    func the_first_mismatch_after_a_transfer_times_out_starts_another(mismatchesWhileWaiting: Int) throws {
+        var harness = GossipHarness.running(1)
+        func transferAfterMismatch() -> UInt64? {
+            let other = GossipStateDigest(membersHash: 1, overridesHash: 1)
+            return harness.deliver(1) { $0.writeDigest(other, isResponse: true) }.exchanges.first?.id
+        }
+        #expect(transferAfterMismatch() == nil)
+        harness.now += .milliseconds(900)
+        let id = try #require(transferAfterMismatch())
+        for step in 0..<3 {
+            harness.now += .milliseconds(600)
+            if step < mismatchesWhileWaiting { #expect(transferAfterMismatch() == nil) }
+        }
+        harness.step(.exchangeEnded(id: id, response: nil, sender: nil))
+        #expect(transferAfterMismatch() != nil)
+    }
+
     @Test func a_transfer_holds_members_overrides_and_fresh_health_reports_with_their_owners() throws {
         var harness = GossipHarness.running(2)
         let healthReport = HealthReport(
