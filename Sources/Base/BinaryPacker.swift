@@ -164,8 +164,10 @@ package struct BinaryPacker: Sendable {
         value = Value(rawValue: name) ?? fallback
     }
 
-    /// Encodes or decodes an optional value.
+    /// Encodes or decodes an optional value as a list of at most one element.
     package mutating func packOptional<Value: BinaryPackable>(_ value: inout Value?) {
+        // Most values are nil, and a generic array costs several runtime metadata lookups even when it is empty.
+        if !isDecoding, value == nil { return bytes.append(0) }
         var list = value.map { [$0] } ?? []
         self.packList(&list)
         value = list.first

@@ -59,6 +59,16 @@ struct PackerTests {
         #expect(read.all == values.all && read.end == "z")
     }
 
+    @Test("an optional is encoded as a list of at most one element", arguments: [[], ["a"]])
+    func optional(names: [String]) {
+        var list = names.map { Short(name: $0) }
+        var value = list.first
+        var (asList, asOptional) = (BinaryPacker([], isDecoding: false), BinaryPacker([], isDecoding: false))
+        asList.packList(&list)
+        asOptional.packOptional(&value)
+        #expect(asOptional.bytes == asList.bytes)
+    }
+
     @Test("a later release reads what an earlier one wrote, and the other way round")
     func releases() throws {
         let old = BinaryPacker.encode(Several(all: [Short(name: "a"), Short(name: "b")], end: "z"))
