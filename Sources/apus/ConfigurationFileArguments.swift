@@ -96,7 +96,11 @@ struct ConfigurationFileArguments: ParsableArguments {
         else {
             return nil
         }
+        // The shell truncates the output file before the import reads its input, so the two must differ.
+        let host = HostConfigurationEnvironment()
+        let output: String =
+            [path, host.canonicalPath(of: path)].contains { $0.hasSuffix("apus.yaml") } ? "imported.yaml" : "apus.yaml"
         return "\(path):1:1: error: is for \(product.rawValue), not for Apus; "
-            + "`apus import \(path) >apus.yaml` converts it"
+            + "`apus import \(path) >\(output)` converts it"
     }
 }

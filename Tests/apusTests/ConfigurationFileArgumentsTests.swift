@@ -75,6 +75,7 @@ struct ConfigurationFileArgumentsTests {
         } catch let error as InvalidConfigurationError {
             let line = try #require(error.messages.first)
             #expect(line.contains("`apus import ") == (program != nil), "\(line)")
+            #expect(!line.contains(">apus.yaml"), "the suggested command would erase its input")
             if let program { #expect(line.contains(":1:1: error: is for \(program), not for Apus")) }
         }
     }
