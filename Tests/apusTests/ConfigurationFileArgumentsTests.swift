@@ -80,6 +80,21 @@ struct ConfigurationFileArgumentsTests {
         }
     }
 
+    @Test(
+        "an invalid listener does not cause an error about missing pools",
+        arguments: ["localhost:80", "0.0.0.0:65536"]
+    )
+    func invalidListener(address: String) throws {
+        let directory = try Self.directory()
+        let text = "listeners: {web: {address: '\(address)', routes: [{respond: {status: 200}}]}}"
+        do {
+            _ = try load(["apus.yaml": text], in: directory)
+            Issue.record("the address was accepted")
+        } catch let error as InvalidConfigurationError {
+            #expect(error.messages.map { $0.contains("listeners.web.address") } == [true])
+        }
+    }
+
     @Test("values are interpolated from files and environment variables")
     func texts() throws {
         let directory = try Self.directory()

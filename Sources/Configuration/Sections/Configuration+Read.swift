@@ -122,7 +122,9 @@ extension Configuration {
     private static func requirePools(_ section: ConfigurationSection, for listeners: [Listener]) {
         if listeners.isEmpty, section.isAwaitingFirstRollout { return }
         let open = section.field.report.dynamicSourcesByListener
-        if !listeners.isEmpty, listeners.allSatisfy({ $0.needsNoPool || open[$0.name] != nil && $0.routes.isEmpty }) {
+        // An invalid listener is missing from `listeners` and has its own error.
+        let definesListeners: Bool = section.field("listeners")?.mappingKeys?.isEmpty == false
+        if definesListeners, listeners.allSatisfy({ $0.needsNoPool || open[$0.name] != nil && $0.routes.isEmpty }) {
             return
         }
         _ = section.requiredField("pools", hintIfMissing: "name at least one pool and its backends")
