@@ -1,5 +1,12 @@
 import Base
 
+extension Endpoint {
+    /// Whether sockets bound to the two IP addresses would conflict if they had the same port.
+    package func hasBindAddressOverlapping(_ other: Endpoint) -> Bool {
+        AddressConflictChecker.BindScope(self).overlaps(AddressConflictChecker.BindScope(other))
+    }
+}
+
 /// Detects conflicts between a node's listening addresses and systemd sockets.
 struct AddressConflictChecker {
     /// The transport of a bound port, since TCP and UDP have separate port spaces.

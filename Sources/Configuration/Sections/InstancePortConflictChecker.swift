@@ -18,9 +18,7 @@ struct InstancePortConflictChecker {
 
         func overlaps(_ other: Self) -> Bool {
             (self.isUDP == other.isUDP || self.usesTCPAndUDP || other.usesTCPAndUDP)
-                && AddressConflictChecker.BindScope(self.endpoint).overlaps(
-                    AddressConflictChecker.BindScope(other.endpoint)
-                )
+                && self.endpoint.hasBindAddressOverlapping(other.endpoint)
         }
 
         /// The fixed port number; nil for a Unix socket or port 0.

@@ -1,3 +1,5 @@
+import ApusConfiguration
+import Base
 import Glibc
 
 /// A process that listens on a port, according to /proc.
@@ -40,13 +42,13 @@ struct ListeningProcess {
         return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFREG
     }
 
-    /// Returns the distinct processes that listen on a port.
-    static func all(listeningOn port: Int, isUDP: Bool) -> [Self] {
+    /// Returns the distinct processes whose listening sockets conflict with an address.
+    static func all(listeningOn address: Endpoint, isUDP: Bool) -> [Self] {
         // If the process has switched to the service's user, switch back temporarily, since only root can see other users' sockets.
         let user = geteuid()
         let isRaised = user != getuid() && seteuid(getuid()) == 0
         defer { if isRaised { seteuid(user) } }
-        let owners = Self.socketOwners(onPort: port, isUDP: isUDP)
+        let owners = Self.socketOwners(conflictingWith: address, isUDP: isUDP)
         guard !owners.isEmpty else { return [] }
         var holders: [Self] = []
         var seen: Set<String> = []
@@ -63,8 +65,11 @@ struct ListeningProcess {
         return holders + owners.filter { !seen.contains($0.key) }.map { Self(pid: nil, userID: $0.value) }
     }
 
-    /// Returns the owner of each socket listening on a port, keyed by its /proc link target.
-    private static func socketOwners(onPort port: Int, isUDP: Bool) -> [String: uid_t] {
+    /// Returns the owner of each listening socket that conflicts with an address, keyed by its /proc link target.
+    private static func socketOwners(conflictingWith address: Endpoint, isUDP: Bool) -> [String: uid_t] {
+        guard case .ip(let scopedHost, let port) = address else { return [:] }
+        // /proc/net omits the zone of a link-local address.
+        let address: Endpoint = .ip(String(scopedHost.prefix { $0 != "%" }), port: port)
         var owners: [String: uid_t] = [:]
         for table in isUDP ? ["udp", "udp6"] : ["tcp", "tcp6"] {
             for line in HostConfigurationEnvironment.procFileContents(of: "/proc/net/\(table)").split(separator: "\n")
@@ -72,12 +77,26 @@ struct ListeningProcess {
             {
                 let words = line.split(separator: " ")
                 guard words.count > 9, words[3] == (isUDP ? "07" : "0A"), let user = uid_t(words[7]),
-                    words[1].split(separator: ":").last.flatMap({ Int($0, radix: 16) }) == port
+                    words[1].split(separator: ":").last.flatMap({ Int($0, radix: 16) }) == port,
+                    let host = Self.ipAddress(fromProcHex: words[1].prefix { $0 != ":" }),
+                    address.hasBindAddressOverlapping(.ip(host.description, port: port))
                 else { continue }
                 owners["socket:[\(words[9])]"] = user
             }
         }
         return owners
+    }
+
+    /// Parses an IP address from /proc/net, which prints it as 32-bit words in host byte order.
+    private static func ipAddress(fromProcHex text: Substring) -> ScopedIPAddress? {
+        var bytes: [UInt8] = []
+        for offset in stride(from: 0, to: text.count, by: 8) {
+            guard let word = UInt32(text.dropFirst(offset).prefix(8), radix: 16) else { return nil }
+            withUnsafeBytes(of: word) { bytes += $0 }
+        }
+        // A dual-stack socket that is bound to an IPv4 address has an IPv4-mapped address.
+        let mappedPrefix: [UInt8] = Array(repeating: 0, count: 10) + [0xFF, 0xFF]
+        return ScopedIPAddress(bytes: bytes.starts(with: mappedPrefix) ? Array(bytes.suffix(4)) : bytes)
     }
 
     private static func symlinkTargets(in directory: String) -> [String] {

@@ -15,14 +15,16 @@ struct PortConflictChecker {
         guard case .ip(let host, let port) = address else { return nil }
         if use == .systemd {
             // Skip listening processes that this user cannot inspect, since one of them may be systemd.
-            let others = ListeningProcess.all(listeningOn: port, isUDP: false).filter { $0.isPIDKnown && !$0.isSystemd }
+            let others = ListeningProcess.all(listeningOn: address, isUDP: false).filter {
+                $0.isPIDKnown && !$0.isSystemd
+            }
             return others.first { !$0.isNodeUsingConfiguration(self.configurationPath) }.map {
                 self.portInUseProblem(heldBy: $0.displayDescription)
             }
         }
         switch Self.errnoFromTestBind(host, port, isUDP: use == .udp) {
         case EADDRINUSE:
-            let holders = ListeningProcess.all(listeningOn: port, isUDP: use == .udp)
+            let holders = ListeningProcess.all(listeningOn: address, isUDP: use == .udp)
             guard let other = holders.first(where: { !$0.isNodeUsingConfiguration(self.configurationPath) }) else {
                 return holders.isEmpty ? self.portInUseProblem(heldBy: "another program") : nil
             }
