@@ -12,6 +12,8 @@ package struct LocalMachineInfo: Sendable {
     package var inaccessibleDirectories: [String] = []
     /// Returns why the node cannot create files in a directory, or nil if it can.
     package var checkDirectoryWritable: @Sendable (_ path: String) -> String? = { _ in nil }
+    /// Returns why the node cannot write a log file or create a Unix socket at a path, or nil if it can.
+    package var checkPathWritable: @Sendable (_ path: String) -> String? = { _ in nil }
     /// Returns why an address cannot be bound, or nil if it can.
     package var checkAddressBindable: @Sendable (_ address: Endpoint, _ use: AddressUse) -> ReferencedFileDiagnostic?
 

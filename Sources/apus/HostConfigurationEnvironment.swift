@@ -26,6 +26,16 @@ struct HostConfigurationEnvironment: ConfigurationEnvironment {
         faccessat(AT_FDCWD, directory + "/", W_OK | X_OK, AT_EACCESS) == 0 ? nil : String(cString: strerror(errno))
     }
 
+    /// Returns why this process cannot write to a file or create it, or nil if it can.
+    static func writeAccessError(forFile path: String) -> String? {
+        if faccessat(AT_FDCWD, path + "/", F_OK, AT_EACCESS) == 0 { return String(cString: strerror(EISDIR)) }
+        let directory = String(path[..<(path.lastIndex(of: "/") ?? path.startIndex)])
+        // systemd creates the first two when the service starts, and /dev/stdout is a different file for the node.
+        if ["/run/apus", "/var/log/apus", "/dev"].contains(directory) { return nil }
+        if faccessat(AT_FDCWD, path, W_OK, AT_EACCESS) == 0 { return nil }
+        return errno == ENOENT ? Self.writeAccessError(forDirectory: directory) : String(cString: strerror(errno))
+    }
+
     func canonicalPath(of path: String) -> String { SymbolicLinks.resolve(path) }
 
     func environmentVariable(_ name: String) -> String? { getenv(name).map { String(cString: $0) } }

@@ -95,6 +95,28 @@ struct ConfigurationFileArgumentsTests {
         }
     }
 
+    @Test(
+        "unusable paths of logs and Unix sockets cause warnings",
+        arguments: [
+            ("/new", nil), ("/missing/new", "No such file"), ("", "Is a directory"),
+            ("/apus.yaml/new", "Not a directory"),
+        ]
+    )
+    func unusablePaths(suffix: String, problem: String?) throws {
+        let directory = try Self.directory()
+        let (file, path) = (directory.path + "/apus.yaml", directory.path + suffix)
+        let text = """
+            listeners: {web: {address: 'unix:\(path)', routes: [{respond: {status: 200}}]}}
+            admin: {address: 'unix:/run/apus/admin.sock'}
+            log: {access: '\(path)'}
+            """
+        try text.write(toFile: file, atomically: false, encoding: .utf8)
+        var (host, warnings) = (LocalMachineInfo(), [String]())
+        host.checkPathWritable = { HostConfigurationEnvironment.writeAccessError(forFile: $0) }
+        _ = try ConfigurationFileArguments.load(path: file, hostContext: host) { warnings.append($0) }
+        #expect(warnings.map { $0.contains("\(path): \(problem ?? "")") } == (problem == nil ? [] : [true, true]))
+    }
+
     @Test("values are interpolated from files and environment variables")
     func texts() throws {
         let directory = try Self.directory()

@@ -20,6 +20,15 @@ struct ConfigurationValue {
         report.warn(message, path: keyPath, at: location)
     }
 
+    /// Warns if the node could not create the log file or Unix socket that this value names.
+    func warnIfNotWritable(_ path: String) {
+        guard let problem = report.host.checkPathWritable(path) else { return }
+        reportWarning(
+            "cannot write to \(DiagnosticFormatter.sanitized(path)): \(problem); "
+                + "name a file in an existing directory that is writable for the node's user"
+        )
+    }
+
     /// Reports "must be ..., got ...", unless the value was already reported as invalid.
     func reportExpected(_ expected: String, remedy: String? = nil) {
         if case .invalid = value { return }

@@ -96,6 +96,7 @@ struct InstancePortConflictChecker {
 
     /// Reports an address that cannot be bound, for example because another program uses it.
     private func checkBindable(_ binding: PortBinding) {
+        if case .unix(let path) = binding.endpoint, !binding.isSystemdSocket { binding.field?.warnIfNotWritable(path) }
         guard case .ip(let host, let first) = binding.endpoint, first > 0 else { return }
         let uses: [LocalMachineInfo.AddressUse] =
             binding.isSystemdSocket

@@ -43,6 +43,7 @@ extension Configuration.Log.AccessDestination {
         // Use a placeholder; the server's address is filled in from the `syslog` section.
         case "syslog": return .syslog(Configuration.Syslog())
         case .some(let path) where path.hasPrefix("/") && !path.hasSuffix("/") && NameSyntax.isPrintable(path):
+            field.warnIfNotWritable(path)
             return .file(path)
         default:
             field.reportExpected(expected)

@@ -19,6 +19,7 @@ struct CheckCommand: AsyncParsableCommand {
 
     func run() async throws {
         var host = hostValidationContext
+        host.checkPathWritable = { HostConfigurationEnvironment.writeAccessError(forFile: $0) }
         // Check as the systemd service's user, who may lack access to files and ports that root can use.
         let service = file.isDefaultPath ? SystemdServiceUser() : nil
         host.inaccessibleDirectories = service?.directoriesHiddenBySandbox ?? []
