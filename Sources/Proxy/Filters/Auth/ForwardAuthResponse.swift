@@ -41,7 +41,18 @@ struct ForwardAuthResponse {
     }
 
     /// The log text that explains why the auth service rejected the request.
-    var rejectionReason: String { "auth service returned \(self.status)" }
+    ///
+    /// An error in `Proxy-Status` means that a proxy, usually this node, generated the response instead of the service.
+    var rejectionReason: String {
+        for header in self.headers where self.status >= 500 && header.name.lowercased() == "proxy-status" {
+            guard let parameter = header.value.firstRange(of: "; error=".utf8) else { continue }
+            let errorType: ArraySlice<UInt8> = header.value[parameter.upperBound...].prefix {
+                $0 == UInt8(ascii: "_") || (UInt8(ascii: "a")...UInt8(ascii: "z")).contains($0)
+            }
+            return "request to auth service failed: \(String(decoding: errorType, as: UTF8.self))"
+        }
+        return "auth service returned \(self.status)"
+    }
 
     /// The response as relayed to the client.
     var responseForClient: RouteGeneratedResponse {
