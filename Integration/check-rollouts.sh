@@ -307,6 +307,17 @@ check_size() {
     expect_said "a rollout over 64 MiB is rejected" 'exceeds the limit.*status 1'
 }
 
+check_lost_contact() {
+    write_site unfinished
+    start follower "$APUS" rollout "$SITE/site.yaml" --watch 1h --admin "unix:$WORK/a.sock"
+    wait_until 60 grep 'step 1' "$WORK/follower.log" || die "no rollout step started: $(<"$WORK/follower.log")"
+    mv "$WORK/a.sock" "$WORK/moved.sock"
+    expect "the command reports that it lost contact with its node" wait_until 60 grep 'lost contact' "$WORK/follower.log"
+    mv "$WORK/moved.sock" "$WORK/a.sock"
+    roll b back
+    expect "the command resumes when the node is reachable again" wait_until 60 grep 'rolled back' "$WORK/follower.log"
+}
+
 check_lost_revision() {
     local name
     for name in intact missing; do
@@ -331,6 +342,7 @@ check_access
 check_absence
 check_rollback
 check_recovery
+check_lost_contact
 check_size
 check_lost_revision
 summarize

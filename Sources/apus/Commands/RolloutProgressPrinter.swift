@@ -35,6 +35,7 @@ struct RolloutProgressPrinter {
         }
         var (report, printedSteps) = (initialReport, -1)
         var (lastResponse, shown, ended) = (ContinuousClock.now, ContinuousClock.now, ContinuousClock.Instant?.none)
+        var isNodeResponding: Bool = true
         while true {
             guard let rollout = report.rollouts.first(where: { $0.id == initialReport.affectedRolloutID }) else {
                 printLine("the rollout was superseded; see apus rollout list")
@@ -64,13 +65,19 @@ struct RolloutProgressPrinter {
                 {
                     return printResult(of: rollout, startedStepCount: startedStepCount, in: report)
                 }
-            } else if let progress = report.progressDescription, .now - shown >= .seconds(5) {
+            } else if isNodeResponding, let progress = report.progressDescription, .now - shown >= .seconds(5) {
                 printLine("rollout \(rollout.revisionNumber): \(progress)")
                 shown = .now
             }
             usleep(500_000)
             if let next = try? client.read(RolloutsDocument.self, at: AdminClient.rolloutsPath) {
-                (report, lastResponse) = (next, .now)
+                (report, lastResponse, isNodeResponding) = (next, .now, true)
+            } else if isNodeResponding {
+                isNodeResponding = false
+                Console.printError(
+                    "apus: lost contact with the node; retrying for \(Self.timeouts.silence.components.seconds) s. "
+                        + "To see the rollout's progress, run apus rollout list on another node"
+                )
             }
             guard .now - lastResponse < Self.timeouts.silence else {
                 Console.printError(
