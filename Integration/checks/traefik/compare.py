@@ -60,14 +60,21 @@ def send(ports: dict[str, int], request: Request) -> tuple[Response, str]:
         return Response(307 if response.status == 302 else response.status), router
 
 
+def reserve_port(stack: ExitStack) -> int:
+    """Binds a port without listening, so that a proxy can bind it too but the kernel assigns it to no client."""
+    reservation = stack.enter_context(socket.socket())
+    reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    reservation.bind(("127.0.0.1", 0))
+    return int(reservation.getsockname()[1])
+
+
 class Proxies:
     """Apus and Traefik, which watch the same engine."""
 
     def __init__(self, apus: str, traefik: str, stack: ExitStack) -> None:
         self.engine = Engine()
         work = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        with ExitStack() as sockets:
-            ports = [sockets.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(6)]
+        ports = [reserve_port(stack) for _ in range(6)]
         self.apus, self.traefik = ({name: ports.pop() for name in scenarios.ENTRY_POINTS} for _ in range(2))
         address = f"127.0.0.1:{self.engine.server_port}"
         subprocess.run([
