@@ -79,7 +79,7 @@ struct ListeningProcess {
                 guard words.count > 9, words[3] == (isUDP ? "07" : "0A"), let user = uid_t(words[7]),
                     words[1].split(separator: ":").last.flatMap({ Int($0, radix: 16) }) == port,
                     let host = Self.ipAddress(fromProcHex: words[1].prefix { $0 != ":" }),
-                    address.hasBindAddressOverlapping(.ip(host.description, port: port))
+                    address.hasBindAddressOverlapping(.ip(host.text, port: port))
                 else { continue }
                 owners["socket:[\(words[9])]"] = user
             }
@@ -88,15 +88,13 @@ struct ListeningProcess {
     }
 
     /// Parses an IP address from /proc/net, which prints it as 32-bit words in host byte order.
-    private static func ipAddress(fromProcHex text: Substring) -> ScopedIPAddress? {
+    private static func ipAddress(fromProcHex text: Substring) -> IPAddress? {
         var bytes: [UInt8] = []
         for offset in stride(from: 0, to: text.count, by: 8) {
             guard let word = UInt32(text.dropFirst(offset).prefix(8), radix: 16) else { return nil }
             withUnsafeBytes(of: word) { bytes += $0 }
         }
-        // A dual-stack socket that is bound to an IPv4 address has an IPv4-mapped address.
-        let mappedPrefix: [UInt8] = Array(repeating: 0, count: 10) + [0xFF, 0xFF]
-        return ScopedIPAddress(bytes: bytes.starts(with: mappedPrefix) ? Array(bytes.suffix(4)) : bytes)
+        return bytes.withUnsafeBytes { IPAddress(bytes: $0) }
     }
 
     private static func symlinkTargets(in directory: String) -> [String] {
