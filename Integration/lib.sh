@@ -235,6 +235,8 @@ APUS_RELEASE_FLAGS=(
     -Xcc "-ffile-prefix-map=$APUS_ROOT=."
     -Xswiftc -Xfrontend -Xswiftc -no-clang-module-breadcrumbs
     -Xswiftc -Xfrontend -Xswiftc -disable-incremental-llvm-codegen
+    # The output of Swift 6.3's own loop unroller differs between runs. LLVM still unrolls loops.
+    -Xswiftc -Xllvm -Xswiftc -sil-disable-pass=loop-unroll
 )
 
 # Makes SwiftPM compile C with Integration/support/clang, which is faster, unless CC is already set.
