@@ -110,8 +110,13 @@ package final class NodeLog: Sendable {
 
     /// Waits until all queued log messages are written, giving up if the destination stalls.
     package func flush() async {
+        if let output = self.syslog.withLock({ $0?.output }), await !output.flush() {
+            Logger(label: "apus", factory: self.makeLogHandler(label:)).warning(
+                "stopped waiting to send log messages to syslog; check the server in log.syslog",
+                metadata: ["reason": "\(output.errorMessage ?? "timed out")"]
+            )
+        }
         await self.mainOutput.flush()
-        await self.syslog.withLock { $0?.output }?.flush()
         await self.standardError.flush()
     }
 

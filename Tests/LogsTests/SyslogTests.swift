@@ -162,6 +162,21 @@ import Testing
         sink.close()
     }
 
+    @Test(arguments: [true, false])
+    func a_flush_warns_only_about_undelivered_messages(isReachable: Bool) async throws {
+        let directory = try PrivateDirectory()
+        let server = try Server(SOCK_DGRAM)
+        let log = NodeLog(.file, standardError: .file(directory.file("file")), journal: "")
+        let address: SyslogServer.Address =
+            isReachable ? .udp("127.0.0.1", port: server.port) : .unix(directory.file("missing"))
+        log.setSyslogServer(SyslogServer(address, facility: 3, tag: "apus"))
+        Logger(label: "apus") { log.makeLogHandler(label: $0) }.notice("stopping")
+        await log.flush()
+        let text = try #require(directory.text(of: "file"))
+        #expect(text.contains("stopped waiting to send log messages to syslog") == !isReachable)
+        if isReachable { #expect(try server.next().hasSuffix("stopping")) }
+    }
+
     @Test func messages_of_the_node_go_there_too_with_their_severity() throws {
         let directory = try PrivateDirectory()
         let server = try Server(SOCK_DGRAM)
