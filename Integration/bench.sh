@@ -80,7 +80,7 @@ usage() {
 }
 
 list_cases() {
-    printf '%s\n' "${CASES[@]}" | awk -F '|' '{ printf "%-16s%s\n", $1, $3 }'
+    printf '%s\n' "${CASES[@]}" | awk -F '|' '{ printf "%-18s%s\n", $1, $3 }'
 }
 
 # Adds the case with this name, or the cases with this prefix, to SELECTED.
