@@ -297,7 +297,7 @@ let package = Package(
             dependencies: modules(
                 [
                     "ApusConfiguration", "Backends", "Balancing", "Base", "ClientLimits", "Cryptography", "EventLoops",
-                    "Gossip", "Health", "HTTPClient", "HTTPWire", "Routing", "TestSupport", "TLS",
+                    "Gossip", "Health", "HTTPClient", "HTTPWire", "Logs", "Routing", "TestSupport", "TLS",
                 ],
                 and: nio + nioEmbedded + tls + logging
             )

@@ -91,6 +91,7 @@ package final class HTTPClient: @unchecked Sendable {
 
     private let eventLoop: any EventLoop
     private let tls: BackendTLS
+    private let logger: Logger
     private let reloadTLSFiles: @Sendable () -> FileReloadResult
     private var idleConnections: [(origin: HTTPURL.Origin, connection: HTTPClientConnection)] = []
     private let tlsReloadState = NIOLockedValueBox(FileReloadState())
@@ -125,8 +126,13 @@ package final class HTTPClient: @unchecked Sendable {
     }
 
     /// Creates a client with a custom function for reloading changed TLS files.
-    init(_ tls: BackendTLS, eventLoop: any EventLoop, reloadTLSFiles: @escaping @Sendable () -> FileReloadResult) {
-        (self.tls, self.eventLoop, self.reloadTLSFiles) = (tls, eventLoop, reloadTLSFiles)
+    init(
+        _ tls: BackendTLS,
+        eventLoop: any EventLoop,
+        logger: Logger = Logger(label: "apus"),
+        reloadTLSFiles: @escaping @Sendable () -> FileReloadResult
+    ) {
+        (self.tls, self.eventLoop, self.logger, self.reloadTLSFiles) = (tls, eventLoop, logger, reloadTLSFiles)
     }
 
     /// Returns the error from reloading changed certificate or key files, unless it was already returned.
@@ -143,7 +149,7 @@ package final class HTTPClient: @unchecked Sendable {
     ///
     /// - Returns: The complete response, whatever its status.
     package func send(_ request: Request) async throws(Failure) -> Response {
-        await self.reloadChangedTLSFiles()
+        await self.reloadChangedTLSFiles(for: request)
         do throws(Failure) {
             return try await self.sendFollowingRedirects(request)
         } catch {
@@ -157,7 +163,7 @@ package final class HTTPClient: @unchecked Sendable {
     /// Reloads changed TLS certificate and key files on the thread pool.
     ///
     /// A hung disk delays a request only briefly and blocks at most one thread.
-    private func reloadChangedTLSFiles() async {
+    private func reloadChangedTLSFiles(for request: Request) async {
         let isFree = self.tlsReloadState.withLockedValue { files in
             defer { files.isInProgress = true }
             return !files.isInProgress
@@ -165,7 +171,13 @@ package final class HTTPClient: @unchecked Sendable {
         guard isFree else { return }
         let files = self.tlsReloadState
         let done = self.eventLoop.makePromise(of: Void.self)
-        let timer = self.eventLoop.scheduleTask(in: Self.tlsFileReloadTimeout) { done.succeed() }
+        let timer = self.eventLoop.scheduleTask(in: Self.tlsFileReloadTimeout) {
+            self.logger.warning(
+                "stopped waiting for TLS files to reload; using the previous ones; check the disk that holds them",
+                metadata: ["server": "\(request.address.origin.host)"]
+            )
+            done.succeed()
+        }
         NIOThreadPool.singleton.runIfActive(eventLoop: self.eventLoop, self.reloadTLSFiles).whenComplete { result in
             files.withLockedValue { files in
                 files.isInProgress = false

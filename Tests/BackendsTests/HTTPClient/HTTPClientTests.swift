@@ -1,5 +1,6 @@
 import Base
 import Glibc
+import Logging
 import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
@@ -9,6 +10,7 @@ import Testing
 @testable import ApusConfiguration
 @testable import Backends
 @testable import HTTPClient
+@testable import Logs
 @testable import TLS
 
 @Suite(.timeLimit(.minutes(3))) struct HTTPClientTests {
@@ -98,7 +100,12 @@ import Testing
 
     @Test func a_hung_disk_delays_requests_briefly_and_blocks_one_thread() async throws {
         let (looks, disk) = (NIOLockedValueBox(0), ConditionLock(value: 0))
-        let client = HTTPClient(try BackendTLS(.defaults), eventLoop: MultiThreadedEventLoopGroup.singleton.next()) {
+        let log = NodeLog(.file, standardError: .file("/dev/null"), journal: "")
+        let client = HTTPClient(
+            try BackendTLS(.defaults),
+            eventLoop: MultiThreadedEventLoopGroup.singleton.next(),
+            logger: Logger(label: "apus") { log.makeLogHandler(label: $0) }
+        ) {
             looks.withLockedValue { $0 += 1 }
             disk.lock(whenValue: 1)
             disk.unlock()
@@ -109,6 +116,8 @@ import Testing
         #expect(looks.withLockedValue { $0 } == 1)
         disk.lock()
         disk.unlock(withValue: 1)
+        let messages = log.recentMessages.retainedMessages
+        #expect(messages.map { $0.text.contains("stopped waiting for TLS files to reload") } == [true])
     }
 
     @Test func a_non_retryable_request_uses_a_new_connection() async throws {
