@@ -69,14 +69,23 @@ final class FileDescriptorLogSink: LogSink {
         self.detectDescriptorKind()
     }
 
-    func reopen() throws(LogDestinationError) {
-        guard let path = self.path else { return }
+    func reopen() throws(LogDestinationError) -> Bool {
+        guard let path = self.path else { return false }
         let new = try Self.open(path)
+        let isDifferentFile = !Self.isSameFile(new, self.descriptor)
         self.close()
         self.descriptor = new
         self.ownsDescriptor = true
-        self.fileLengthAtFailure = -1
+        if isDifferentFile { self.fileLengthAtFailure = -1 }
         self.detectDescriptorKind()
+        return isDifferentFile
+    }
+
+    /// Whether two descriptors refer to the same file or pipe.
+    static func isSameFile(_ first: CInt, _ second: CInt) -> Bool {
+        var (firstStatus, secondStatus) = (stat(), stat())
+        guard fstat(first, &firstStatus) == 0, fstat(second, &secondStatus) == 0 else { return false }
+        return firstStatus.st_dev == secondStatus.st_dev && firstStatus.st_ino == secondStatus.st_ino
     }
 
     private static func open(_ path: String) throws(LogDestinationError) -> CInt {

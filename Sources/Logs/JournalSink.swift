@@ -27,7 +27,7 @@ final class JournalSink: LogSink {
         }
     }
 
-    func reopen() {}
+    func reopen() -> Bool { false }
 
     func close() {
         if self.socket >= 0 { Glibc.close(self.socket) }

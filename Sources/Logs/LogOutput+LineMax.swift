@@ -46,9 +46,8 @@ extension LogOutput.Destination {
 
     /// Whether standard output and standard error are one pipe, as after `2>&1`.
     private static func isSharedPipe(_ descriptor: CInt) -> Bool {
-        var (own, other) = (stat(), stat())
-        guard fstat(descriptor, &own) == 0, own.st_mode & S_IFMT == S_IFIFO else { return false }
-        guard fstat(descriptor == STDOUT_FILENO ? STDERR_FILENO : STDOUT_FILENO, &other) == 0 else { return false }
-        return own.st_dev == other.st_dev && own.st_ino == other.st_ino
+        var status = stat()
+        guard fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFIFO else { return false }
+        return FileDescriptorLogSink.isSameFile(descriptor, descriptor == STDOUT_FILENO ? STDERR_FILENO : STDOUT_FILENO)
     }
 }

@@ -129,12 +129,11 @@ final class LogQueue: Sendable {
     /// Whether the queue was closed without flushing.
     var wasClosedWithoutFlushing: Bool { self.state.withLock { $0.closeMode == .now } }
 
-    /// Records that the destination is open and clears any error.
+    /// Records that the destination is open and clears ``errorMessage``.
     func recordOpened() {
         self.state.withLock { state in
             state.isOpen = true
             state.errorMessage = nil
-            state.reopenError = nil
         }
     }
 
@@ -162,6 +161,8 @@ final class LogQueue: Sendable {
         self.lossCounters.recordFailure()
         self.state.withLock { $0.reopenError = errorMessage }
     }
+
+    func clearReopenFailure() { self.state.withLock { $0.reopenError = nil } }
 
     /// Records that the rest of the current chunk was dropped.
     func recordDroppedChunk(unwrittenBytes: Int) {

@@ -12,8 +12,9 @@ protocol LogSink: AnyObject {
 
     /// Reopens the log file at its original path after rotation; destinations without a file stay open.
     ///
-    /// Throws ``LogDestinationError`` if that fails; the previous file then stays in use.
-    func reopen() throws(LogDestinationError)
+    /// - Returns: Whether the sink now writes to a different file.
+    /// - Throws: ``LogDestinationError`` if the file cannot be opened; the previous file then stays in use.
+    func reopen() throws(LogDestinationError) -> Bool
 
     /// How to continue a line of which only the beginning was written before a failure.
     func partialLineRecovery() -> PartialLineRecovery

@@ -146,7 +146,9 @@ final class LogWriter {
             return
         }
         do throws(LogDestinationError) {
-            try self.sink.reopen()
+            let isDifferentFile = try self.sink.reopen()
+            self.queue.clearReopenFailure()
+            guard isDifferentFile else { return }
             // Rewrite a partly written line in full to the new file.
             self.writtenBytesOfChunk =
                 self.chunk[..<self.writtenBytesOfChunk].lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0

@@ -40,12 +40,7 @@ final class SyslogHostResolver: Sendable {
         return result
     }
 
-    /// Makes the next call of ``lookupResult`` look up the host again.
-    func invalidate() {
-        self.cachedLookupResult.withLock { if case .found? = $0 { $0 = nil } }
-    }
-
-    /// Starts a new DNS lookup after all of the syslog server's addresses have failed.
+    /// Starts a new DNS lookup.
     ///
     /// The current addresses stay in use until the lookup completes.
     func refresh() {

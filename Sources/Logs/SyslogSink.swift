@@ -113,8 +113,11 @@ final class SyslogSink: LogSink {
         self.addressIndex = (self.addressIndex + 1) % max(1, self.addresses.count)
     }
 
-    /// Discards the syslog server's cached DNS result on log rotation, since its address may have changed.
-    func reopen() { self.resolver?.invalidate() }
+    /// Resolves the server's name again for the next connection, since its address may have changed.
+    func reopen() -> Bool {
+        self.resolver?.refresh()
+        return false
+    }
 
     func close() {
         if self.socket >= 0 { Glibc.close(self.socket) }

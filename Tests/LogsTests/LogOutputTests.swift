@@ -171,6 +171,23 @@ import Testing
         #expect(self.directory.text(of: "file") == "new\n")
     }
 
+    @Test func continue_a_partial_line_after_reopening_the_same_pipe() throws {
+        let reader = try self.pipe()
+        let queue = LogQueue(maxBytes: 4 << 20, reportsDroppedLines: false, lossCounters: LogLossCounters())
+        let sink = FileDescriptorLogSink(path: self.directory.file("file"))
+        defer { sink.close() }
+        let writer = LogWriter(queue: queue, sink: sink) { _ in [] }
+        var buffer = [UInt8](repeating: 0, count: 2 << 20)
+        queue.append(buffer)
+        var receivedBytes = 0
+        for _ in 0..<2 {
+            _ = writer.writePending(now: 0)
+            receivedBytes += read(reader.descriptor, &buffer, buffer.count)
+            queue.requestReopen()
+        }
+        #expect(receivedBytes > 0 && receivedBytes + queue.unwrittenBytes == 2 << 20)
+    }
+
     @Test func count_lines_lost_to_a_full_disk() async {
         let counts = LogLossCounters()
         let output = LogOutput.plain(.file("/dev/full"), counts: counts)

@@ -23,7 +23,10 @@ import Testing
         }
 
         func open() {}
-        func reopen() { self.text += "(new file)" }
+        func reopen() -> Bool {
+            self.text += "(new file)"
+            return true
+        }
         func partialLineRecovery() -> PartialLineRecovery { self.continuationMode }
         func close() {}
     }

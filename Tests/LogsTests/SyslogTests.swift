@@ -106,7 +106,8 @@ import Testing
         }
     }
 
-    @Test func tcp_messages_are_length_prefixed_and_survive_a_restart() async throws {
+    @Test(arguments: [false, true])
+    func tcp_messages_are_length_prefixed_and_survive_a_restart(reopensDuringOutage: Bool) async throws {
         let reservation = try RefusingPort()
         defer { withExtendedLifetime(reservation) {} }
         let port = reservation.number
@@ -123,6 +124,7 @@ import Testing
         ProcessSpawner.waitForPendingSpawn()
         output.write("two\n")
         await until { output.errorMessage != nil }
+        if reopensDuringOutage { output.reopen() }
         let next = try Server(SOCK_STREAM, port: port)
         let second = try next.accept()
         defer { close(second) }
