@@ -7,7 +7,7 @@ protocol LogSink: AnyObject {
 
     /// Opens the destination if it is not open.
     ///
-    /// Throws ``LogDestinationError`` when that fails.
+    /// Throws ``LogDestinationError`` when that fails, or with `EINPROGRESS` if the caller should try again soon.
     func open() throws(LogDestinationError)
 
     /// Reopens the log file at its original path after rotation; destinations without a file stay open.

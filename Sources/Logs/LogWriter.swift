@@ -1,3 +1,5 @@
+import Glibc
+
 /// Writes one destination's queue incrementally on the shared log thread.
 final class LogWriter {
     /// The result of a write step, which tells the log thread when to run this writer again.
@@ -18,7 +20,7 @@ final class LogWriter {
     private static let maxBytesBeforeYielding = 1 << 20
     /// Nanoseconds until writing is tried again after a failure.
     private static let failureRetryNanoseconds: UInt64 = 250_000_000
-    /// The retry delay in nanoseconds for a full destination that cannot be polled for writability.
+    /// The retry delay in nanoseconds for a destination that is not ready and cannot be polled.
     private static let busyRetryNanoseconds: UInt64 = 10_000_000
 
     private let queue: LogQueue
@@ -49,6 +51,7 @@ final class LogWriter {
             do throws(LogDestinationError) {
                 try self.sink.open()
             } catch {
+                if error.errno == EINPROGRESS { return self.retrySoon(now: now) }
                 return self.handleWriteFailure(error.description, now: now)
             }
             if !self.queue.isOpen { self.queue.recordOpened() }
@@ -68,9 +71,7 @@ final class LogWriter {
             case .wrote(let count):
                 budget -= max(1, count)
             case .full(let descriptor): return .blocked(descriptor)
-            case .busy:
-                self.retryAtNanoseconds = now + Self.busyRetryNanoseconds
-                return .backingOff(self.retryAtNanoseconds)
+            case .busy: return self.retrySoon(now: now)
             case .rejected:
                 self.queue.recordDroppedChunk(unwrittenBytes: self.unwrittenByteCount)
                 self.startChunk([])
@@ -89,6 +90,11 @@ final class LogWriter {
     private func startChunk(_ chunk: [UInt8]) {
         self.chunk = chunk
         self.writtenBytesOfChunk = 0
+    }
+
+    private func retrySoon(now: UInt64) -> Step {
+        self.retryAtNanoseconds = now + Self.busyRetryNanoseconds
+        return .backingOff(self.retryAtNanoseconds)
     }
 
     private func closeSink() -> Step {

@@ -68,7 +68,7 @@ final class SyslogSink: LogSink {
         case .failed(let reason):
             throw LogDestinationError(failedOperation: "cannot resolve syslog server: \(reason)", errno: 0)
         case .inProgress, nil:
-            throw LogDestinationError(failedOperation: "waiting to resolve the syslog server's name", errno: EAGAIN)
+            throw LogDestinationError(failedOperation: "resolving the syslog server's name", errno: EINPROGRESS)
         }
     }
 

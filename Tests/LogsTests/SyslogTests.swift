@@ -179,6 +179,18 @@ import Testing
         if isReachable { #expect(try server.next().hasSuffix("stopping")) }
     }
 
+    @Test(arguments: [SOCK_STREAM, SOCK_DGRAM], ["127.0.0.1", "localhost"])
+    func a_pending_lookup_is_not_a_failure(kind: __socket_type, host: String) async throws {
+        let server = try Server(kind)
+        defer { withExtendedLifetime(server) {} }
+        let address: SyslogServer.Address =
+            kind == SOCK_STREAM ? .tcp(host, port: server.port) : .udp(host, port: server.port)
+        let counts = LogLossCounters()
+        let output = LogOutput.plain(.syslog(SyslogServer(address, facility: 16, tag: "edge")), counts: counts)
+        #expect(await output.waitForOpenReturningError() == nil)
+        #expect(counts.totals == .init())
+    }
+
     @Test func messages_of_the_node_go_there_too_with_their_severity() throws {
         let directory = try PrivateDirectory()
         let server = try Server(SOCK_DGRAM)
