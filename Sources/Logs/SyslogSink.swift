@@ -152,7 +152,8 @@ final class SyslogSink: LogSink {
         let message = self.formatter.message(for: line)
         switch self.sendReturningErrno(message) {
         case 0:
-            self.unconfirmedDatagrams.record(message)
+            // A Unix socket reports failures at once, so only UDP datagrams can need resending.
+            if case .udp = self.server.address { self.unconfirmedDatagrams.record(message) }
             return .wrote(length)
         case EAGAIN, ENOBUFS: return .busy
         case EMSGSIZE: return .rejected

@@ -191,6 +191,19 @@ import Testing
         #expect(counts.totals == .init())
     }
 
+    @Test func a_restarted_local_server_gets_no_duplicates() throws {
+        let directory = try PrivateDirectory()
+        let path = directory.file("other")
+        let output = self.output(.unix(path))
+        for line in ["before", "after"] {
+            ProcessSpawner.waitForPendingSpawn()
+            unlink(path)
+            let server = try Server(path: path)
+            output.write("\(line)\n")
+            #expect(try server.next().hasSuffix(line))
+        }
+    }
+
     @Test func messages_of_the_node_go_there_too_with_their_severity() throws {
         let directory = try PrivateDirectory()
         let server = try Server(SOCK_DGRAM)
