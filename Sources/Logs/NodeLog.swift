@@ -22,6 +22,7 @@ package final class NodeLog: Sendable {
     /// The maximum line length in bytes for the main log output.
     private let maxLineLength: Int
     private let syslog = Mutex<Syslog?>(nil)
+    private let lastReportedSyslogError = Mutex<String?>(nil)
 
     /// A syslog server that receives a copy of the node's log messages.
     private struct Syslog {
@@ -91,8 +92,44 @@ package final class NodeLog: Sendable {
                 maxLineLength: destination.maxLineLength(maxMessageBytes: maxMessageBytes)
             )
         }
-        // Switch to the new syslog server. Messages already queued for the old one are still sent to it.
+        // Messages already queued for the old server are still sent to it, unless it is unreachable.
         self.syslog.withLock { $0 = new }
+        guard former?.output !== new?.output else { return }
+        self.lastReportedSyslogError.withLock { $0 = nil }
+        if let reason = former?.output.errorMessage {
+            self.logLocally(.warning, "dropping log messages queued for the previous syslog server", reason: reason)
+        }
+    }
+
+    /// Logs when sending to the syslog server starts or stops failing.
+    ///
+    /// Call it periodically.
+    package func logSyslogProblems() {
+        let error = self.syslog.withLock { $0?.output }?.errorMessage
+        let hasChanged = self.lastReportedSyslogError.withLock { reported in
+            defer { reported = error }
+            return reported != error
+        }
+        guard hasChanged else { return }
+        if let error {
+            self.logLocally(.warning, "cannot send log messages to syslog; check log.syslog", reason: error)
+        } else {
+            self.logLocally(.notice, "sending log messages to syslog again", reason: nil)
+        }
+    }
+
+    /// Logs a message without sending it to syslog, where a message about a failure could cause the next failure.
+    private func logLocally(_ level: Logger.Level, _ text: String, reason: String?) {
+        guard level >= self.level else { return }
+        let metadata: Logger.Metadata = reason.map { ["reason": .string($0)] } ?? [:]
+        self.writeLocally(
+            NodeLogMessage(level: level, loggerLabel: "apus", sourceModule: "Logs", text: text, metadata: metadata)
+        )
+    }
+
+    private func writeLocally(_ message: NodeLogMessage) {
+        self.recentMessages.record(message)
+        self.mainOutput.write(message.rendered(as: self.format, maxLineBytes: self.maxLineLength))
     }
 
     /// The current write error of the main log output, if any.
@@ -111,9 +148,10 @@ package final class NodeLog: Sendable {
     /// Waits until all queued log messages are written, giving up if the destination stalls.
     package func flush() async {
         if let output = self.syslog.withLock({ $0?.output }), await !output.flush() {
-            Logger(label: "apus", factory: self.makeLogHandler(label:)).warning(
+            self.logLocally(
+                .warning,
                 "stopped waiting to send log messages to syslog; check the server in log.syslog",
-                metadata: ["reason": "\(output.errorMessage ?? "timed out")"]
+                reason: output.errorMessage ?? "timed out"
             )
         }
         await self.mainOutput.flush()
@@ -170,10 +208,7 @@ extension NodeLog {
                 text: event.message.description,
                 metadata: metadata
             )
-            self.nodeLog.recentMessages.record(message)
-            self.nodeLog.mainOutput.write(
-                message.rendered(as: self.nodeLog.format, maxLineBytes: self.nodeLog.maxLineLength)
-            )
+            self.nodeLog.writeLocally(message)
             guard let syslog = self.nodeLog.syslog.withLock({ $0 }) else { return }
             syslog.output.write(message.rendered(as: .syslog, maxLineBytes: syslog.maxLineLength))
         }

@@ -53,13 +53,13 @@ final class SyslogSink: LogSink {
         if addresses != self.addresses { (self.addresses, self.addressIndex) = (addresses, 0) }
         self.triedAddressCount = 0
         let code = self.connectToNextReturningErrno()
-        if code != 0 { throw LogDestinationError(failedOperation: "cannot reach the syslog server", errno: code) }
+        if code != 0 { throw LogDestinationError(failedOperation: self.writeErrorPrefix, errno: code) }
     }
 
     private func resolveServerAddresses() throws(LogDestinationError) -> [SocketAddressBytes] {
         if case .unix(let path) = self.server.address {
             guard let address = SocketAddressBytes(unixPath: path) else {
-                throw LogDestinationError(failedOperation: "cannot reach the syslog server", errno: ENAMETOOLONG)
+                throw LogDestinationError(failedOperation: self.writeErrorPrefix, errno: ENAMETOOLONG)
             }
             return [address]
         }

@@ -3,6 +3,7 @@ import Control
 import Discovery
 import Health
 import Logging
+import Logs
 import Proxy
 import ServiceLifecycle
 import Systemd
@@ -17,8 +18,8 @@ struct ProxyService: Service {
     private static let systemdStopTimeoutExtension = Duration.seconds(10)
     /// The maximum time an access log line stays buffered.
     private static let accessLogFlushInterval = Duration.milliseconds(250)
-    /// The interval for checking that the access log is writable.
-    private static let accessLogWritabilityCheckInterval = Duration.seconds(1)
+    /// The interval for checking that the logs are writable.
+    private static let logWritabilityCheckInterval = Duration.seconds(1)
     /// The maximum time a finished span stays buffered while the collector is accepting spans.
     private static let spanExportInterval = Duration.seconds(1)
     /// The interval for logging failed requests.
@@ -58,8 +59,9 @@ struct ProxyService: Service {
             }
             group.addTask { await self.runPeriodically(Self.accessLogFlushInterval) { self.proxy.accessLogs.flush() } }
             group.addTask {
-                await self.runPeriodically(Self.accessLogWritabilityCheckInterval) {
+                await self.runPeriodically(Self.logWritabilityCheckInterval) {
                     self.proxy.accessLogs.logWriteProblems()
+                    NodeLog.shared.logSyslogProblems()
                 }
             }
             group.addTask { await self.runPeriodically(Self.spanExportInterval) { self.proxy.exportSpans() } }

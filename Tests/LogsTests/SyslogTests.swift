@@ -204,6 +204,31 @@ import Testing
         }
     }
 
+    @Test(arguments: [true, false])
+    func an_outage_and_its_end_are_logged_once(serverReturns: Bool) async throws {
+        let directory = try PrivateDirectory()
+        let path = directory.file("other")
+        let log = NodeLog(.file, standardError: .file(directory.file("file")), journal: "")
+        func waitForMessages(_ count: Int) async {
+            await until {
+                log.logSyslogProblems()
+                return log.recentMessages.retainedMessages.count >= count
+            }
+            log.logSyslogProblems()
+        }
+        log.setSyslogServer(SyslogServer(.unix(path), facility: 3, tag: "apus"))
+        await waitForMessages(1)
+        let server = serverReturns ? try Server(path: path) : nil
+        defer { withExtendedLifetime(server) {} }
+        if !serverReturns { log.setSyslogServer(nil) }
+        await waitForMessages(2)
+        await log.flush()
+        let lines = try #require(directory.text(of: "file")).split(separator: "\n")
+        try #require(lines.count == 2)
+        #expect(lines[0].contains("cannot send log messages to syslog") && lines[0].contains(path))
+        #expect(lines[1].contains(serverReturns ? "to syslog again" : "dropping log messages"))
+    }
+
     @Test func messages_of_the_node_go_there_too_with_their_severity() throws {
         let directory = try PrivateDirectory()
         let server = try Server(SOCK_DGRAM)
