@@ -174,7 +174,7 @@ struct ProxyService: Service {
                 defer { group.cancelAll() }
                 return await group.first { $0 != nil } ?? nil
             } ?? 0
-        await self.proxy.failureLogger.flush()
+        await self.proxy.failureLogger.flushAll()
         if left > 0 {
             self.logger.warning(
                 "drain deadline passed: aborting in-flight requests and connections",

@@ -37,6 +37,9 @@ package final class FailureLogger: Sendable {
             }
             return due
         }
+
+        /// Removes and returns the counts that are not due yet.
+        mutating func takeDeferredFailures() -> ProxyFailureCountsByCause { self.unloggedFailures.takeAllCounts() }
     }
 
     private let throttle = NIOLockedValueBox(Throttle())
@@ -54,6 +57,13 @@ package final class FailureLogger: Sendable {
         }
         let due = self.throttle.withLockedValue { $0.takeFailuresDueForLogging(adding: new, now: PoolSupervisor.now) }
         for (kind, entry) in due { self.log(kind, entry) }
+    }
+
+    /// Logs all remaining failures at shutdown, including those that the rate limit has deferred.
+    package func flushAll() async {
+        await self.flush()
+        let deferred = self.throttle.withLockedValue { $0.takeDeferredFailures() }
+        for (kind, entry) in deferred.entries { self.log(kind, entry) }
     }
 
     private func log(_ kind: ProxyFailureCountsByCause.Kind, _ entry: ProxyFailureCountsByCause.Entry) {

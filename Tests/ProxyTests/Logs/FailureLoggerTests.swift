@@ -34,6 +34,14 @@ struct FailureLoggerTests {
         #expect(logged.reduce(0, +) == 1_000)
     }
 
+    @Test("deferred failures can be taken at shutdown, once")
+    func shutdown() {
+        var throttle = FailureLogger.Throttle()
+        for second in 0..<4 { _ = throttle.takeFailuresDueForLogging(adding: [self.counts()], now: .seconds(second)) }
+        let logged = (0..<2).map { _ in throttle.takeDeferredFailures().entries.values.map(\.count) }
+        #expect(logged == [[3], []])
+    }
+
     @Test("client errors are not logged")
     func clientErrors() {
         for reason in [LocalResponseReason.malformedRequest, .clientGone, .noRoute, .rateLimited] {
