@@ -178,7 +178,8 @@ package struct BinaryPacker: Sendable {
         var count = list.count
         guard isDecoding else {
             packInteger(&count)
-            for index in list.indices { packRecord { list[index].pack(&$0) } }
+            // Packing an element in place would copy the whole array, which the caller of `encode` still holds.
+            for var element in list { packRecord { element.pack(&$0) } }
             return
         }
         guard readOffset < recordEndOffset else { return }

@@ -27,7 +27,7 @@ package struct PackedTrafficStats: Sequence, Sendable {
     }
 
     init(joining lists: [PackedTrafficStats]) {
-        writer = BinaryPacker(lists.flatMap(\.writer.bytes), isDecoding: false)
+        writer = BinaryPacker(Array(joining: lists.map(\.writer.bytes)), isDecoding: false)
     }
 
     mutating func append(_ counters: consuming TrafficStats) { counters.pack(&writer) }

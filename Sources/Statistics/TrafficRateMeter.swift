@@ -84,7 +84,7 @@ package struct TrafficRateMeter: Sendable {
     /// `report` must be the one sampled last, since rates are matched to counters by position.
     package func applyRates(to report: inout NodeReport) {
         var rates = currentRates.makeIterator()
-        report.visitTraffic { _, traffic in traffic = rates.next() ?? TrafficStats() }
+        report.visitTraffic { _, _ in rates.next() ?? TrafficStats() }
     }
 }
 
@@ -96,15 +96,15 @@ package struct TrafficCounterSampleBuilder: Sendable {
         repeating: PackedTrafficStats(),
         count: TrafficStatsKey.Kind.allCases.count
     )
-    private var poolKeys: [TrafficStatsKey] = []
+    private var nodeAndPoolKeys: [TrafficStatsKey] = [.node]
 
     package init() {}
 
     fileprivate var statsKeys: TrafficStatsKeyList {
         let recorded = statsKeyHashesByKind[...TrafficStatsKey.Kind.backend.rawValue].reduce(0) { $0 + $1.count }
         return TrafficStatsKeyList(
-            hashes: statsKeyHashesByKind.flatMap(\.self),
-            nodeAndPools: [.node] + poolKeys,
+            hashes: Array(joining: statsKeyHashesByKind),
+            nodeAndPools: nodeAndPoolKeys,
             subjectsWithHistoryCount: recorded
         )
     }
@@ -117,32 +117,43 @@ package struct TrafficCounterSampleBuilder: Sendable {
 
     private mutating func add(_ report: consuming NodeReport, includesNodeTotal: Bool) {
         report.visitTraffic { subject, traffic in
-            guard includesNodeTotal || subject.kind != .node else { return }
-            if subject.kind == .pool { poolKeys.append(subject) }
+            guard includesNodeTotal || subject.kind != .node else { return nil }
+            if subject.kind == .pool { nodeAndPoolKeys.append(subject) }
             statsKeyHashesByKind[subject.kind.rawValue].append(subject.hashValue)
             countersByKind[subject.kind.rawValue].append(traffic)
+            return nil
         }
     }
 }
 
 extension NodeReport {
     /// Visits the traffic counters of the node, its pools, backends, listeners and routes, in that order.
-    fileprivate mutating func visitTraffic(_ visit: (TrafficStatsKey, inout TrafficStats) -> Void) {
-        visit(.node, &traffic)
-        for index in pools.indices { visit(TrafficStatsKey(.pool, pools[index].name), &pools[index].traffic) }
+    ///
+    /// `visit` returns the new counters, or nil to keep them. Keeping them avoids a copy of arrays that the report shares.
+    fileprivate mutating func visitTraffic(_ visit: (TrafficStatsKey, TrafficStats) -> TrafficStats?) {
+        if let new = visit(.node, traffic) { traffic = new }
+        for index in pools.indices {
+            let key = TrafficStatsKey(.pool, pools[index].name)
+            if let new = visit(key, pools[index].traffic) { pools[index].traffic = new }
+        }
         for pool in pools.indices {
             for index in pools[pool].backends.indices {
-                let subject = TrafficStatsKey(.backend, pools[pool].name, pools[pool].backends[index].name)
-                visit(subject, &pools[pool].backends[index].traffic)
+                let key = TrafficStatsKey(.backend, pools[pool].name, pools[pool].backends[index].name)
+                if let new = visit(key, pools[pool].backends[index].traffic) {
+                    pools[pool].backends[index].traffic = new
+                }
             }
         }
         for index in listeners.indices {
-            visit(TrafficStatsKey(.listener, listeners[index].name), &listeners[index].traffic)
+            let key = TrafficStatsKey(.listener, listeners[index].name)
+            if let new = visit(key, listeners[index].traffic) { listeners[index].traffic = new }
         }
         for listener in listeners.indices {
             for index in listeners[listener].routes.indices {
-                let subject = TrafficStatsKey(.route, listeners[listener].name, "\(index)")
-                visit(subject, &listeners[listener].routes[index].traffic)
+                let key = TrafficStatsKey(.route, listeners[listener].name, "\(index)")
+                if let new = visit(key, listeners[listener].routes[index].traffic) {
+                    listeners[listener].routes[index].traffic = new
+                }
             }
         }
     }
