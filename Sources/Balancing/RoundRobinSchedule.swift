@@ -1,3 +1,5 @@
+import Base
+
 /// The precomputed backend sequence for one period of smooth weighted round robin.
 ///
 /// After `t` requests, a backend with share `f` has received `t * f` of them to within less than one, which is optimal
@@ -14,17 +16,13 @@ struct RoundRobinSchedule: Sendable {
     ///
     /// Each weight must be at least 1.
     init(weights: [Int]) {
-        let divisor = weights.reduce(0, Self.greatestCommonDivisor)
+        let divisor = weights.reduce(0, Int.greatestCommonDivisor)
         guard weights.count > 1, divisor > 0 else {
             backendSequence = weights.isEmpty ? [] : [0]
             return
         }
         var builder = RoundRobinScheduleBuilder(weights: weights.map { $0 / divisor })
         backendSequence = builder.build()
-    }
-
-    private static func greatestCommonDivisor(_ first: Int, _ second: Int) -> Int {
-        second == 0 ? first : greatestCommonDivisor(second, first % second)
     }
 }
 

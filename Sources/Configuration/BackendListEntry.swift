@@ -33,6 +33,7 @@ package struct BackendListEntry: Sendable, Equatable {
 extension Pool.Backend {
     /// The highest failover tier that a backend's `backup` setting may specify.
     package static let maxBackupLevel = 16
+    package static let maxWeight: Int = 256
 
     /// The default settings for backends from an external list; the name and address are placeholders.
     package static let externalListDefaults = Self(name: "", address: .unix(""), weight: 1, maxConnections: nil)

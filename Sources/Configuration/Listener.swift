@@ -112,6 +112,8 @@ package struct Listener: Sendable, Equatable {
 
         /// The highest value of ``requestsPerConnection``.
         package static let maxRequestsPerConnection = 1_000_000_000
+        /// The valid values of ``maxHeadBytes``.
+        package static let headBytesRange: ClosedRange<Int> = 1 << 10...1 << 20
     }
 
     /// Client timeouts.

@@ -30,7 +30,7 @@ extension BackendListEntry {
 
     /// Parses the backend settings that can also be set for a whole external list, such as `weight` and `zone`.
     mutating func readBackendOptions(_ section: ConfigurationSection) {
-        weight = section.readOptional("weight") { $0.integer(in: 0...256) }
+        weight = section.readOptional("weight") { $0.integer(in: 0...Pool.Backend.maxWeight) }
         maxConnections = section.readOptional("max_connections") {
             $0.integer(in: Pool.Backend.maxConnectionsRange)
         }

@@ -1,5 +1,6 @@
 extension Route.CORS {
     private static let maxListEntries = 256
+    package static let maxAgeRange: ClosedRange<Duration> = .zero ... .seconds(7 * 86_400)
 
     static func read(_ field: ConfigurationValue) -> Self? {
         let keys = ["origins", "methods", "headers", "expose_headers", "credentials", "max_age"]
@@ -22,7 +23,7 @@ extension Route.CORS {
             exposedHeaders: readTokenList("expose_headers", "header names"),
             allowsCredentials: section.read("credentials", default: false) { $0.boolean() },
             maxAge: section.readOptional("max_age") { field in
-                guard let age = field.duration(in: .zero ... .seconds(7 * 86_400)) else { return nil }
+                guard let age = field.duration(in: maxAgeRange) else { return nil }
                 guard age.components.attoseconds == 0 else {
                     field.reportExpected("whole seconds, such as 10m")
                     return nil

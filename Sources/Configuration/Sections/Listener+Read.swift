@@ -178,7 +178,7 @@ extension Listener.Limits {
         let standard = defaults
         return Self(
             maxHeadBytes: section.read("header_size", default: standard.maxHeadBytes) {
-                $0.byteSize(in: 1 << 10...1 << 20)
+                $0.byteSize(in: headBytesRange)
             },
             maxHeaderCount: section.read("header_count", default: standard.maxHeaderCount) {
                 $0.integer(in: 1...1_000)
@@ -213,5 +213,5 @@ extension Listener.Timeouts {
 
 extension ClosedRange<Duration> {
     /// The range of timeouts and intervals: from the clock's resolution to one day.
-    static var validTimeouts: Self { Duration.milliseconds(1)...Duration.seconds(24 * 3_600) }
+    package static var validTimeouts: Self { Duration.milliseconds(1)...Duration.seconds(24 * 3_600) }
 }

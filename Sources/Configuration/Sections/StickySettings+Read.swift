@@ -1,5 +1,5 @@
 extension StickySettings {
-    fileprivate static let ttlRange = Duration.seconds(1)...Duration.seconds(365 * 24 * 3_600)
+    package static let ttlRange = Duration.seconds(1)...Duration.seconds(365 * 24 * 3_600)
     private static let drainDeadlineRange = Duration.zero...Duration.seconds(24 * 3_600)
 
     /// Parses a pool's `sticky`; nil unless exactly one of `cookie` and `app_cookie` is valid.

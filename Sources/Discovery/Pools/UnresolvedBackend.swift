@@ -56,17 +56,13 @@ extension UnresolvedBackend {
     ///
     /// An SRV weight of 0 among nonzero weights means a very small share (RFC 2782).
     static func scaledSRVWeights(_ srvWeights: [Int], baseWeight: Int) -> [Int] {
-        let limit = 256
+        let limit = Pool.Backend.maxWeight
         let highest = srvWeights.max() ?? 0
-        let divisor = srvWeights.reduce(0, greatestCommonDivisor)
+        let divisor = srvWeights.reduce(0, Int.greatestCommonDivisor)
         guard baseWeight > 0, divisor > 0 else { return srvWeights.map { _ in baseWeight } }
         guard srvWeights.contains(0) || highest / divisor * baseWeight > limit else {
             return srvWeights.map { $0 / divisor * baseWeight }
         }
         return srvWeights.map { max(1, $0 * limit / highest) }
-    }
-
-    private static func greatestCommonDivisor(_ one: Int, _ other: Int) -> Int {
-        other == 0 ? one : greatestCommonDivisor(other, one % other)
     }
 }
