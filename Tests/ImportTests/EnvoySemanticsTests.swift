@@ -238,6 +238,20 @@ import Testing
         #expect(other.configuration.pools.first { $0.name == "a" }?.panicThresholdPercent == 70, "\(other.yaml)")
     }
 
+    @Test(
+        "the mirrored share is exact",
+        arguments: [
+            ("numerator: 25", "25"), ("numerator: 250, denominator: TEN_THOUSAND", "2.5"),
+            ("numerator: 1, denominator: MILLION", "0.0001"), ("numerator: 0", nil), ("denominator: HUNDRED", nil),
+        ] as [(String, String?)]
+    )
+    func mirroredShare(share: String, percent: String?) throws {
+        let policy = "request_mirror_policies: [{cluster: auth, runtime_fraction: {default_value: {\(share)}}}]"
+        let yaml = try imported(routes: "[{match: {prefix: /}, route: {cluster: a, \(policy)}}]").yaml
+        let mirror = yaml.firstMatch(of: #/mirror: (.*)/#).map { String($0.output.1) }
+        #expect(mirror == percent.map { "{pool: auth, percent: \($0)}" })
+    }
+
     @Test("hash_balance_factor is imported for hash policies", arguments: ["RING_HASH", "MAGLEV", "RANDOM"])
     func balanceFactor(policy: String) throws {
         let common = "common_lb_config: {consistent_hashing_lb_config: {hash_balance_factor: 140}}"

@@ -258,8 +258,10 @@ extension EnvoyImporter {
         if route.settings["timeouts.idle"] == nil { route.settings["timeouts.idle"] = streamIdleTimeout }
         importedConfig.addSourceProxyDefaults(["retries": "off", "timeouts.idle": "5m"], to: &route.settings)
         if let mirror = action["request_mirror_policies"]?.elements.first, let cluster = mirror["cluster"]?.text {
-            route.settings["mirror.pool"] = .text(NameSanitizer.sanitize(cluster))
-            route.settings["mirror.percent"] = mirror["runtime_fraction", "default_value"].flatMap(Self.wholePercentage)
+            route.settings["mirror"] = Self.mirrorSetting(
+                to: cluster,
+                share: mirror["runtime_fraction", "default_value"]
+            )
         }
         readHashPolicy(action, route)
         return route
@@ -299,13 +301,17 @@ extension EnvoyImporter {
         if let name = policy["query_parameter", "name"]?.text { hashKeysByPool[pool] = .text("${query:\(name)}") }
     }
 
-    /// Converts a fractional percent to a whole percentage of at least 1.
-    private static func wholePercentage(_ fractionalPercent: YAMLDocument) -> Setting? {
-        let units = ["HUNDRED": 1.0, "TEN_THOUSAND": 100, "MILLION": 10_000]
-        guard let unit = units[fractionalPercent["denominator"]?.text ?? "HUNDRED"],
-            let count = fractionalPercent["numerator"]?.text.flatMap(Double.init), count < 100 * unit
-        else { return nil }
-        return .text("\(Int(max(1, count / unit)))")
+    /// Returns the setting that mirrors a `FractionalPercent` of the requests, or nil if that share is zero.
+    private static func mirrorSetting(to cluster: String, share: YAMLDocument?) -> Setting? {
+        let pool: Setting = .text(NameSanitizer.sanitize(cluster))
+        let units: [String: Double] = ["HUNDRED": 1, "TEN_THOUSAND": 100, "MILLION": 10_000]
+        guard let share, let unit = units[share["denominator"]?.text?.uppercased() ?? "HUNDRED"] else {
+            return ["pool": pool]
+        }
+        let percent: Double = (share["numerator"]?.text.flatMap(Double.init) ?? 0) / unit
+        guard percent > 0 else { return nil }
+        guard percent < 100 else { return ["pool": pool] }
+        return ["pool": pool, "percent": .text(percent == percent.rounded() ? "\(Int(percent))" : "\(percent)")]
     }
 
     private func retrySetting(_ policy: YAMLDocument) -> Setting {
