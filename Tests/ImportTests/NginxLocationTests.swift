@@ -21,6 +21,16 @@ import Testing
         #expect(yaml.contains("- match: {path_prefix: /a}\n        files: {directory: /www}\n      - "), "\(yaml)")
     }
 
+    @Test("a ^~ location for /k/ leaves /k to a regex location", arguments: ["return 204;", "root /www;"])
+    func priorityPrefixBesideRegex(content: String) throws {
+        let imported = try server("location ^~ /k/ { \(content) } location ~ k$ { return 403; }")
+        #expect(
+            imported.yaml.contains("routes:\n      - match: {path: /k}\n        respond: {status: 403}"),
+            "\(imported.yaml)"
+        )
+        #expect(imported.yaml.ranges(of: "{path: /k}").count == 1, "\(imported.yaml)")
+    }
+
     @Test("try_files next to proxy_pass does not expose the backend")
     func tryFilesBesideBackend() throws {
         let closed = try server("location / { try_files $uri =404; proxy_pass http://10.0.0.1; }")

@@ -22,6 +22,7 @@ extension NginxImporter {
             }
             steps.steps += trailingSlashRedirects(locations, in: scope)
             steps.steps += stepsSeparatingPrefixPairs(locations, in: scope)
+            steps.steps += stepsForRegexesBesidePriorityPrefixes(locations, in: scope)
             for location in locations { steps.steps += self.stepsForPathMissingTrailingSlash(of: location, in: scope) }
             for location in locations {
                 steps.steps.append(.group(location.pathCondition, self.steps(of: location, in: scope)))
@@ -59,6 +60,7 @@ extension NginxImporter {
         reportPrecedenceDifferences(in: block)
         let nested = NginxLocation.sortedByPrecedence(block)
         var steps = trailingSlashRedirects(nested, in: scope) + stepsSeparatingPrefixPairs(nested, in: scope)
+        steps += stepsForRegexesBesidePriorityPrefixes(nested, in: scope)
         for inner in nested {
             steps.append(.group(inner.pathCondition, self.steps(of: inner, in: scope)))
         }
@@ -87,6 +89,25 @@ extension NginxImporter {
             groups.append(.group(condition, self.steps(of: winner, in: scope)))
         }
         return groups
+    }
+
+    /// Returns exact routes for each /path that a regex location matches when there is also a location `^~ /path/`.
+    ///
+    /// The Apus prefix route for /path/ precedes the regex routes, and would otherwise match /path too.
+    private func stepsForRegexesBesidePriorityPrefixes(_ locations: [NginxLocation], in scope: NginxScope)
+        -> [RoutingTreeNode]
+    {
+        // nginx redirects /path to a proxying location /path/ before it tries regexes.
+        locations.filter { $0.kind == .priorityPrefix && !$0.isProxied }.compactMap { location in
+            let path: String = RouteMatchBuilder.withoutTrailingSlash(location.pathPattern)
+            guard let winner = locations.first(where: { $0.matchesPath(path) }), winner.kind == .regex else {
+                return nil
+            }
+            return .group(
+                .all([.condition(.path, [.exact(path)]), winner.pathCondition]),
+                steps(of: winner, in: scope)
+            )
+        }
     }
 
     /// Returns the routing steps for a request for /path when the nginx location is /path/.
