@@ -34,7 +34,7 @@ extension EnvoyImporter {
         if policy["allow_credentials"]?.isTrue ?? policy["allow_credentials", "value"]?.isTrue ?? false {
             settings["credentials"] = "true"
         }
-        settings["max_age"] = policy["max_age"]?.text.flatMap(Int.init).map { .text("\(min($0, 604_800))s") }
+        settings["max_age"] = policy["max_age"]?.text.flatMap(Int.init).map { .text("\($0)s") }
         return .mapping(settings)
     }
 

@@ -55,7 +55,14 @@ extension EnvoyImporter {
                 diagnostics.add(.notImported, "healthy_panic_threshold", at: position, "must be from 0 to 100")
             )
         } else if let healthy {
-            pool.settings["panic_threshold"] = healthy == 0 ? "off" : .text("\(100 - min(max(Int(healthy), 1), 99))")
+            let percent: Int = healthy == 0 ? 0 : min(max(Int(healthy), 1), 99)
+            pool.settings["panic_threshold"] = percent == 0 ? "off" : .text("\(100 - percent)")
+            if Double(percent) != healthy {
+                let position: FilePosition = filePosition(ofLine: cluster.line)
+                pool.comments.append(
+                    diagnostics.add(.changed, "healthy_panic_threshold", at: position, "was imported as \(percent)")
+                )
+            }
         } else if pool.settings["health_check"] != nil {
             importedConfig.addSourceProxyDefaults(["panic_threshold": "50"], to: &pool.settings)
         }
@@ -102,12 +109,10 @@ extension EnvoyImporter {
             for endpoint in group["lb_endpoints"]?.elements ?? [] {
                 guard let address = Self.parseAddress(endpoint["endpoint", "address"]) else { continue }
                 var settings = Settings(entries: [.init(key: "address", value: .text(address.text))])
-                settings["weight"] = endpoint["load_balancing_weight"]?.text.flatMap(Int.init).map {
-                    .text("\(min($0, 256))")
-                }
+                settings["weight"] = endpoint["load_balancing_weight"]?.text.flatMap(Int.init).map { .text("\($0)") }
                 settings["zone"] = group["locality", "zone"]?.text.map { .text($0) }
                 settings["backup"] = group["priority"]?.text.flatMap(Int.init).flatMap {
-                    $0 > 0 ? .text("\(min($0, 16))") : nil
+                    $0 > 0 ? .text("\($0)") : nil
                 }
                 if isLogicalDNS, address.text.contains(where: \.isLetter), !address.text.hasPrefix("[") {
                     settings["addresses"] = "one"

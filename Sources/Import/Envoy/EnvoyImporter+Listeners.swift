@@ -231,12 +231,11 @@ extension EnvoyImporter {
         listener.settings["limits.connection_age"] = options?["max_connection_duration"]?.durationSetting
         // In Envoy, a `max_requests_per_connection` of 0 means unlimited.
         if let count = options?["max_requests_per_connection"]?.text, count != "0" {
-            listener.settings["limits.requests_per_connection"] = DirectiveValueConverter.requestsPerConnection.convert(
-                [count])
+            listener.settings["limits.requests_per_connection"] = DirectiveValueConverter.integer.convert([count])
         }
         listener.settings["timeouts.head"] = manager["request_headers_timeout"]?.durationSetting
         let size = manager["max_request_headers_kb"]?.text.flatMap(Int.init)
-        listener.settings["limits.header_size"] = size.map { .text("\(min($0, 1_024))KiB") }
+        listener.settings["limits.header_size"] = size.map { .text("\($0)KiB") }
         importedConfig.addSourceProxyDefaults(["limits.header_size": "60KiB"], to: &listener.settings)
         listener.settings["upgrades"] = Self.allowedUpgrades(in: manager)
         importedConfig.addSourceProxyDefaults(["upgrades": "off"], to: &listener.settings)

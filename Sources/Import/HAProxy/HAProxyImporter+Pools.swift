@@ -81,7 +81,7 @@ extension HAProxyImporter {
         let backups = servers.indices.filter { servers[$0].isBackup }
         // Without `option allbackups`, HAProxy uses only the first healthy backup server.
         if !hasAllBackups, backups.count > 1 {
-            for (tier, index) in backups.enumerated() { servers[index].backupTier = min(tier + 1, 16) }
+            for (tier, index) in backups.enumerated() { servers[index].backupTier = tier + 1 }
         }
         return servers
     }

@@ -21,7 +21,7 @@ extension HAProxyRuleTranslator {
             return nil
         }
         var limit = Settings()
-        limit["connections"] = .text("\(max(1, match.output.3 == "gt" ? count : count - 1))")
+        limit["connections"] = .text("\(match.output.3 == "gt" ? count : count - 1)")
         if isRate {
             let table = match.output.2?.split(separator: ",").last.map(String.init) ?? ""
             let period =

@@ -61,7 +61,7 @@ extension HAProxyRuleTranslator {
             ?? "10s"
         let requests = match.output.2 == "gt" ? count : count - 1
         return [
-            "requests": .text("\(max(requests, 1))"),
+            "requests": .text("\(requests)"),
             "per": DirectiveValueConverter.haproxyDuration.convert([period]) ?? "10s",
             "key": rateLimitKey(forACL: match.output.0, fetchArgument: match.output.1),
         ]

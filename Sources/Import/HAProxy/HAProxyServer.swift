@@ -98,7 +98,7 @@ struct HAProxyServer {
         }
         settings["address"] = .text(address)
         if let weight = options["weight"].flatMap(Int.init), weight != 1 {
-            settings["weight"] = .text("\(min(weight, 256))")
+            settings["weight"] = .text("\(weight)")
         }
         if let limit = options["maxconn"].flatMap(Int.init), limit > 0 {
             settings["max_connections"] = .text("\(limit)")

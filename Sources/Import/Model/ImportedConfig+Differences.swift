@@ -56,6 +56,10 @@ extension ImportedConfig {
                 "compression uses zstd or gzip, by default for all text types of 1KiB or more, and sets "
                     + "Vary automatically; compressed responses get a different ETag."
             ),
+            (
+                (all + pools.map(\.settings)).contains { $0["timeouts"]?.allStrings.contains("24h") == true },
+                "A timeout cannot be disabled in Apus; the longest one is 24h."
+            ),
             (mayBeEmpty, "In Apus, a header whose value expands to nothing is sent empty."),
             (
                 has("cors"),

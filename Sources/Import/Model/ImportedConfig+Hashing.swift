@@ -6,7 +6,6 @@ extension ImportedConfig.Pool {
         guard ["consistent_hash", "maglev"].contains(settings["algorithm"]?.text),
             let percent = percent.flatMap(Int.init), percent > 0
         else { return }
-        let range = ApusConfiguration.Pool.hashBalanceFactorRange
-        settings["hash_balance_factor"] = .text("\(min(max(percent, range.lowerBound), range.upperBound))")
+        settings["hash_balance_factor"] = .text("\(percent)")
     }
 }

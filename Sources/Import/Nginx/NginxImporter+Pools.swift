@@ -27,7 +27,7 @@ extension NginxImporter {
                 let weights = [backends[duplicate], backend].map { $0.settings["weight"]?.text.flatMap(Int.init) ?? 1 }
                 var both = backends[duplicate].settings
                 both["address"] = address.map { .text($0) }
-                both["weight"] = .text("\(min(max(weights[0], -256) + max(weights[1], -256), 256))")
+                both["weight"] = .text("\(weights[0] + weights[1])")
                 backends[duplicate] = .mapping(both)
             } else {
                 backends.append(backend)
@@ -44,7 +44,8 @@ extension NginxImporter {
             let parts = option.split(separator: "=", maxSplits: 1).map(String.init)
             let (name, value) = (parts.first ?? option, parts.count > 1 ? parts[1] : "")
             switch name {
-            case "weight": settings["weight"] = .text("\(min(Int(value) ?? 1, 256))")
+            case "weight":
+                if settings["weight"] != "0" { settings["weight"] = .text("\(Int32(clamping: Int(value) ?? 1))") }
             case "max_conns": if value != "0" { settings["max_connections"] = .text(value) }
             case "backup": settings["backup"] = "true"
             case "down", "drain": settings["weight"] = "0"

@@ -83,9 +83,10 @@ extension NginxImporter {
 
     /// A slightly shorter timeout, so that the retry starts before the response timeout fires.
     private static func slightlyShorterTimeout(than timeout: Setting) -> Setting? {
-        guard let all = timeout.text.flatMap({ UnitConverter.parseMilliseconds($0, defaultUnitMilliseconds: 1) }) else {
+        guard var all = timeout.text.flatMap({ UnitConverter.parseMilliseconds($0, defaultUnitMilliseconds: 1) }) else {
             return nil
         }
+        all = min(all, Int(ClosedRange<Duration>.validTimeouts.upperBound / .milliseconds(1)))
         return UnitConverter.timeoutSetting(milliseconds: all - (all < 10_000 ? min(100, all / 2) : 1_000))
     }
 

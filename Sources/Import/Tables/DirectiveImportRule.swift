@@ -91,10 +91,6 @@ struct DirectiveValueConverter: Sendable {
     /// Uses the directive's first argument as the Apus value, unchanged.
     static let firstArgument = Self { $0.first.map { .text($0) } }
     static let integer = Self { $0.first.flatMap(Int.init).map { .text("\($0)") } }
-    /// A limit on the requests per connection, clamped to the range that Apus accepts.
-    static let requestsPerConnection = Self { words in
-        words.first.flatMap(Int.init).map { .text("\(min(max($0, 1), Listener.Limits.maxRequestsPerConnection))") }
-    }
     /// Converts an nginx duration, which is in seconds if it has no unit.
     static let nginxDuration = Self {
         UnitConverter.parseMilliseconds($0.joined(separator: " "), defaultUnitMilliseconds: 1_000).flatMap(
@@ -147,18 +143,17 @@ enum UnitConverter {
         return parseMilliseconds(unit ?? text, defaultUnitMilliseconds: 1)
     }
 
-    /// Formats a timeout given in milliseconds, capped at the Apus maximum of 24 hours.
+    /// Formats a timeout given in milliseconds.
     ///
     /// Returns nil for 0.
-    static func timeoutSetting(milliseconds: Int) -> Setting? {
-        let time = min(milliseconds, 86_400_000)
+    static func timeoutSetting(milliseconds time: Int) -> Setting? {
         guard time > 0 else { return nil }
         if time.isMultiple(of: 3_600_000) { return "\(time / 3_600_000)h" }
         if time > 120_000, time.isMultiple(of: 60_000) { return "\(time / 60_000)m" }
         return time.isMultiple(of: 1_000) ? "\(time / 1_000)s" : "\(time)ms"
     }
 
-    /// Formats a number of seconds in the largest unit that gives a whole number, without capping it.
+    /// Formats a number of seconds in the largest unit that gives a whole number.
     static func formattedDuration(_ seconds: Int) -> String {
         for (unit, name) in [(86_400, "d"), (3_600, "h"), (60, "m")] where seconds > 0 && seconds.isMultiple(of: unit) {
             return "\(seconds / unit)\(name)"

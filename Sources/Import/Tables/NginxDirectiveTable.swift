@@ -65,7 +65,7 @@ enum NginxDirectiveTable {
             DirectiveValueConverter { DirectiveValueConverter.nginxDuration.convert(Array($0.prefix(1))) }
         ),
         "keepalive_time": .mappedKey(.listener, "limits.connection_age", .nginxDuration),
-        "keepalive_requests": .mappedKey(.listener, "limits.requests_per_connection", .requestsPerConnection),
+        "keepalive_requests": .mappedKey(.listener, "limits.requests_per_connection", .integer),
         "preread_timeout": .mappedKey(.listener, "timeouts.head", .nginxDuration),
         "proxy_connect_timeout": .mappedKey(.pool, "timeouts.connect", .nginxDuration),
         "grpc_connect_timeout": .mappedKey(.pool, "timeouts.connect", .nginxDuration),
@@ -115,7 +115,7 @@ enum NginxDirectiveTable {
         else {
             return nil
         }
-        return .text(UnitConverter.formatted(bytes: min(max(count * min(size, 1_048_576), 1 << 10), 1 << 20)))
+        return .text(UnitConverter.formatted(bytes: count * min(size, 1 << 40)))
     }
 
     /// The import rules for the directives in an nginx `upstream` block.

@@ -1,0 +1,112 @@
+import ApusConfiguration
+import Base
+
+/// Replaces imported numbers that are out of range with the nearest valid ones, and reports each replacement.
+///
+/// It covers the settings whose limit is closer to the source than their default. ``InvalidSettingRemover`` removes
+/// other invalid values.
+struct SettingRangeAdjuster {
+    let diagnostics: ImportDiagnosticCollector
+    /// The position that diagnostics cite, since a setting does not record its source directive.
+    let position: FilePosition
+
+    private enum Limit {
+        case integer(ClosedRange<Int>)
+        case bytes(ClosedRange<Int>)
+        case duration(max: Duration)
+
+        /// Returns the nearest valid value, or nil if `text` is in range or is not a number.
+        func replacement(for text: String) -> Setting? {
+            switch self {
+            case .integer(let range):
+                Int(text).flatMap(range.exceededBound).map { .text("\($0)") }
+            case .bytes(let range):
+                UnitConverter.parseSize(text.filter { !"iB".contains($0) }).flatMap(range.exceededBound).map {
+                    .text(UnitConverter.formatted(bytes: $0))
+                }
+            case .duration(let max):
+                UnitConverter.parseMilliseconds(text, defaultUnitMilliseconds: 1)
+                    .flatMap((0...Int(max / .milliseconds(1))).exceededBound).flatMap(UnitConverter.timeoutSetting)
+            }
+        }
+    }
+
+    private static let timeoutKeys: [String] = [
+        "timeouts.head", "timeouts.body", "timeouts.connect", "timeouts.response", "timeouts.idle", "timeouts.tunnel",
+        "timeouts.keepalive", "retries.per_try_timeout", "queue.timeout", "limits.connection_age", "rate_limit.per",
+        "health_check.interval", "health_check.timeout", "passive_health.base_ejection", "passive_health.max_ejection",
+        "slow_start.window", "resolver.interval", "drain.deadline",
+    ]
+    private static let limits: [(key: String, limit: Limit)] =
+        timeoutKeys.map { ($0, .duration(max: ClosedRange<Duration>.validTimeouts.upperBound)) } + [
+            ("sticky.cookie.ttl", .duration(max: StickySettings.ttlRange.upperBound)),
+            ("cors.max_age", .duration(max: Route.CORS.maxAgeRange.upperBound)),
+            ("limits.header_size", .bytes(Listener.Limits.headBytesRange)),
+            ("limits.requests_per_connection", .integer(1...Listener.Limits.maxRequestsPerConnection)),
+            ("hash_balance_factor", .integer(Pool.hashBalanceFactorRange)),
+            ("rate_limit.requests", .integer(1...Int.max)),
+            ("rate_limit.connections", .integer(1...Int.max)),
+            ("client_limit.connections", .integer(1...Int.max)),
+            ("backup", .integer(0...Pool.Backend.maxBackupLevel)),
+        ]
+
+    func adjust(_ config: inout ImportedConfig) {
+        config.comments += adjust(&config.settings, keyPrefix: "")
+        for index in config.listeners.indices { adjust(&config.listeners[index]) }
+        for index in config.pools.indices { adjust(&config.pools[index]) }
+    }
+
+    private func adjust(_ listener: inout ImportedConfig.Listener) {
+        listener.comments += adjust(&listener.settings, keyPrefix: "listeners.\(listener.name).")
+        for index in listener.routes.indices {
+            let prefix: String = "listeners.\(listener.name).routes[\(index)]."
+            let comments: [String] = adjust(&listener.routes[index].settings, keyPrefix: prefix)
+            listener.routes[index].comments += comments
+        }
+    }
+
+    private func adjust(_ pool: inout ImportedConfig.Pool) {
+        pool.comments += adjust(&pool.settings, keyPrefix: "pools.\(pool.name).")
+        guard case .list(var backends) = pool.settings["backends"] else { return }
+        for index in backends.indices {
+            guard case .mapping(var settings) = backends[index] else { continue }
+            pool.comments += adjust(&settings, keyPrefix: "pools.\(pool.name).backends[\(index)].")
+            backends[index] = .mapping(settings)
+        }
+        pool.comments += scaleWeights(of: &backends, key: "pools.\(pool.name).backends")
+        pool.settings["backends"] = .list(backends)
+    }
+
+    /// Adjusts one section, and returns the comments for the generated file.
+    private func adjust(_ settings: inout Settings, keyPrefix: String) -> [String] {
+        Self.limits.compactMap { key, limit in
+            guard let old = settings[key]?.text, let new = limit.replacement(for: old)?.text else { return nil }
+            settings[key] = .text(new)
+            return diagnostics.add(.changed, keyPrefix + key, at: position, "\(old) is out of range; Apus uses \(new)")
+        }
+    }
+
+    /// Scales a pool's weights down if any is too large, and returns a comment if rounding changes their ratios.
+    private func scaleWeights(of backends: inout [Setting], key: String) -> [String] {
+        let limit: Int = Pool.Backend.maxWeight
+        let weights: [Int] = backends.map { $0.settings["weight"]?.text.flatMap(Int.init) ?? 1 }
+        guard let largest = weights.max(), largest > limit else { return [] }
+        let commonDivisor: Int = weights.filter { $0 > 0 }.reduce(0, Int.greatestCommonDivisor)
+        let isExact: Bool = largest / commonDivisor <= limit
+        let divisor: Double = isExact ? Double(commonDivisor) : Double(largest) / Double(limit)
+        for (index, weight) in weights.enumerated() where weight > 1 {
+            var settings: Settings = backends[index].settings
+            settings["weight"] = .text("\(max(1, Int((Double(weight) / divisor).rounded())))")
+            backends[index] = .mapping(settings)
+        }
+        let advice: String = "the weights were scaled to at most \(limit) and rounded; check their ratios"
+        return isExact ? [] : [diagnostics.add(.changed, key, at: position, advice)]
+    }
+}
+
+extension ClosedRange<Int> {
+    /// Returns the bound that a value lies beyond, or nil if the value is in range.
+    fileprivate func exceededBound(_ value: Int) -> Int? {
+        value < lowerBound ? lowerBound : value > upperBound ? upperBound : nil
+    }
+}
