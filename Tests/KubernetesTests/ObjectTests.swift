@@ -40,6 +40,22 @@ struct ObjectTests {
         #expect(backends.map(\.backupLevel) == [nil, 1, nil] && backends.map(\.zone) == ["a", nil, "b"])
     }
 
+    @Test(
+        "an EndpointSlice keeps each first address, and is sent to other nodes in the API server's format",
+        arguments: [(#"["10.0.0.1","10.0.0.2"]"#, #"["10.0.0.1"]"#), ("[]", "[]")]
+    )
+    func endpointEncoding(received: String, sent: String) throws {
+        func json(_ addresses: String) -> String {
+            #"{"addressType":"IPv4","endpoints":["#
+                + #"{"addresses":\#(addresses),"conditions":{"ready":false},"hints":{"forZones":[{"name":"b"}]},"zone":"a"}],"#
+                + #""metadata":{"labels":{"kubernetes.io\/service-name":"web"},"name":"one"},"ports":[{"port":80}]}"#
+        }
+        let slice = try JSONDecoder().decode(EndpointSlice.self, from: Data(json(received).utf8))
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = .sortedKeys
+        #expect(String(decoding: try encoder.encode(slice), as: UTF8.self) == json(sent))
+    }
+
     @Test("endpoint and status changes need no retranslation")
     func cheapChanges() throws {
         var world = try KubernetesFixture()

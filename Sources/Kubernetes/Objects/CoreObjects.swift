@@ -127,16 +127,35 @@ struct EndpointSlice: KubernetesObject {
     var addressType: String
     var ports: [NamedPort]?
     var endpoints: [Endpoint]?
+    /// The value of ``ObjectMetadata/serviceNameLabel``, which takes much less memory than a dictionary of labels.
+    private var serviceName: String?
 
     private enum CodingKeys: String, CodingKey { case metadata, addressType, ports, endpoints }
 
     struct Endpoint: Codable, Equatable {
-        var addresses: [String]
+        /// The first of the endpoint's `addresses`; Kubernetes gives the others no meaning.
+        var address: String?
         var conditions: Conditions?
         var zone: String?
         var hints: Hints?
 
         private enum CodingKeys: String, CodingKey { case addresses, conditions, zone, hints }
+
+        init(from decoder: any Decoder) throws {
+            let fields = try decoder.container(keyedBy: CodingKeys.self)
+            address = try fields.decode([String].self, forKey: .addresses).first
+            conditions = try fields.decodeIfPresent(Conditions.self, forKey: .conditions)
+            zone = try fields.decodeIfPresent(String.self, forKey: .zone)
+            hints = try fields.decodeIfPresent(Hints.self, forKey: .hints)
+        }
+
+        func encode(to encoder: any Encoder) throws {
+            var fields = encoder.container(keyedBy: CodingKeys.self)
+            try fields.encode(address.map { [$0] } ?? [], forKey: .addresses)
+            try fields.encodeIfPresent(conditions, forKey: .conditions)
+            try fields.encodeIfPresent(zone, forKey: .zone)
+            try fields.encodeIfPresent(hints, forKey: .hints)
+        }
     }
 
     struct Conditions: Codable, Equatable {
@@ -160,7 +179,7 @@ struct EndpointSlice: KubernetesObject {
 
     /// The `namespace/name` of the Service that owns this EndpointSlice.
     private var owningServiceName: String? {
-        metadata.labels?[ObjectMetadata.serviceNameLabel].map { "\(metadata.namespace ?? "")/\($0)" }
+        serviceName.map { "\(metadata.namespace ?? "")/\($0)" }
     }
 
     static func recordChange(_ old: Self?, _ new: Self?, in objects: inout KubernetesObjects) {
@@ -182,11 +201,22 @@ extension EndpointSlice {
     init(from decoder: any Decoder) throws {
         let fields = try decoder.container(keyedBy: CodingKeys.self)
         metadata = try fields.decode(ObjectMetadata.self, forKey: .metadata)
-        // Drop the unused UID and timestamp to save memory, because a cluster may have thousands of slices.
-        (metadata.uid, metadata.creationTimestamp) = (nil, nil)
+        serviceName = metadata.labels?[ObjectMetadata.serviceNameLabel]
+        // Drop the unused metadata to save memory, because a cluster may have thousands of slices.
+        (metadata.uid, metadata.creationTimestamp, metadata.labels) = (nil, nil, nil)
         addressType = try fields.decode(String.self, forKey: .addressType)
         ports = try fields.decodeIfPresent([NamedPort].self, forKey: .ports)
         endpoints = try fields.decodeIfPresent([Endpoint].self, forKey: .endpoints)
+    }
+
+    func encode(to encoder: any Encoder) throws {
+        var labeled: ObjectMetadata = metadata
+        labeled.labels = serviceName.map { [ObjectMetadata.serviceNameLabel: $0] }
+        var fields = encoder.container(keyedBy: CodingKeys.self)
+        try fields.encode(labeled, forKey: .metadata)
+        try fields.encode(addressType, forKey: .addressType)
+        try fields.encodeIfPresent(ports, forKey: .ports)
+        try fields.encodeIfPresent(endpoints, forKey: .endpoints)
     }
 }
 

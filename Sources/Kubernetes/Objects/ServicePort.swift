@@ -104,7 +104,7 @@ struct ServicePort: Hashable, Sendable {
             for endpoint in slice.endpoints ?? [] {
                 let state = endpoint.conditions
                 let isReady = state?.ready ?? true
-                guard let address = endpoint.addresses.first, isReady || state?.serving == true else { continue }
+                guard let address = endpoint.address, isReady || state?.serving == true else { continue }
                 var backend = Self.makeBackendListEntry(for: .ip(address, port: number))
                 backend.backupLevel = isReady && state?.terminating != true ? nil : 1
                 backend.zone = endpoint.hints?.forZones?.first?.name ?? endpoint.zone
