@@ -15,11 +15,18 @@ extension ListenerReport {
                     RouteReport(match: route.summary, target: route.targetSummary(poolNames: poolNames), limit: nil)
                 }
             }
-            ?? listener.routeGroups.joined().map { route in
-                let target = route.targetSummary(poolNames: poolNames)
-                let limit = Self.limitSummary(route.rateLimit, route.clientLimit)
-                return RouteReport(match: route.match.summary, target: target, limit: limit)
-            }
+            ?? Self.httpRouteReports(of: listener, poolNames: poolNames)
+    }
+
+    private static func httpRouteReports(of listener: Listener, poolNames: [String]) -> [RouteReport] {
+        var reports: [RouteReport] = []
+        reports.reserveCapacity(listener.routeGroups.reduce(0) { $0 + $1.count })
+        for route in listener.routeGroups.joined() {
+            let target = route.targetSummary(poolNames: poolNames)
+            let limit = Self.limitSummary(route.rateLimit, route.clientLimit)
+            reports.append(RouteReport(match: route.match.summary, target: target, limit: limit))
+        }
+        return reports
     }
 
     /// Summarizes the limits, such as `100 per 1s by client_ip, 20 at a time by client_ip`; nil if there are none.
