@@ -23,6 +23,10 @@ final class StatisticsSampler: Service {
     private static let fastSamplingDurationAfterQuery = Duration.seconds(30)
     /// The time between two data points of the traffic history, in milliseconds.
     private static let historyStepMilliseconds = UInt64(TrafficHistory.stepSeconds) * 1_000
+    /// The thread that takes all samples.
+    ///
+    /// Sampling thousands of pools needs megabytes of temporary memory, which glibc retains for each thread that used it.
+    private static let executor: SingleThreadExecutor = SingleThreadExecutor()
 
     private struct State {
         var rateMeter = TrafficRateMeter()
@@ -62,13 +66,17 @@ final class StatisticsSampler: Service {
             while !Task.isCancelled {
                 let rest = Self.historyStepMilliseconds - WallClock.unixMilliseconds % Self.historyStepMilliseconds
                 guard (try? await Task.sleep(for: .milliseconds(Int64(rest)))) != nil else { return }
-                await self.takeOrAwaitSample()
-                let number = TrafficHistory.lastCompleteTimeStep(at: WallClock.unixMilliseconds)
-                self.state.withLockedValue { state in
-                    guard let last = state.rateMeter.latestSample else { return }
-                    state.history.add(state.rateMeter.currentRates, forKeys: last.statsKeys, timeStep: number)
-                }
+                await withTaskExecutorPreference(Self.executor) { await self.recordHistoryStep() }
             }
+        }
+    }
+
+    private func recordHistoryStep() async {
+        await self.takeOrAwaitSample()
+        let number = TrafficHistory.lastCompleteTimeStep(at: WallClock.unixMilliseconds)
+        self.state.withLockedValue { state in
+            guard let last = state.rateMeter.latestSample else { return }
+            state.history.add(state.rateMeter.currentRates, forKeys: last.statsKeys, timeStep: number)
         }
     }
 
@@ -152,7 +160,7 @@ final class StatisticsSampler: Service {
     /// Concurrent callers share one sample.
     private func takeOrAwaitSample() async {
         let sampleTask = self.state.withLockedValue { state in
-            let sampleTask = state.sampleTask ?? Task { await self.takeSample() }
+            let sampleTask = state.sampleTask ?? Task(executorPreference: Self.executor) { await self.takeSample() }
             state.sampleTask = sampleTask
             return sampleTask
         }
