@@ -31,6 +31,16 @@ import Testing
         #expect(imported.yaml.ranges(of: "{path: /k}").count == 1, "\(imported.yaml)")
     }
 
+    @Test(
+        "a location for /k/d/ leaves /k/d to a restricted location",
+        arguments: ["deny all;", "return 403;"],
+        ["^~", ""]
+    )
+    func prefixInsideRestrictedPrefix(rule: String, modifier: String) throws {
+        let yaml = try server("location \(modifier) /k/ { \(rule) } location /k/d/ { return 204; }").yaml
+        #expect(yaml.contains("routes:\n      - match: {path: /k/d}\n        respond: {status: 403}"), "\(yaml)")
+    }
+
     @Test("try_files next to proxy_pass does not expose the backend")
     func tryFilesBesideBackend() throws {
         let closed = try server("location / { try_files $uri =404; proxy_pass http://10.0.0.1; }")

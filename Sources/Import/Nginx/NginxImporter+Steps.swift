@@ -22,7 +22,7 @@ extension NginxImporter {
             }
             steps.steps += trailingSlashRedirects(locations, in: scope)
             steps.steps += stepsSeparatingPrefixPairs(locations, in: scope)
-            steps.steps += stepsForRegexesBesidePriorityPrefixes(locations, in: scope)
+            steps.steps += stepsProtectingPathsWithoutSlash(locations, in: scope)
             for location in locations { steps.steps += self.stepsForPathMissingTrailingSlash(of: location, in: scope) }
             for location in locations {
                 steps.steps.append(.group(location.pathCondition, self.steps(of: location, in: scope)))
@@ -60,7 +60,7 @@ extension NginxImporter {
         reportPrecedenceDifferences(in: block)
         let nested = NginxLocation.sortedByPrecedence(block)
         var steps = trailingSlashRedirects(nested, in: scope) + stepsSeparatingPrefixPairs(nested, in: scope)
-        steps += stepsForRegexesBesidePriorityPrefixes(nested, in: scope)
+        steps += stepsProtectingPathsWithoutSlash(nested, in: scope)
         for inner in nested {
             steps.append(.group(inner.pathCondition, self.steps(of: inner, in: scope)))
         }
@@ -91,22 +91,28 @@ extension NginxImporter {
         return groups
     }
 
-    /// Returns exact routes for each /path that a regex location matches when there is also a location `^~ /path/`.
+    /// Returns exact routes for each /path that belongs to a regex or restricted location, beside a location /path/.
     ///
-    /// The Apus prefix route for /path/ precedes the regex routes, and would otherwise match /path too.
-    private func stepsForRegexesBesidePriorityPrefixes(_ locations: [NginxLocation], in scope: NginxScope)
+    /// The Apus prefix route for /path/ would otherwise match /path too, and bypass the other location's rules.
+    private func stepsProtectingPathsWithoutSlash(_ locations: [NginxLocation], in scope: NginxScope)
         -> [RoutingTreeNode]
     {
-        // nginx redirects /path to a proxying location /path/ before it tries regexes.
-        locations.filter { $0.kind == .priorityPrefix && !$0.isProxied }.compactMap { location in
+        // nginx redirects /path to a proxying location /path/ before it tries other locations.
+        locations.filter { $0.isPrefix && !$0.isProxied && $0.pathPattern.hasSuffix("/") }.compactMap { location in
             let path: String = RouteMatchBuilder.withoutTrailingSlash(location.pathPattern)
-            guard let winner = locations.first(where: { $0.matchesPath(path) }), winner.kind == .regex else {
-                return nil
+            guard let winner = locations.first(where: { $0.matchesPath(path) }) else { return nil }
+            let condition: ConditionExpression = .condition(.path, [.exact(path)])
+            if winner.kind == .regex {
+                guard location.kind == .priorityPrefix else { return nil }
+                return .group(.all([condition, winner.pathCondition]), steps(of: winner, in: scope))
             }
-            return .group(
-                .all([.condition(.path, [.exact(path)]), winner.pathCondition]),
-                steps(of: winner, in: scope)
-            )
+            let inner: NginxScope = scope.entering(winner.directive.block ?? [])
+            let isRestricted: Bool =
+                ["deny", "auth_basic", "auth_request", "auth_jwt", "internal"].contains {
+                    inner.lastDirective($0) != nil
+                }
+                || inner.lastDirective("return")?.firstArgument.hasPrefix("4") == true
+            return isRestricted && winner.pathPattern != path ? .group(condition, steps(of: winner, in: scope)) : nil
         }
     }
 
