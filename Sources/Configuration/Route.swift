@@ -4,6 +4,9 @@ package import Base
 @dynamicMemberLookup
 @usableFromInline
 package struct Route: Sendable, Equatable {
+    /// The highest weight of a pool in a traffic split.
+    package static let maxSplitWeight: Int = 1_000_000
+
     /// All conditions must hold; a route without conditions matches everything.
     package var match: Match
     package var target: Target

@@ -241,7 +241,8 @@ import Testing
     @Test(
         "the mirrored share is exact",
         arguments: [
-            ("numerator: 25", "25"), ("numerator: 250, denominator: TEN_THOUSAND", "2.5"),
+            ("numerator: 25", "25"), ("numerator: 50, denominator: 1", "0.5"),
+            ("numerator: 250, denominator: TEN_THOUSAND", "2.5"),
             ("numerator: 1, denominator: MILLION", "0.0001"), ("numerator: 0", nil), ("denominator: HUNDRED", nil),
         ] as [(String, String?)]
     )
@@ -250,6 +251,20 @@ import Testing
         let yaml = try imported(routes: "[{match: {prefix: /}, route: {cluster: a, \(policy)}}]").yaml
         let mirror = yaml.firstMatch(of: #/mirror: (.*)/#).map { String($0.output.1) }
         #expect(mirror == percent.map { "{pool: auth, percent: \($0)}" })
+    }
+
+    @Test("a zero timeout, a short fill interval and large weights keep their meaning")
+    func extremeValues() throws {
+        let clusters = "[{name: a, weight: 3000000000}, {name: auth, weight: 1000000000}]"
+        let bucket = "token_bucket: {max_tokens: 5, fill_interval: 0.05s}"
+        let yaml = try imported(
+            routes: "[{match: {prefix: /}, route: {weighted_clusters: {clusters: \(clusters)}}}]",
+            filters: "[{name: envoy.filters.http.local_ratelimit, typed_config: {\(bucket)}}]",
+            manager: "stream_idle_timeout: 0s"
+        ).yaml
+        for expected in ["idle: 24h", "{requests: 20, per: 1s, burst: 5}", "{pool: a, weight: 3}"] {
+            #expect(yaml.contains(expected), "\(yaml)")
+        }
     }
 
     @Test("hash_balance_factor is imported for hash policies", arguments: ["RING_HASH", "MAGLEV", "RANDOM"])

@@ -14,6 +14,7 @@ import Testing
             (["weight=900", "weight=100"], [9, 1], false), (["weight=200", "weight=100"], [200, 100], false),
             (["weight=1000", "weight=500", ""], [256, 128, 1], true),
             (["weight=600", "down weight=7", "weight=300"], [2, 0, 1], false),
+            (["weight=3", "", "backup weight=9999"], [3, 1, 1], false),
         ]
     )
     func weights(options: [String], weights: [Int], isReported: Bool) throws {
@@ -36,6 +37,38 @@ import Testing
         #expect(result.yaml.contains("\(key): \(new)"))
         let advice = result.outcome.diagnostics.filter { $0.directive.hasSuffix(key) }.map(\.advice)
         #expect(advice == ["\(old) is out of range; Apus uses \(new)"])
+    }
+
+    @Test(
+        "an nginx value without an equivalent is reported",
+        arguments: [
+            ("server 10.0.0.1 fail_timeout=0;", "", "fail_timeout=0"),
+            ("server 10.0.0.1;", "keepalive_timeout 0;", "keepalive_timeout 0"),
+            ("server 10.0.0.1; sticky cookie id expires=max;", "", "sticky.cookie.ttl"),
+            ("server 10.0.0.1 max_conns=99999999999;", "", "max_connections"),
+        ]
+    )
+    func reportedNginxValues(upstream: String, server: String, subject: String) throws {
+        let remarks = try imported(upstream: upstream, server: server).remarks
+        #expect(remarks.map { $0.hasSuffix(subject) } == [true], "\(remarks)")
+    }
+
+    @Test(
+        "an HAProxy value without an equivalent is reported",
+        arguments: [
+            "cookie S insert maxlife 3s", "cookie S insert attr Max-Age=9", "balance random(5)",
+            "server b 10.0.0.2:80 slowstart 5s",
+        ]
+    )
+    func reportedHAProxyValues(line: String) throws {
+        let remarks = try site("", backend: "server a 10.0.0.1:80\n" + line).remarks
+        #expect(remarks.map { $0.hasSuffix(line.suffix(9)) } == [true], "\(remarks)")
+    }
+
+    @Test("a disabled timeout leaves other timeouts unchanged")
+    func disabledTimeout() throws {
+        let result = try site("", backend: "server a 10.0.0.1:80\ntimeout connect 2s\ntimeout server 0")
+        #expect(result.yaml.contains("timeouts: {connect: 2s, response: 24h, idle: 24h}"))
     }
 
     @Test("a sticky cookie may last longer than a timeout")

@@ -63,7 +63,7 @@ extension BackendListEntry {
 }
 
 extension Pool.Backend {
-    static let maxConnectionsRange = 1...1_000_000
+    package static let maxConnectionsRange = 1...1_000_000
     /// The configuration keys valid for both a single backend and an external backend list.
     static let optionKeys = ["weight", "max_connections", "zone", "backup", "addresses"]
 

@@ -1,5 +1,5 @@
 extension RateLimit {
-    private static let requestCountRange = 1...1_000_000
+    package static let requestCountRange = 1...1_000_000
     private static let periodRange = Duration.seconds(1)...Duration.seconds(24 * 3_600)
 
     static func read(_ field: ConfigurationValue) -> Self? {

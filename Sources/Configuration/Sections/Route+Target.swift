@@ -54,7 +54,7 @@ extension Route {
         let fields = list.list(of: "pools with a weight each", limit: maxSplitTargets)
         let shares = fields.compactMap { field -> WeightedTarget? in
             guard let section = ConfigurationSection(field, keys: ["pool", "status", "weight"]) else { return nil }
-            let weight = section.read("weight", default: 1) { $0.integer(in: 0...1_000_000) }
+            let weight = section.read("weight", default: 1) { $0.integer(in: 0...Route.maxSplitWeight) }
             if let status = section.field("status") {
                 section.field("pool")?.reportError("'pool' and 'status' are mutually exclusive; keep one")
                 return status.integer(in: 400...599).map { WeightedTarget(errorStatus: $0, weight: weight) }

@@ -41,7 +41,7 @@ extension EnvoyImporter {
         let protocols = [cluster] + (cluster["typed_extension_protocol_options"]?.entries.map(\.document) ?? [])
         pool.settings["timeouts.keepalive"] =
             protocols.lazy.compactMap {
-                $0["common_http_protocol_options", "idle_timeout"]?.durationSetting
+                $0["common_http_protocol_options", "idle_timeout"]?.timeoutSetting
             }.first
         for limit in cluster["circuit_breakers", "thresholds"]?.elements.prefix(1) ?? [] {
             pool.settings["max_connections"] = limit["max_requests"]?.text.map { .text($0) }

@@ -74,7 +74,7 @@ extension EnvoyImporter {
             case "tcp_proxy":
                 listener.kind = .tcp
                 comments += reportUnsupportedFields(in: config, messageType: "tcp_proxy")
-                listener.settings["timeouts.idle"] = config["idle_timeout"]?.durationSetting ?? "1h"
+                listener.settings["timeouts.idle"] = config["idle_timeout"]?.timeoutSetting ?? "1h"
                 if let clusters = tcpProxyClusterName(of: config) {
                     let when = ConditionExpression.all([Self.hostnameCondition(names, .serverName), others])
                         .simplified
@@ -227,13 +227,13 @@ extension EnvoyImporter {
     {
         listener.comments += reportUnsupportedFields(in: manager, messageType: "http_connection_manager")
         let options = manager["common_http_protocol_options"]
-        listener.settings["timeouts.idle"] = (options?["idle_timeout"] ?? manager["idle_timeout"])?.durationSetting
+        listener.settings["timeouts.idle"] = (options?["idle_timeout"] ?? manager["idle_timeout"])?.timeoutSetting
         listener.settings["limits.connection_age"] = options?["max_connection_duration"]?.durationSetting
         // In Envoy, a `max_requests_per_connection` of 0 means unlimited.
         if let count = options?["max_requests_per_connection"]?.text, count != "0" {
             listener.settings["limits.requests_per_connection"] = DirectiveValueConverter.integer.convert([count])
         }
-        listener.settings["timeouts.head"] = manager["request_headers_timeout"]?.durationSetting
+        listener.settings["timeouts.head"] = manager["request_headers_timeout"]?.timeoutSetting
         let size = manager["max_request_headers_kb"]?.text.flatMap(Int.init)
         listener.settings["limits.header_size"] = size.map { .text("\($0)KiB") }
         importedConfig.addSourceProxyDefaults(["limits.header_size": "60KiB"], to: &listener.settings)
@@ -275,7 +275,7 @@ extension EnvoyImporter {
         for filter in manager["http_filters"]?.elements ?? [] { steps += self.readHTTPFilter(filter, &listener) }
         guard let routes = manager["route_config"] else { return steps }
         listener.comments += reportUnsupportedFields(in: routes, messageType: "route_config")
-        streamIdleTimeout = manager["stream_idle_timeout"]?.durationSetting
+        streamIdleTimeout = manager["stream_idle_timeout"]?.timeoutSetting
         return steps + virtualHostSteps(routes, listener)
     }
 
@@ -307,9 +307,9 @@ extension EnvoyImporter {
             if name == "buffer", let size = config?["max_request_bytes"]?.text.flatMap(Int.init) {
                 listener.settings["limits.body_size"] = .text(UnitConverter.formatted(bytes: size))
             }
-            if let bucket = config?["token_bucket"],
-                let tokens = bucket["tokens_per_fill"]?.text ?? bucket["max_tokens"]?.text
-            {
+            if let bucket = config?["token_bucket"] {
+                let perFill: YAMLDocument? = bucket["tokens_per_fill"]
+                let tokens: String = (perFill?["value"] ?? perFill)?.text ?? "1"
                 let advice = "the limit applies to all requests, regardless of filter_enabled and filter_enforced"
                 diagnostics.add(.changed, "token_bucket", at: filePosition(ofLine: bucket.line), advice)
                 listener.settings["rate_limit.requests"] = .text(tokens)

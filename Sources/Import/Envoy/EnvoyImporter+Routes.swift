@@ -227,8 +227,8 @@ extension EnvoyImporter {
         guard !route.actionSettings.isEmpty else { return .responding(withStatus: 501, comments: route.comments) }
         // Envoy's default route timeout is 15 seconds, and 0 disables it.
         let time = action["timeout"]
-        route.settings["timeouts.response"] = time.map { $0.durationSetting ?? "24h" } ?? "15s"
-        route.settings["timeouts.idle"] = action["idle_timeout"]?.durationSetting
+        route.settings["timeouts.response"] = time.map { $0.durationSetting ?? UnitConverter.maxTimeout } ?? "15s"
+        route.settings["timeouts.idle"] = action["idle_timeout"]?.timeoutSetting
         if let prefix = action["prefix_rewrite"]?.text {
             if let whole = match?["path"]?.text, !whole.isEmpty {
                 route.settings["rewrite.path"] = .text(prefix)
@@ -304,7 +304,10 @@ extension EnvoyImporter {
     /// Returns the setting that mirrors a `FractionalPercent` of the requests, or nil if that share is zero.
     private static func mirrorSetting(to cluster: String, share: YAMLDocument?) -> Setting? {
         let pool: Setting = .text(NameSanitizer.sanitize(cluster))
-        let units: [String: Double] = ["HUNDRED": 1, "TEN_THOUSAND": 100, "MILLION": 10_000]
+        // Protobuf accepts the name or the number of an enum value.
+        let units: [String: Double] = [
+            "HUNDRED": 1, "0": 1, "TEN_THOUSAND": 100, "1": 100, "MILLION": 10_000, "2": 10_000,
+        ]
         guard let share, let unit = units[share["denominator"]?.text?.uppercased() ?? "HUNDRED"] else {
             return ["pool": pool]
         }

@@ -51,6 +51,8 @@ extension YAMLDocument {
     }
     /// The duration in Apus syntax, or nil if it is zero or invalid.
     var durationSetting: Setting? { durationInMilliseconds.flatMap(UnitConverter.timeoutSetting) }
+    /// The value of a timeout that zero disables, or nil if it is invalid.
+    var timeoutSetting: Setting? { durationInMilliseconds == 0 ? UnitConverter.maxTimeout : durationSetting }
 }
 
 /// Imports Envoy configuration files.

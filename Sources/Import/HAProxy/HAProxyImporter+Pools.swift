@@ -100,6 +100,13 @@ extension HAProxyImporter {
             if let time = servers.lazy.compactMap({ $0.options["slowstart"] }).first {
                 pool.settings["slow_start.window"] = DirectiveValueConverter.haproxyDuration.convert([time])
             }
+        } else if let line = servers.first(where: { $0.options["slowstart"] != nil })?.line {
+            diagnostics.add(
+                .notImported,
+                line.text,
+                at: line.position,
+                "in Apus, slow_start needs a health_check; set both for the pool"
+            )
         }
     }
 
@@ -186,7 +193,11 @@ extension HAProxyImporter {
             switch (fetch.name, fetch.requestAttribute) {
             case ("roundrobin", _), ("static-rr", _), ("", _): break
             case ("leastconn", _): pool.settings["algorithm"] = "least_connections"
-            case ("random", _): pool.settings["algorithm"] = "random"
+            case ("random", _):
+                pool.settings["algorithm"] = "random"
+                if words.first != "random" {
+                    diagnostics.add(.changed, balance.text, at: balance.position, "Apus ignores the number of draws")
+                }
             case ("source", _), (_, .client): pool.settings["algorithm"] = isConsistent ? "consistent_hash" : "ip_hash"
             case ("uri", _) where words.contains("whole"):
                 Self.setHashKey(kind: "text", value: "${path}?${query}", in: &pool)
@@ -222,7 +233,9 @@ extension HAProxyImporter {
         {
             let fetch = HAProxySampleFetch(stick.arguments.first ?? "")
             switch fetch.requestAttribute {
-            case .client: pool.settings["algorithm"] = "ip_hash"
+            case .client:
+                pool.settings["algorithm"] = "ip_hash"
+                pool.comments.append("ip_hash replaces the stick table, so clients may move when the backends change.")
             case .cookie(let name): pool.settings["sticky.app_cookie.name"] = .text(name)
             case .header(let name): Self.setHashKey(kind: "header", value: name, in: &pool)
             default:
@@ -267,6 +280,18 @@ extension HAProxyImporter {
                 key == "ttl"
                 ? UnitConverter.parseMilliseconds(value, defaultUnitMilliseconds: 1_000).map { .text("\($0 / 1_000)s") }
                 : .text(String(value.drop { $0 == "." }))
+        }
+        if words.contains("maxlife") {
+            diagnostics.add(
+                .changed,
+                line.text,
+                at: line.position,
+                "Apus renews the cookie of an active client beyond maxlife"
+            )
+        }
+        for (option, value) in zip(words, words.dropFirst())
+        where option == "attr" && !value.lowercased().hasPrefix("samesite=") {
+            diagnostics.add(.notImported, "attr \(value)", at: line.position, "set cookie attributes in sticky.cookie")
         }
         let config = words.lazy.compactMap { $0.wholeMatch(of: #/(?i)samesite=(\w+)/#)?.output.1.lowercased() }.first
         pool.settings["sticky.cookie.same_site"] = config.map { .text($0) }

@@ -3,8 +3,6 @@ import ApusConfiguration
 // Imports timeouts. HAProxy has none by default, and some timeouts fall back to others.
 
 extension HAProxyImporter {
-    private static let maxTimeout: Setting = "24h"
-
     func readClientTimeouts(_ section: HAProxySection, _ listener: inout ImportedConfig.Listener) {
         let client = section.duration(forKeywords: "timeout client", "clitimeout")
         guard listener.kind == .http else {
@@ -14,14 +12,17 @@ extension HAProxyImporter {
                 clientTimeout: section.milliseconds(forKeywords: "timeout client", "clitimeout")
             )
             listener.settings["timeouts.idle"] = idle.flatMap(UnitConverter.timeoutSetting)
-            return importedConfig.addSourceProxyDefaults(["timeouts.idle": Self.maxTimeout], to: &listener.settings)
+            return importedConfig.addSourceProxyDefaults(
+                ["timeouts.idle": UnitConverter.maxTimeout],
+                to: &listener.settings
+            )
         }
         let head = section.duration(forKeywords: "timeout http-request")
         listener.settings["timeouts.head"] = head
         listener.settings["timeouts.body"] = client
         listener.settings["timeouts.idle"] = section.duration(forKeywords: "timeout http-keep-alive") ?? head ?? client
         importedConfig.addSourceProxyDefaults(
-            ["timeouts.body": Self.maxTimeout, "timeouts.idle": Self.maxTimeout],
+            ["timeouts.body": UnitConverter.maxTimeout, "timeouts.idle": UnitConverter.maxTimeout],
             to: &listener.settings
         )
     }
@@ -44,7 +45,7 @@ extension HAProxyImporter {
     /// Adds defaults for the server timeouts that the section does not set.
     func addDefaultServerTimeouts(_ section: HAProxySection, _ servers: [HAProxyServer], to settings: inout Settings) {
         importedConfig.addSourceProxyDefaults(
-            ["timeouts.response": Self.maxTimeout, "timeouts.idle": Self.maxTimeout],
+            ["timeouts.response": UnitConverter.maxTimeout, "timeouts.idle": UnitConverter.maxTimeout],
             to: &settings
         )
         // Without `timeout connect`, HAProxy waits until Linux gives up, which takes about two minutes.

@@ -60,6 +60,10 @@ extension ImportedConfig {
                 (all + pools.map(\.settings)).contains { $0["timeouts"]?.allStrings.contains("24h") == true },
                 "A timeout cannot be disabled in Apus; the longest one is 24h."
             ),
+            (
+                routes.count { $0.settings["rate_limit"] != nil || $0.settings["client_limit"] != nil } > 1,
+                "Each route counts its rate_limit and client_limit separately, even if the source shared a counter."
+            ),
             (mayBeEmpty, "In Apus, a header whose value expands to nothing is sent empty."),
             (
                 has("cors"),

@@ -101,7 +101,7 @@ extension ImportedConfig {
                 let route = listeners[listener].routes[index]
                 guard let name = route.poolNames.first(where: missing.contains) else { continue }
                 let position = route.origin?.position ?? FilePosition(file: "-", line: 1)
-                let advice = "the source defines no backends for this pool: add the pool and route to it"
+                let advice = "the source defines no usable backends for this pool: add the pool and route to it"
                 let comment = diagnostics.add(.returns501, "pool \(name)", at: position, advice)
                 if listeners[listener].kind == .http {
                     var response = ImportedRoute.notImplemented(comment)

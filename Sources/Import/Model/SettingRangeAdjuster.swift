@@ -44,11 +44,15 @@ struct SettingRangeAdjuster {
             ("limits.header_size", .bytes(Listener.Limits.headBytesRange)),
             ("limits.requests_per_connection", .integer(1...Listener.Limits.maxRequestsPerConnection)),
             ("hash_balance_factor", .integer(Pool.hashBalanceFactorRange)),
-            ("rate_limit.requests", .integer(1...Int.max)),
-            ("rate_limit.connections", .integer(1...Int.max)),
+            ("rate_limit.requests", .integer(RateLimit.requestCountRange)),
+            ("rate_limit.connections", .integer(RateLimit.requestCountRange)),
+            ("rate_limit.burst", .integer(RateLimit.requestCountRange)),
             ("client_limit.connections", .integer(1...Int.max)),
-            ("backup", .integer(0...Pool.Backend.maxBackupLevel)),
         ]
+    private static let backendLimits: [(key: String, limit: Limit)] = [
+        ("backup", .integer(0...Pool.Backend.maxBackupLevel)),
+        ("max_connections", .integer(Pool.Backend.maxConnectionsRange)),
+    ]
 
     func adjust(_ config: inout ImportedConfig) {
         config.comments += adjust(&config.settings, keyPrefix: "")
@@ -62,6 +66,14 @@ struct SettingRangeAdjuster {
             let prefix: String = "listeners.\(listener.name).routes[\(index)]."
             let comments: [String] = adjust(&listener.routes[index].settings, keyPrefix: prefix)
             listener.routes[index].comments += comments
+            guard case .list(var shares) = listener.routes[index].actionSettings["pools"] else { continue }
+            listener.routes[index].comments += scaleWeights(
+                of: &shares,
+                at: Array(shares.indices),
+                to: Route.maxSplitWeight,
+                key: prefix + "pools"
+            )
+            listener.routes[index].actionSettings["pools"] = .list(shares)
         }
     }
 
@@ -70,34 +82,70 @@ struct SettingRangeAdjuster {
         guard case .list(var backends) = pool.settings["backends"] else { return }
         for index in backends.indices {
             guard case .mapping(var settings) = backends[index] else { continue }
-            pool.comments += adjust(&settings, keyPrefix: "pools.\(pool.name).backends[\(index)].")
+            pool.comments += adjust(
+                &settings,
+                to: Self.backendLimits,
+                keyPrefix: "pools.\(pool.name).backends[\(index)]."
+            )
             backends[index] = .mapping(settings)
         }
-        pool.comments += scaleWeights(of: &backends, key: "pools.\(pool.name).backends")
+        // Only backends of the same backup level share traffic.
+        for level in Dictionary(grouping: backends.indices, by: { backends[$0].settings["backup"]?.text }).values {
+            pool.comments += scaleWeights(
+                of: &backends,
+                at: level,
+                to: Pool.Backend.maxWeight,
+                key: "pools.\(pool.name).backends"
+            )
+        }
         pool.settings["backends"] = .list(backends)
     }
 
     /// Adjusts one section, and returns the comments for the generated file.
-    private func adjust(_ settings: inout Settings, keyPrefix: String) -> [String] {
-        Self.limits.compactMap { key, limit in
-            guard let old = settings[key]?.text, let new = limit.replacement(for: old)?.text else { return nil }
-            settings[key] = .text(new)
-            return diagnostics.add(.changed, keyPrefix + key, at: position, "\(old) is out of range; Apus uses \(new)")
-        }
+    private func adjust(
+        _ settings: inout Settings,
+        to limits: [(key: String, limit: Limit)] = Self.limits,
+        keyPrefix: String
+    ) -> [String] {
+        extendRatePeriod(in: &settings, keyPrefix: keyPrefix)
+            + limits.compactMap { key, limit in
+                guard let old = settings[key]?.text, let new = limit.replacement(for: old)?.text else { return nil }
+                settings[key] = .text(new)
+                return diagnostics.add(
+                    .changed,
+                    keyPrefix + key,
+                    at: position,
+                    "\(old) is out of range; Apus uses \(new)"
+                )
+            }
     }
 
-    /// Scales a pool's weights down if any is too large, and returns a comment if rounding changes their ratios.
-    private func scaleWeights(of backends: inout [Setting], key: String) -> [String] {
-        let limit: Int = Pool.Backend.maxWeight
-        let weights: [Int] = backends.map { $0.settings["weight"]?.text.flatMap(Int.init) ?? 1 }
+    /// Converts a rate limit whose period is below one second to the same rate per second.
+    private func extendRatePeriod(in settings: inout Settings, keyPrefix: String) -> [String] {
+        guard let text = settings["rate_limit.per"]?.text,
+            let period = UnitConverter.parseMilliseconds(text, defaultUnitMilliseconds: 1), 1..<1_000 ~= period
+        else { return [] }
+        settings["rate_limit.per"] = "1s"
+        for key in ["rate_limit.requests", "rate_limit.connections"] {
+            settings[key] = settings[key]?.text.flatMap(Int.init).map {
+                .text("\(Int(Int32(clamping: $0)) * 1_000 / period)")
+            }
+        }
+        let advice: String = "\(text) is out of range; Apus allows the same rate over 1s"
+        return [diagnostics.add(.changed, keyPrefix + "rate_limit.per", at: position, advice)]
+    }
+
+    /// Scales weights down if any is too large, and returns a comment if rounding changes their ratios.
+    private func scaleWeights(of entries: inout [Setting], at indices: [Int], to limit: Int, key: String) -> [String] {
+        let weights: [Int] = indices.map { entries[$0].settings["weight"]?.text.flatMap(Int.init) ?? 1 }
         guard let largest = weights.max(), largest > limit else { return [] }
         let commonDivisor: Int = weights.filter { $0 > 0 }.reduce(0, Int.greatestCommonDivisor)
         let isExact: Bool = largest / commonDivisor <= limit
         let divisor: Double = isExact ? Double(commonDivisor) : Double(largest) / Double(limit)
-        for (index, weight) in weights.enumerated() where weight > 1 {
-            var settings: Settings = backends[index].settings
+        for (index, weight) in zip(indices, weights) where weight > 1 {
+            var settings: Settings = entries[index].settings
             settings["weight"] = .text("\(max(1, Int((Double(weight) / divisor).rounded())))")
-            backends[index] = .mapping(settings)
+            entries[index] = .mapping(settings)
         }
         let advice: String = "the weights were scaled to at most \(limit) and rounded; check their ratios"
         return isExact ? [] : [diagnostics.add(.changed, key, at: position, advice)]

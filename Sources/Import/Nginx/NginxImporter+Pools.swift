@@ -33,6 +33,14 @@ extension NginxImporter {
                 backends.append(backend)
             }
         }
+        let failureOptions: [Set<String>] = block.filter { $0.name == "server" }.map { server in
+            Set(server.arguments.filter { $0.hasPrefix("max_fails=") || $0.hasPrefix("fail_timeout=") })
+        }
+        if Set(failureOptions).count > 1 {
+            pool.comments.append(
+                "The servers differ in max_fails or fail_timeout, but passive_health applies to all of them."
+            )
+        }
         if !backends.isEmpty { pool.settings["backends"] = .list(backends) }
         importedConfig.pools[index] = pool
     }
@@ -57,6 +65,12 @@ extension NginxImporter {
             case "fail_timeout":
                 if pool.settings["passive_health"]?.text == nil {
                     let time = DirectiveValueConverter.nginxDuration.convert([value])
+                    if time == nil {
+                        reportBehaviorDifference(
+                            server,
+                            "Apus still ejects failing backends; set passive_health: off to keep them"
+                        )
+                    }
                     pool.settings["passive_health.base_ejection"] = time
                     pool.settings["passive_health.max_ejection"] = time
                 }
@@ -118,7 +132,7 @@ extension NginxImporter {
             switch parts.first ?? option {
             case "expires":
                 pool.settings["sticky.cookie.ttl"] = parts.last.flatMap {
-                    DirectiveValueConverter.nginxDuration.convert([$0])
+                    DirectiveValueConverter.nginxDuration.convert([$0 == "max" ? "10y" : $0])
                 }
             case "domain":
                 pool.settings["sticky.cookie.domain"] = parts.last.map { .text(String($0.drop { $0 == "." })) }

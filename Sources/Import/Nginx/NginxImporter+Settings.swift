@@ -41,7 +41,8 @@ extension NginxImporter {
                 continue
             }
             guard let value = conversion.convert(last.arguments) else {
-                if last.firstArgument != "0" {
+                // Zero tries is the default of nginx.
+                if last.firstArgument != "0" || !last.name.hasSuffix("_tries") {
                     diagnostics.add(.notImported, last.text, at: last.position, "unsupported value")
                 }
                 continue

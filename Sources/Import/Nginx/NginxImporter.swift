@@ -207,6 +207,9 @@ final class NginxImporter {
         }) {
             all.append("an 'if' condition treats a header, cookie or argument as true even if it is empty or 0")
         }
+        if importedConfig.listeners.contains(where: { $0.settings["limits.header_size"] != nil }) {
+            all.append("header_size limits all request headers together, not each line")
+        }
         let locations = httpBlock.flatMap(\.descendants).filter { $0.name == "location" }.map { NginxLocation($0) }
         if let prefix = locations.first(where: { $0.isPrefix && !$0.pathPattern.hasSuffix("/") })?.pathPattern {
             all.append("path_prefix: \(prefix) does not match \(prefix)x")

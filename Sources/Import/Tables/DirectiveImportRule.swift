@@ -114,6 +114,9 @@ struct DirectiveValueConverter: Sendable {
 
 /// Parses and formats durations and sizes.
 enum UnitConverter {
+    /// The longest timeout, which replaces a disabled one.
+    static let maxTimeout: Setting = "24h"
+
     /// Parses a duration such as `90`, `1h 30m` or `0.25s` into milliseconds.
     ///
     /// `defaultUnitMilliseconds` is the default unit in milliseconds.

@@ -87,16 +87,8 @@ enum HAProxyKeywordTable {
     private static func durationConverter(forKey firstKey: String, andKey secondKey: String) -> DirectiveValueConverter
     {
         DirectiveValueConverter { words in
-            DirectiveValueConverter.haproxyDuration.convert(words).map { [(firstKey, $0), (secondKey, $0)] }.map(
-                Setting.init(keyValuePairs:)
-            )
+            let timeout: Setting = DirectiveValueConverter.haproxyDuration.convert(words) ?? UnitConverter.maxTimeout
+            return [firstKey: timeout, secondKey: timeout]
         }
-    }
-}
-
-extension Setting {
-    /// Creates a mapping from key-value pairs.
-    fileprivate init(keyValuePairs: [(String, Setting)]) {
-        self = .mapping(Settings(entries: keyValuePairs.map { .init(key: $0.0, value: $0.1) }))
     }
 }
