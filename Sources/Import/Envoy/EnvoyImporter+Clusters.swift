@@ -47,6 +47,19 @@ extension EnvoyImporter {
             pool.settings["max_connections"] = limit["max_requests"]?.text.map { .text($0) }
             pool.settings["queue.limit"] = limit["max_pending_requests"]?.text.map { .text($0) }
         }
+        readPanicThreshold(cluster, &pool)
+        if let window = cluster["slow_start_config", "slow_start_window"]?.durationSetting,
+            pool.settings["health_check"] != nil
+        {
+            pool.settings["slow_start.window"] = window
+        }
+        readUpstreamTLS(cluster, &pool)
+        readDNSResolver(from: cluster)
+        importedConfig.addSourceProxyDefaults(["timeouts.connect": "5s", "passive_health": "off"], to: &pool.settings)
+        importedConfig.pools[index] = pool
+    }
+
+    private func readPanicThreshold(_ cluster: YAMLDocument, _ pool: inout ImportedConfig.Pool) {
         // Envoy's panic threshold is a percentage of healthy hosts, 50 by default.
         let healthy = cluster["common_lb_config", "healthy_panic_threshold", "value"]?.text.flatMap(Double.init)
         if let healthy, !(0.0...100.0).contains(healthy) {
@@ -66,15 +79,6 @@ extension EnvoyImporter {
         } else if pool.settings["health_check"] != nil {
             importedConfig.addSourceProxyDefaults(["panic_threshold": "50"], to: &pool.settings)
         }
-        if let window = cluster["slow_start_config", "slow_start_window"]?.durationSetting,
-            pool.settings["health_check"] != nil
-        {
-            pool.settings["slow_start.window"] = window
-        }
-        readUpstreamTLS(cluster, &pool)
-        readDNSResolver(from: cluster)
-        importedConfig.addSourceProxyDefaults(["timeouts.connect": "5s", "passive_health": "off"], to: &pool.settings)
-        importedConfig.pools[index] = pool
     }
 
     /// Imports the DNS servers and refresh interval.

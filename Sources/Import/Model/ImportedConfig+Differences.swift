@@ -56,14 +56,6 @@ extension ImportedConfig {
                 "compression uses zstd or gzip, by default for all text types of 1KiB or more, and sets "
                     + "Vary automatically; compressed responses get a different ETag."
             ),
-            (
-                (all + pools.map(\.settings)).contains { $0["timeouts"]?.allStrings.contains("24h") == true },
-                "A timeout cannot be disabled in Apus; the longest one is 24h."
-            ),
-            (
-                routes.count { $0.settings["rate_limit"] != nil || $0.settings["client_limit"] != nil } > 1,
-                "Each route counts its rate_limit and client_limit separately, even if the source shared a counter."
-            ),
             (mayBeEmpty, "In Apus, a header whose value expands to nothing is sent empty."),
             (
                 has("cors"),
@@ -78,6 +70,20 @@ extension ImportedConfig {
             ),
         ]
         comments += differences.filter(\.0).map(\.1)
+    }
+
+    /// Adds comments on how timeouts and client limits differ, where the imported settings use them.
+    mutating func addLimitDifferenceComments() {
+        let routes: [Settings] = listeners.flatMap(\.routes).map(\.settings)
+        let all: [Settings] = routes + listeners.map(\.settings) + pools.map(\.settings)
+        if all.contains(where: { $0["timeouts"]?.allStrings.contains("24h") == true }) {
+            comments.append("A timeout cannot be disabled in Apus; the longest one is 24h.")
+        }
+        if routes.count(where: { $0["rate_limit"] != nil || $0["client_limit"] != nil }) > 1 {
+            comments.append(
+                "Each route counts its rate_limit and client_limit separately, even if the source shared a counter."
+            )
+        }
     }
 
     /// Adds comments on how matching differs from a proxy that compares full `Host` headers and plain string prefixes.
