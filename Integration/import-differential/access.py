@@ -26,6 +26,7 @@ PATHS = [
 USERS = "auth_basic Users; auth_basic_user_file @directory@/user;"
 ADMINS = "auth_basic Admins; auth_basic_user_file @directory@/admin;"
 PROXY = "proxy_pass http://@backend@;"
+INCLUDE = "include @directory@/html.conf;"
 LOCATIONS = [
     "/a/", "/a/b/", "^~ /b/", "/old", "= /", "= /a/", "= /index.html", "= /a/index.html", "= /a/page.html", r"~ \.html$", "~ /$",
     r"~ ^/(a|b)/index\.html", r"~ /\d+/.+", "~* ^/A/.*html",
@@ -63,6 +64,7 @@ HANDWRITTEN_SITES = [
     ("error_page 404 =200 /index.html; location / { try_files $uri =404; }", "/missing"),
     (f"satisfy any; allow unix:; {USERS} location /a/ {{ limit_except POST {{ allow 10.0.0.1; }} }}", "/a/x.txt"),
     ("index page.html; index index.html;", "/"),
+    (f"location /a/ {{ {INCLUDE} }} location /b/ {{ deny all; {INCLUDE} }} location /old/ {{ rewrite ^/old/(.*) /$1 break; }}", "/old/a/"),
 ]
 
 
@@ -106,6 +108,7 @@ def write_files(directory: Path) -> None:
         Path(f"{directory}/www{path}").mkdir()
         for name in FILES:
             Path(f"{directory}/www{path}{name}").write_text(f"text:{path}{name}")
+    (directory / "html.conf").write_text("location ~ html$ { expires 1h; }")
     for user in ["user", "admin"]:
         (directory / user).write_text(f"{user}:{{SHA}}{base64.b64encode(hashlib.sha1(b'secret').digest()).decode()}\n")
 

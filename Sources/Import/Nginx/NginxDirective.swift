@@ -6,6 +6,8 @@ struct NginxDirective: Hashable {
     /// The nested directives of a block directive, or nil for a simple directive.
     var block: [NginxDirective]?
     var position: FilePosition
+    /// Distinguishes the copies of a `location` whose file is included more than once; nil for other directives.
+    var locationID: Int?
 
     /// The first argument, or an empty string.
     var firstArgument: String { arguments.first ?? "" }

@@ -35,9 +35,8 @@ struct NginxDocumentRoot {
         let text = directive.firstArgument
         let isAlias = directive.name == "alias"
         // A nested location inherits the enclosing location's directory and aliased prefix.
-        let owner = scope.enclosingBlocks.joined().last { $0.name == "location" && $0.block == level }.map {
-            NginxLocation($0)
-        }
+        let owner: NginxLocation? = scope.enclosingLocations.last { $0.block?.contains(directive) == true }
+            .map(NginxLocation.init)
         guard text.hasPrefix("/") else { return nil }
         var directory = text
         switch (isAlias, owner?.kind) {

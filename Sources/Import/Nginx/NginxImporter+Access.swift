@@ -33,9 +33,7 @@ extension NginxImporter {
     /// Whether nginx may deny an internal redirect to `path` although `scope` allowed the request.
     func isProtected(_ path: String, from scope: NginxScope) -> Bool {
         let target: NginxScope = scope.scope(for: path)
-        let staysInLocation: Bool =
-            scope.enclosingBlocks.starts(with: target.enclosingBlocks)
-            && scope.location(for: path).map(scope.isDirectlyInside) == true
+        let staysInLocation: Bool = scope.location(for: path).map(scope.isDirectlyInside) == true
         return !staysInLocation && hasAccessRules(in: target, missingFrom: scope)
             || scope.conditionsSkippedByRedirect(to: path).contains(where: \.isAccessCondition)
     }

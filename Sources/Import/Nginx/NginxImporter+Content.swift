@@ -85,7 +85,7 @@ extension NginxImporter {
         defer { internalRedirectDepth -= 1 }
         let block: [NginxDirective] = fallback.directive.block ?? []
         // A named location inherits from the server, not from the location that refers to it.
-        var inner: NginxScope = scope.serverScope.entering(block)
+        var inner: NginxScope = scope.serverScope.entering(fallback)
         if inner.requiresCredentials, scope.requiresCredentials(otherThanThoseOf: inner) {
             let advice: String =
                 "this location and its fallback require different credentials: remove one requirement and import again"
@@ -110,7 +110,7 @@ extension NginxImporter {
         guard let last = tryFiles.arguments.last, !last.hasPrefix("=") else { return nil }
         let named = scope.enclosingBlocks.joined().filter { $0.name == "location" && $0.firstArgument == last }.last
         let found = last.hasPrefix("@") ? named.map { NginxLocation($0) } : nil
-        guard let found, found.isProxied, !scope.enclosingBlocks.contains(found.directive.block ?? []) else {
+        guard let found, found.isProxied, !scope.isDirectlyInside(found) else {
             return nil
         }
         return found

@@ -176,7 +176,7 @@ extension NginxImporter {
             candidate.directive.block?.contains(where: { ["add_header", "expires"].contains($0.name) }) ?? false
         else { return }
         let own = responseHeaderSettings(
-            in: scope.serverScope.entering(candidate.directive.block ?? []),
+            in: scope.serverScope.entering(candidate),
             servesStaticFiles: true
         )
         var rules = own["response_rules"]?.elements ?? []

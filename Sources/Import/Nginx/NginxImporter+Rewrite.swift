@@ -193,7 +193,7 @@ extension NginxImporter {
                 ? literalPrefix.mayBePrefixOfPath(matchingRegex: next.pathPattern)
                 : next.pathPattern.hasPrefix(literalPrefix)
             guard matchesAll || search.dependsOnRequest && mayMatchSome else { continue }
-            let own = self.steps(of: next, for: search, in: scope.entering(next.directive.block ?? []))
+            let own = self.steps(of: next, for: search, in: scope.entering(next))
             if matchesAll { return own.map { (steps + $0, true) } }
             func fallBackTo501() -> [RoutingTreeNode] {
                 let advice = "some rewritten paths match \(next.directive.text): add a route with rewrite.path for them"

@@ -40,7 +40,7 @@ extension NginxImporter {
     /// Returns the scope inside a location, which includes the captures of its regex.
     func scope(inside location: NginxLocation, enclosedBy enclosingScope: NginxScope) -> NginxScope {
         let block = location.directive.block ?? []
-        var scope = enclosingScope.entering(block)
+        var scope = enclosingScope.entering(location)
         scope.captureGroups = nil
         if location.kind == .regex {
             let pattern = StringMatchPattern(

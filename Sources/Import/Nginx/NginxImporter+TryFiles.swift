@@ -103,7 +103,7 @@ extension NginxImporter {
             location,
             requests in
             let isCurrentLocation: Bool =
-                location.map { scope.isDirectlyInside(NginxLocation($0)) } ?? (scope.enclosingBlocks.count <= 2)
+                location.map { scope.isDirectlyInside(NginxLocation($0)) } ?? scope.enclosingLocations.isEmpty
             return (isCurrentLocation || !scope.currentPath.selectsLocation)
                 && requests.contains {
                     $0.hasPrefix(scope.currentPath.literalPrefix)

@@ -22,6 +22,7 @@ final class NginxImporter {
     static let maxInternalRedirectDepth = 4
     /// The number of files included so far.
     private var includedFileCount = 0
+    private var locationCount: Int = 0
     /// The base directory for relative paths.
     var baseDirectory = ""
 
@@ -93,6 +94,10 @@ final class NginxImporter {
                 continue
             }
             if let block = directive.block { directive.block = try self.expandingIncludes(block) }
+            if directive.name == "location" {
+                directive.locationID = locationCount
+                locationCount += 1
+            }
             expanded.append(directive)
         }
         return expanded

@@ -6,6 +6,8 @@ struct NginxScope {
     private(set) var enclosingBlocks: [[NginxDirective]]
     /// The lookup tables of `enclosingBlocks`.
     private var blockIndexes: [NginxBlockIndex]
+    /// The enclosing `location` directives, outermost first.
+    private(set) var enclosingLocations: [NginxDirective] = []
     /// The possible values of user-defined variables.
     private(set) var possibleValuesByVariable: [String: [ConditionalValue]] = [:]
     /// The Apus maps for `map` and `geo` blocks, by variable name.
@@ -67,11 +69,19 @@ struct NginxScope {
         return inner
     }
 
+    /// Returns the scope for a location nested in the current block.
+    func entering(_ location: NginxLocation) -> Self {
+        var inner: Self = entering(location.directive.block ?? [])
+        inner.enclosingLocations.append(location.directive)
+        return inner
+    }
+
     /// The scope of the enclosing `server` block.
     var serverScope: Self {
         var outer = self
         outer.enclosingBlocks = Array(enclosingBlocks.prefix(2))
         outer.blockIndexes = Array(blockIndexes.prefix(2))
+        outer.enclosingLocations = []
         return outer
     }
 
@@ -83,11 +93,7 @@ struct NginxScope {
     }
 
     /// Whether this is the innermost location that encloses the scope.
-    func isDirectlyInside(_ location: NginxLocation) -> Bool {
-        let block: [NginxDirective] = location.directive.block ?? []
-        return enclosingBlocks.contains(block)
-            && !block.contains { $0.name == "location" && enclosingBlocks.contains($0.block ?? []) }
-    }
+    func isDirectlyInside(_ location: NginxLocation) -> Bool { enclosingLocations.last == location.directive }
 
     /// The lookup tables of the enclosing `server` block.
     var serverIndex: NginxBlockIndex { blockIndexes.dropFirst().first ?? NginxBlockIndex([]) }
@@ -99,9 +105,7 @@ struct NginxScope {
 
     /// Returns the scope of the location that handles a path.
     func scope(for path: String) -> Self {
-        serverIndex.locations(selectedFor: path).reduce(serverScope) {
-            $0.entering($1.directive.block ?? [])
-        }
+        serverIndex.locations(selectedFor: path).reduce(serverScope) { $0.entering($1) }
     }
 
     /// Returns the fixed path that a named location such as `@app` rewrites to, if that `rewrite` is its only directive.
