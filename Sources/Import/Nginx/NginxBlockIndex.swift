@@ -4,6 +4,10 @@ final class NginxBlockIndex {
     typealias Entry = (location: NginxLocation, index: NginxBlockIndex)
 
     let directivesByName: [String: [NginxDirective]]
+    /// The block's `allow` and `deny` directives, in order.
+    let addressRules: [NginxDirective]
+    /// The block's last `root` or `alias` directive.
+    let rootDirective: NginxDirective?
 
     private lazy var entries: [Entry] = directivesByName["location", default: []].map {
         (NginxLocation($0), NginxBlockIndex($0.block ?? []))
@@ -25,7 +29,11 @@ final class NginxBlockIndex {
     private var selectedLocationsByPath: [String: [NginxLocation]] = [:]
     private var requestsByFallback: [[String]: [NginxDirective?: [String]]] = [:]
 
-    init(_ block: [NginxDirective]) { directivesByName = Dictionary(grouping: block, by: \.name) }
+    init(_ block: [NginxDirective]) {
+        directivesByName = Dictionary(grouping: block, by: \.name)
+        addressRules = block.filter { $0.name == "allow" || $0.name == "deny" }
+        rootDirective = block.last { $0.name == "root" || $0.name == "alias" }
+    }
 
     /// The block's locations at any depth.
     var allLocations: [NginxLocation] { entries.flatMap { [$0.location] + $0.index.allLocations } }

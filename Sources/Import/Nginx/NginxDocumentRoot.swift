@@ -27,16 +27,14 @@ struct NginxDocumentRoot {
     ///
     /// `path`: Makes a path from the nginx configuration absolute.
     init?(_ scope: NginxScope, path absolute: (String) -> String) {
-        let names = ["root", "alias"]
-        guard let level = scope.enclosingBlocks.last(where: { $0.contains { names.contains($0.name) } }),
-            let directive = level.last(where: { names.contains($0.name) })
-        else { return nil }
+        guard let directive = scope.rootDirective else { return nil }
         self.directive = directive
         let text = directive.firstArgument
         let isAlias = directive.name == "alias"
         // A nested location inherits the enclosing location's directory and aliased prefix.
-        let owner: NginxLocation? = scope.enclosingLocations.last { $0.block?.contains(directive) == true }
-            .map(NginxLocation.init)
+        let owner: NginxLocation? =
+            isAlias
+            ? scope.enclosingLocations.last { $0.block?.contains(directive) == true }.map(NginxLocation.init) : nil
         guard text.hasPrefix("/") else { return nil }
         var directory = text
         switch (isAlias, owner?.kind) {

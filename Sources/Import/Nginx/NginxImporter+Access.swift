@@ -11,7 +11,7 @@ extension NginxImporter {
         )
         if isDenied != .constant(false), !allowsAddressOrCredentials(in: scope) {
             var route = ImportedRoute.responding(withStatus: 403)
-            route.origin = allowAndDenyDirectives(in: scope).last { $0.name == "deny" }?.origin
+            route.origin = scope.addressRules.last { $0.name == "deny" }?.origin
             route.settings = responseHeaderSettings(in: scope, status: 403)
             route.settings["error_pages"] = errorPageSettings(in: scope)["error_pages"]
             steps.append(.route(isDenied, route))
@@ -65,21 +65,14 @@ extension NginxImporter {
         return untranslatableAccessDirective(in: scope).map { $0 != other.lastDirective($0.name) } ?? false
     }
 
-    func allowAndDenyDirectives(in scope: NginxScope) -> [NginxDirective] {
-        scope.enclosingBlocks.last { $0.contains { $0.name == "allow" || $0.name == "deny" } } ?? []
-    }
-
     /// The condition that the `allow` and `deny` rules admit the client IP.
     func clientAllowedCondition(in scope: NginxScope) -> ConditionExpression {
-        let rules: [NginxDirective] = allowAndDenyDirectives(in: scope)
+        let rules: [NginxDirective] = scope.addressRules
         // With `satisfy any`, only a matching `allow` rule exempts a client from authentication.
         let allowsOthers: Bool = rules.isEmpty || !scope.satisfiesAny || !scope.requiresCredentials
         return rules.reversed().reduce(ConditionExpression.constant(allowsOthers)) { rest, rule in
-            switch rule.name {
-            case "allow": .any([Self.clientAddressCondition(network: rule.firstArgument), rest])
-            case "deny": .all([.not(Self.clientAddressCondition(network: rule.firstArgument)), rest])
-            default: rest
-            }
+            let matches: ConditionExpression = Self.clientAddressCondition(network: rule.firstArgument)
+            return rule.name == "allow" ? .any([matches, rest]) : .all([.not(matches), rest])
         }.simplified(for: ConditionExpression.ListenerInfo())
     }
 

@@ -37,7 +37,7 @@ extension NginxImporter {
         guard scope.satisfiesAny, case .key? = authentication(in: scope) else {
             return false
         }
-        return !allowAndDenyDirectives(in: scope).isEmpty
+        return !scope.addressRules.isEmpty
     }
 
     /// The scope's authentication, or nil if it requires none.

@@ -121,8 +121,17 @@ struct NginxScope {
 
     /// All directives with this name in the innermost block that has any.
     func allDirectives(_ name: String) -> [NginxDirective] {
-        blockIndexes.reversed().lazy.compactMap { $0.directivesByName[name] }.first ?? []
+        for index in blockIndexes.reversed() {
+            if let directives = index.directivesByName[name] { return directives }
+        }
+        return []
     }
+
+    /// The effective `allow` and `deny` directives, in order.
+    var addressRules: [NginxDirective] { blockIndexes.last { !$0.addressRules.isEmpty }?.addressRules ?? [] }
+
+    /// The effective `root` or `alias` directive.
+    var rootDirective: NginxDirective? { blockIndexes.last { $0.rootDirective != nil }?.rootDirective }
 
     /// The names of the directives in all enclosing blocks.
     var directiveNames: Set<String> { Set(blockIndexes.flatMap(\.directivesByName.keys)) }
@@ -131,10 +140,10 @@ struct NginxScope {
     func lastDirective(_ name: String) -> NginxDirective? { allDirectives(name).last }
 
     /// The `try_files` of the innermost block: inner blocks do not inherit it.
-    var tryFilesDirective: NginxDirective? { enclosingBlocks.last?.last { $0.name == "try_files" } }
+    var tryFilesDirective: NginxDirective? { blockIndexes.last?.directivesByName["try_files"]?.last }
 
     /// The `limit_except` of the innermost block, which inner blocks do not inherit.
-    var limitExceptDirective: NginxDirective? { enclosingBlocks.last?.last { $0.name == "limit_except" } }
+    var limitExceptDirective: NginxDirective? { blockIndexes.last?.directivesByName["limit_except"]?.last }
 
     /// Whether an on/off directive is on.
     func isOn(_ directiveName: String, default defaultValue: Bool = false) -> Bool {
