@@ -28,4 +28,50 @@ import Testing
         let copied = try nginx(server.replacing("SNIPPET", with: "\n\(snippet)"))
         #expect(included.yaml == copied.yaml)
     }
+
+    private func importSite(including pattern: String, inputs: [String] = ["/n/nginx.conf"]) throws -> Importer.Outcome
+    {
+        let files = [
+            "/n/nginx.conf": "http { server { root /srv; location /a/ { include \(pattern); } } }",
+            "/n/acl/1.conf": "allow 10.0.0.1;", "/n/acl/2.conf": "deny all;",
+            "/n/private/1.conf": "", "/n/private/2.conf": "deny all;",
+            "/n/uwsgi_params": "uwsgi_param A b; include acl/*;",
+        ]
+        let environment = TestFiles(files: files, unreadablePaths: ["/n/private/2.conf"])
+        return try Importer(environment: environment, checkRegex: { _ in nil }).importFiles(at: inputs, format: .nginx)
+    }
+
+    @Test(
+        "an input file that is also included applies only where it is included",
+        arguments: [["/n/nginx.conf", "/n/acl/2.conf"], ["/n/acl/2.conf", "/n/nginx.conf", "/n/acl/1.conf"]]
+    )
+    func includedInput(inputs: [String]) throws {
+        let expected = try importSite(including: "acl/*").generatedYAML.drop { $0 != "\n" }
+        #expect(expected.contains("status: 403"))
+        #expect(try importSite(including: "acl/*", inputs: inputs).generatedYAML.drop { $0 != "\n" } == expected)
+    }
+
+    @Test(
+        "reports each path that cannot be read",
+        arguments: [
+            ("private/*", "/n/private/2.conf (Permission denied)"), ("gone.conf", "/n/gone.conf (No such file"),
+            ("gone/*.conf", "/n/gone/ (No such file"), ("gone/*/a.conf", "/n/gone/ (No such file"),
+        ]
+    )
+    func unreadablePath(pattern: String, message: String) throws {
+        let outcome = try importSite(including: pattern)
+        #expect(outcome.diagnostics.contains { $0.severity == .notImported && $0.advice.contains(message) })
+        #expect(outcome.generatedYAML.contains("include \(pattern)"))
+    }
+
+    @Test("a glob may match nothing in an existing directory")
+    func emptyGlob() throws {
+        #expect(try !importSite(including: "acl/*.inc").diagnostics.contains { $0.severity == .notImported })
+    }
+
+    @Test("keeps rules that were added to a standard file")
+    func editedStandardFile() throws {
+        let yaml = try importSite(including: "uwsgi_params").generatedYAML
+        #expect(yaml.contains("status: 403") && !yaml.contains("uwsgi_param A"))
+    }
 }

@@ -6,8 +6,11 @@ import Testing
 /// In-memory files by path.
 struct TestFiles: ConfigurationEnvironment {
     var files: [String: String]
+    var unreadablePaths: Set<String> = []
 
     func readFile(at path: String) throws(ConfigurationFileReadError) -> [UInt8] {
+        if path.hasSuffix("/"), files.keys.contains(where: { $0.hasPrefix(path) }) { throw .directory }
+        if unreadablePaths.contains(path) { throw .failure("Permission denied") }
         guard let text = files[path] else { throw .failure("No such file or directory") }
         return Array(text.utf8)
     }

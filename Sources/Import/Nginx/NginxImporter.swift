@@ -12,17 +12,12 @@ final class NginxImporter {
     let generatedMaps = GeneratedVariableMaps()
     /// Pool names, keyed by the host and protocol of a `proxy_pass` or `grpc_pass` target.
     var poolNamesByTarget: [String: String] = [:]
-    /// Identifies the files given on the command line, so that an `include` does not import them again.
-    private var inputFileIdentities: Set<String> = []
     /// The number of nested nginx internal redirects that the importer is currently following.
     var internalRedirectDepth = 0
     /// The longest chain of internal redirects to follow before assuming a loop.
     ///
     /// The limit in nginx is ten.
     static let maxInternalRedirectDepth = 4
-    /// The number of files included so far.
-    private var includedFileCount = 0
-    private var locationCount: Int = 0
     /// The base directory for relative paths.
     var baseDirectory = ""
 
@@ -32,12 +27,10 @@ final class NginxImporter {
     }
 
     func importConfig(of files: [SourceFile]) throws(Importer.Failure) -> ImportedConfig {
-        var main: [NginxDirective] = []
-        baseDirectory = Self.baseDirectory(of: files.first?.name ?? "")
-        for file in files { inputFileIdentities.insert(environment.canonicalPath(of: file.name)) }
-        for file in files {
-            main += try expandingIncludes(try NginxParser.parseDirectives(of: file.text, file: file.name))
-        }
+        let expander: NginxIncludeExpander = try NginxIncludeExpander(files: files, environment: environment)
+        let main: [NginxDirective] = expander.directives
+        baseDirectory = expander.baseDirectory
+        importedConfig.comments += diagnostics.recordAndMakeYAMLComments(for: expander.diagnostics)
         let outside: Set = ["http", "events", "stream", "mail"]
         let http =
             main.filter { $0.name == "http" }.flatMap { $0.block ?? [] }
@@ -81,94 +74,6 @@ final class NginxImporter {
 
     static func baseDirectory(of path: String) -> String {
         path.lastIndex(of: "/").map { String(path[...$0]) } ?? ""
-    }
-
-    // MARK: Included files
-
-    /// Replaces each `include` with the contents of its files.
-    private func expandingIncludes(_ directives: [NginxDirective]) throws(Importer.Failure) -> [NginxDirective] {
-        var expanded: [NginxDirective] = []
-        for var directive in directives {
-            if directive.name == "include" {
-                expanded += try self.readInclude(directive)
-                continue
-            }
-            if let block = directive.block { directive.block = try self.expandingIncludes(block) }
-            if directive.name == "location" {
-                directive.locationID = locationCount
-                locationCount += 1
-            }
-            expanded.append(directive)
-        }
-        return expanded
-    }
-
-    /// Standard nginx include files that are skipped because they do not affect proxying.
-    private static let ignoredIncludeFileNames: Set = [
-        "mime.types", "fastcgi_params", "fastcgi.conf", "uwsgi_params", "scgi_params",
-    ]
-
-    private func readInclude(_ include: NginxDirective) throws(Importer.Failure) -> [NginxDirective] {
-        let name = include.firstArgument.split(separator: "/").last.map(String.init) ?? ""
-        if Self.ignoredIncludeFileNames.contains(name) {
-            diagnostics.add(.unneeded, include.text, at: include.position, "backends set their own content types")
-            // Replace `include mime.types` with a `types` directive that has no block. It signals that other `types`
-            // blocks extend the standard MIME types instead of replacing them.
-            return name == "mime.types" ? [NginxDirective(name: "types", position: include.position)] : []
-        }
-        var directives: [NginxDirective] = []
-        var isFound = false
-        for path in includePaths(of: include.firstArgument) {
-            guard let bytes = try? environment.readFile(at: path) else { continue }
-            isFound = true
-            let identity = environment.canonicalPath(of: path)
-            // Skip files given on the command line, which are imported anyway. Any other file may be included many times.
-            guard !inputFileIdentities.contains(identity) else { continue }
-            guard includedFileCount < 10_000, !includeStack.contains(identity) else {
-                diagnostics.add(
-                    .notImported,
-                    include.text,
-                    at: include.position,
-                    includeStack.contains(identity)
-                        ? "the file includes itself" : "the limit of 10000 included files is exceeded"
-                )
-                continue
-            }
-            includedFileCount += 1
-            includeStack.append(identity)
-            defer { includeStack.removeLast() }
-            directives += try expandingIncludes(
-                try NginxParser.parseDirectives(of: YAMLDocument.lenientlyDecodedText(of: bytes), file: path)
-            )
-        }
-        if !isFound, !include.firstArgument.contains("*") {
-            diagnostics.add(
-                .notImported,
-                include.text,
-                at: include.position,
-                "file not found; pass it as an additional argument"
-            )
-        }
-        return directives
-    }
-
-    /// The chain of `include` files being expanded, outermost first.
-    private var includeStack: [String] = []
-
-    /// Returns the files that match the path of an nginx `include`.
-    ///
-    /// If an absolute path matches nothing, the first input file's directory is tried in place of /etc/nginx, because
-    /// the configuration may have been copied from another host.
-    private func includePaths(of path: String) -> [String] {
-        let isRelative = !path.hasPrefix("/")
-        let wanted = isRelative ? baseDirectory + path : path
-        let copy = baseDirectory + path.replacing("/etc/nginx/", with: "")
-        for position in isRelative ? [wanted] : [wanted, copy] {
-            let found = environment.paths(matching: position)
-            if !found.isEmpty { return found }
-            if (try? environment.readFile(at: position)) != nil { return [position] }
-        }
-        return []
     }
 
     // MARK: Unsupported directives

@@ -1,0 +1,155 @@
+import ApusConfiguration
+
+/// Parses nginx files and replaces each `include` with the directives of its files.
+struct NginxIncludeExpander {
+    private static let maxIncludedFiles: Int = 10_000
+    /// Standard nginx files that may be missing, because their usual contents do not affect proxying.
+    private static let standardFileNames: Set<String> = [
+        "mime.types", "fastcgi_params", "fastcgi.conf", "uwsgi_params", "scgi_params",
+    ]
+    private static let standardDirectivePrefixes: [String] = ["types", "fastcgi_", "uwsgi_", "scgi_"]
+
+    /// The directory of the main file, against which nginx resolves relative paths.
+    private(set) var baseDirectory: String = ""
+    private(set) var directives: [NginxDirective] = []
+    private(set) var diagnostics: [ImportDiagnostic] = []
+
+    private let environment: any ConfigurationEnvironment
+    /// The canonical paths of the files being expanded, outermost first.
+    private var includeStack: [String] = []
+    /// The canonical path of each file included so far, with repetitions.
+    private var includedFiles: [String] = []
+    private var locationCount: Int = 0
+
+    /// Expands the input files.
+    ///
+    /// A file that another input file includes applies only where it is included.
+    init(files: [SourceFile], environment: any ConfigurationEnvironment) throws(Importer.Failure) {
+        self.environment = environment
+        var parsed: [(path: String, directives: [NginxDirective])] = []
+        for file in files {
+            parsed.append((file.name, try NginxParser.parseDirectives(of: file.text, file: file.name)))
+        }
+        let mainPath: String? = (parsed.first { $0.directives.contains { $0.name == "http" } } ?? parsed.first)?.path
+        baseDirectory = NginxImporter.baseDirectory(of: mainPath ?? "")
+
+        var expanded: [(path: String, directives: [NginxDirective])] = []
+        for file in parsed {
+            let path: String = environment.canonicalPath(of: file.path)
+            if includedFiles.contains(path) { continue }
+            includeStack = [path]
+            expanded.append((path, try expand(file.directives)))
+        }
+        directives = expanded.filter { !includedFiles.contains($0.path) }.flatMap(\.directives)
+    }
+
+    private mutating func expand(_ block: [NginxDirective]) throws(Importer.Failure) -> [NginxDirective] {
+        var expanded: [NginxDirective] = []
+        for var directive in block {
+            if directive.name == "include" {
+                expanded += try expand(include: directive)
+                continue
+            }
+            if let inner = directive.block { directive.block = try expand(inner) }
+            if directive.name == "location" {
+                directive.locationID = locationCount
+                locationCount += 1
+            }
+            expanded.append(directive)
+        }
+        return expanded
+    }
+
+    private mutating func expand(include: NginxDirective) throws(Importer.Failure) -> [NginxDirective] {
+        let pattern: String = resolve(include.firstArgument)
+        var paths: [String] = environment.paths(matching: pattern)
+        let name: String = String(pattern.split(separator: "/").last ?? "")
+        let isStandardFile: Bool = Self.standardFileNames.contains(name)
+        if Self.isGlob(include.firstArgument) {
+            reportUnreadableDirectories(of: pattern, hasMatches: !paths.isEmpty, for: include)
+        } else if !isStandardFile {
+            paths = [pattern]
+        }
+        var contents: [NginxDirective] = []
+        for path in paths { contents += try expand(fileAt: path, for: include) }
+        guard isStandardFile else { return contents }
+
+        report(include, .unneeded, "backends set their own content types")
+        contents.removeAll { Self.standardDirectivePrefixes.contains(where: $0.name.hasPrefix) }
+        // A `types` directive without a block signals that other `types` blocks extend the standard MIME types.
+        return contents + (name == "mime.types" ? [NginxDirective(name: "types", position: include.position)] : [])
+    }
+
+    private mutating func expand(fileAt path: String, for include: NginxDirective) throws(Importer.Failure)
+        -> [NginxDirective]
+    {
+        let file: SourceFile
+        do throws(ConfigurationFileReadError) {
+            file = SourceFile(name: path, bytes: try environment.readFile(at: path))
+        } catch {
+            reportUnreadable(path, error, for: include)
+            return []
+        }
+        let canonicalPath: String = environment.canonicalPath(of: path)
+        if includeStack.contains(canonicalPath) {
+            report(include, .notImported, "the file includes itself")
+            return []
+        }
+        guard includedFiles.count < Self.maxIncludedFiles else {
+            report(include, .notImported, "the limit of \(Self.maxIncludedFiles) included files is exceeded")
+            return []
+        }
+        includedFiles.append(canonicalPath)
+        includeStack.append(canonicalPath)
+        defer { includeStack.removeLast() }
+        return try expand(try NginxParser.parseDirectives(of: file.text, file: path))
+    }
+
+    /// Returns the local path or glob for the argument of an `include`.
+    ///
+    /// If an absolute path matches nothing, the base directory is tried in place of /etc/nginx, because the
+    /// configuration may have been copied from another host.
+    private func resolve(_ path: String) -> String {
+        guard path.hasPrefix("/") else { return baseDirectory + path }
+        let candidates: [String] = [path, baseDirectory + path.replacing("/etc/nginx/", with: "")]
+        return candidates.first { !environment.paths(matching: $0).isEmpty }
+            ?? candidates.last { !environment.paths(matching: NginxImporter.baseDirectory(of: $0)).isEmpty } ?? path
+    }
+
+    private static func isGlob(_ path: String) -> Bool { path.contains { "*?[".contains($0) } }
+
+    /// Reports the directories in which nginx may find files that this process cannot list.
+    private mutating func reportUnreadableDirectories(of glob: String, hasMatches: Bool, for include: NginxDirective) {
+        var directories: [String] = []
+        var parent: String = NginxImporter.baseDirectory(of: glob)
+        while Self.isGlob(parent) {
+            directories += environment.paths(matching: parent)
+            parent = NginxImporter.baseDirectory(of: String(parent.dropLast()))
+        }
+        if !hasMatches, !parent.isEmpty { directories.append(parent) }
+        for directory in directories {
+            do throws(ConfigurationFileReadError) {
+                _ = try environment.readFile(at: directory)
+            } catch {
+                if error != .directory { reportUnreadable(directory, error, for: include) }
+            }
+        }
+    }
+
+    private mutating func reportUnreadable(
+        _ path: String,
+        _ error: ConfigurationFileReadError,
+        for include: NginxDirective
+    ) {
+        let reason: String = if case .failure(let reason) = error { reason } else { "Is a directory" }
+        let advice: String =
+            "cannot read \(path) (\(reason)), so any access rules in it are missing: make it readable, or import nginx.conf as root on the nginx host"
+        report(include, .notImported, advice)
+    }
+
+    private mutating func report(_ include: NginxDirective, _ severity: ImportDiagnostic.Severity, _ advice: String) {
+        diagnostics.append(
+            ImportDiagnostic(severity: severity, position: include.position, directive: include.text, advice: advice)
+        )
+    }
+}
