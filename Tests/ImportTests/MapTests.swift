@@ -4,6 +4,28 @@ import Testing
 @testable import Import
 
 @Suite("Maps and keys") struct MapTests {
+    private func site(withGeo entries: String) throws -> Imported {
+        try nginx("geo $m { \(entries) } server { if ($m) { return 403; } return 302 /$m; }")
+    }
+
+    @Test(
+        "a later geo entry replaces or deletes an earlier one",
+        arguments: [
+            ("10.0.0.2 0; 10.0.0.2/32 1;", "10.0.0.2/32 1;"),
+            ("2001:DB8:0::/32 0; 2001:db8::/32 1;", "2001:db8::/32 1;"),
+            ("10.0.0.0/8 1; 10.0.0.2 0; delete 10.0.0.2/32;", "10.0.0.0/8 1;"),
+            ("0.0.0.0/0 0; default 1; 10.0.0.2 0;", "default 1; 10.0.0.2 0;"),
+        ]
+    )
+    func geoOverrides(entries: String, effective: String) throws {
+        #expect(try site(withGeo: entries).yaml == site(withGeo: effective).yaml)
+    }
+
+    @Test("reports the trusted proxies of a geo block")
+    func geoProxies() throws {
+        #expect(try site(withGeo: "proxy 10.0.0.1; 10.0.0.2 1;").remarks.contains("1 notImported proxy 10.0.0.1"))
+    }
+
     @Test("imports the nginx map and geo blocks that are referenced")
     func nginxMaps() throws {
         let imported = try nginx(

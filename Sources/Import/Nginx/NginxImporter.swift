@@ -41,6 +41,7 @@ final class NginxImporter {
         }
         var scope = NginxScope(enclosingBlocks: [http], generatedMaps: generatedMaps)
         scope.defineVariables(http)
+        reportGeoProxies(in: http)
         readGlobalSettings(scope)
         for directive in http where directive.name == "upstream" { readUpstream(directive, scope) }
         readServers(http.filter { $0.name == "server" }, scope)

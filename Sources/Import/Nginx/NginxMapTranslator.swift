@@ -2,8 +2,8 @@ import ApusConfiguration
 
 /// Translates `map` and `geo` blocks into Apus maps.
 enum NginxMapTranslator {
-    /// Parameters of `map` and `geo` that need no translation.
-    private static let ignoredParameters: Set = ["hostnames", "volatile", "proxy", "proxy_recursive", "delete"]
+    /// Parameters of `map` that need no translation.
+    private static let ignoredParameters: Set = ["hostnames", "volatile"]
 
     /// Translates the supported `map` and `geo` blocks into Apus maps, keyed by the variable that each defines.
     ///
@@ -81,7 +81,7 @@ enum NginxMapTranslator {
             return nil
         }
         var settings = Settings(entries: [.init(key: "key", value: .text(key))])
-        for entry in geo.block ?? [] where !ignoredParameters.contains(entry.name) {
+        for entry in NginxGeoBlock(geo).entries {
             guard entry.arguments.count == 1, !entry.firstArgument.contains("$") else { return nil }
             if entry.name == "default" {
                 settings["default"] = .text(entry.firstArgument)

@@ -215,7 +215,7 @@ struct NginxScope {
             }
         }
         for geo in block where geo.name == "geo" && geo.arguments.count == 1 {
-            let networks = (geo.block ?? []).filter { $0.name.contains(".") || $0.name.contains(":") }
+            let networks = NginxGeoBlock(geo).entries.filter { $0.name.contains(".") || $0.name.contains(":") }
             // In a `geo` block, the network with the longest prefix wins.
             let ordered = networks.enumerated().sorted { one, other in
                 let (left, right) = (
