@@ -74,6 +74,13 @@ extension NginxImporter {
             in: inner,
             usesProxyProtocol: entries.contains(where: \.listen.usesProxyProtocol)
         )
+        for entry in entries {
+            listener.comments += reportListenerSettingDifferences(
+                in: entry.server,
+                enclosedBy: scope,
+                defaultServer: inner
+            )
+        }
         if isSecure { listener.settings["tls"] = .mapping(listenerTLSSettings([entries[main]] + entries, scope)) }
         let directives = entries.flatMap { $0.server.descendants } + scope.enclosingBlocks.joined()
         if let port = listen.port, ![80, 443].contains(port),
