@@ -21,6 +21,18 @@ import Testing
         #expect(yaml.contains("- match: {path_prefix: /a}\n        files: {directory: /www}\n      - "), "\(yaml)")
     }
 
+    @Test("a nested location inherits an alias in a server without a root")
+    func inheritedAlias() throws {
+        let locations = "location /a/ { alias /www/; location ~ html$ { expires 1h; } }"
+        let routes = try #require(try server(locations).configuration.listeners.first).routes
+        #expect(routes.count { $0.staticFiles?.directory == "/www" } == 2)
+        let withPage = try nginx(
+            "server { root /srv; error_page 404 /a/e.html; \(locations) }",
+            others: ["/srv/a/e.html": ""]
+        )
+        #expect(!withPage.yaml.contains("/srv/a/e.html") && withPage.remarks.contains { $0.contains("error_page") })
+    }
+
     @Test("try_files next to proxy_pass does not expose the backend")
     func tryFilesBesideBackend() throws {
         let closed = try server("location / { try_files $uri =404; proxy_pass http://10.0.0.1; }")

@@ -70,7 +70,7 @@ extension NginxImporter {
             block.last { $0.name == name }
         }.first
         // Respond with 404 if the location has no document root to serve files from.
-        guard let source = own ?? scope.lastDirective("root") else { return steps + [notFoundStep(in: scope)] }
+        guard let source = own ?? scope.rootDirective else { return steps + [notFoundStep(in: scope)] }
         return steps + (staticFileSteps(in: scope, location: location) ?? [stepReturning501(source)])
     }
 

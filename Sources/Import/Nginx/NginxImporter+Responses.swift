@@ -76,8 +76,10 @@ extension NginxImporter {
         if let alias = block.last(where: { $0.name == "alias" })?.firstArgument {
             return location?.kind == .regex ? nil : alias + page.dropFirst(location?.pathPattern.count ?? 0)
         }
+        let rootDirective: NginxDirective? = scope.scope(for: page).rootDirective
+        guard rootDirective?.name != "alias" else { return nil }
         // Fall back to the default root of Debian's nginx.
-        let root = scope.scope(for: page).lastDirective("root")?.firstArgument ?? "/usr/share/nginx/html"
+        let root = rootDirective?.firstArgument ?? "/usr/share/nginx/html"
         return root.hasPrefix("/") && !root.contains("$") ? RouteMatchBuilder.withoutTrailingSlash(root) + page : nil
     }
 

@@ -103,7 +103,7 @@ extension NginxImporter {
         if stays, let location {
             reportRewriteDifferences(of: directive, in: scope, location: nil)
             let own = Self.hasContentHandler(block) ? block : location.directive.block ?? []
-            if !Self.hasContentHandler(own), scope.lastDirective("root") == nil, scope.lastDirective("alias") == nil {
+            if !Self.hasContentHandler(own), scope.rootDirective == nil {
                 reportBehaviorDifference(directive, "Apus does not serve files from nginx's default root")
             }
             return denials + contentSteps(of: own, in: scope, location: nil)
