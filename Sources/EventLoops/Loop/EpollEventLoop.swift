@@ -205,7 +205,7 @@ package final class EpollEventLoop: @unchecked Sendable {
 
     /// Whether the caller is on the event loop's thread, or that thread has exited.
     var isOnLoopThread: Bool {
-        let thread = self.threadID.load(ordering: .relaxed)
+        let thread = self.threadID.load(ordering: .acquiring)
         return thread == pthread_self() || thread == Self.exitedThreadID
     }
 
@@ -265,11 +265,24 @@ package final class EpollEventLoop: @unchecked Sendable {
         self.threadID.store(pthread_self(), ordering: .relaxed)
         while !self.isShuttingDown { self.runIteration(mayBlock: true) }
         for source in self.sourceTable.sources { source.loopEnded() }
-        self.performTasks(isFinalIteration: true)
-        self.sourceTable = SocketEventSourceTable()
-        self.sourcesToResumeNextIteration = DoubleBufferedList()
-        self.threadID.store(Self.exitedThreadID, ordering: .relaxed)
+        repeat {
+            self.performTasks(isFinalIteration: true)
+            self.sourceTable = SocketEventSourceTable()
+            self.sourcesToResumeNextIteration = DoubleBufferedList()
+        } while !self.closeTaskQueueIfEmpty()
         self.closeDescriptors()
+    }
+
+    /// Marks the thread as exited unless tasks are pending, and returns whether it did.
+    ///
+    /// From then on, other threads run their tasks inline, so this thread must not touch the loop's state again.
+    private func closeTaskQueueIfEmpty() -> Bool {
+        self.crossThreadTaskQueue.withLockedValue { mailbox in
+            guard mailbox.tasks.isEmpty else { return false }
+            mailbox.isClosed = true
+            self.threadID.store(Self.exitedThreadID, ordering: .releasing)
+            return true
+        }
     }
 
     /// Runs one non-blocking iteration of a loop that has no thread of its own, and returns whether there were events.
@@ -350,7 +363,7 @@ package final class EpollEventLoop: @unchecked Sendable {
     ///
     /// At shutdown it also runs all tasks that they submit.
     private func performTasks(isFinalIteration: Bool = false) {
-        for task in self.takeCrossThreadTasks(isFinalIteration: isFinalIteration) { task() }
+        for task in self.takeCrossThreadTasks() { task() }
         var rounds = 0
         while !self.sameThreadTasks.isEmpty || isFinalIteration && !self.closedSources.isEmpty,
             isFinalIteration || rounds < Self.maxTaskRoundsPerIteration
@@ -363,11 +376,10 @@ package final class EpollEventLoop: @unchecked Sendable {
         }
     }
 
-    private func takeCrossThreadTasks(isFinalIteration: Bool) -> [@Sendable () -> Void] {
+    private func takeCrossThreadTasks() -> [@Sendable () -> Void] {
         // The flag avoids the lock when no other thread has added a task.
-        guard self.hasCrossThreadTasks.exchange(false, ordering: .acquiring) || isFinalIteration else { return [] }
+        guard self.hasCrossThreadTasks.exchange(false, ordering: .acquiring) else { return [] }
         return self.crossThreadTaskQueue.withLockedValue { mailbox in
-            mailbox.isClosed = isFinalIteration
             defer { mailbox.tasks = [] }
             return mailbox.tasks
         }
