@@ -50,7 +50,8 @@ final class LoadGeneratorEngine {
                 seed: .random(in: 0...Int.max),
                 start: .now()
             )
-            scheduleNextRequest()
+            // Send the first request before the acknowledgement, because a demo that stops without traffic reports a failure.
+            sendDueRequests()
         case .batch(let count, let rate, let seed):
             arrivalSchedule = PoissonRequestSchedule(requestsPerSecond: rate, count: count, seed: seed, start: .now())
             scheduleNextRequest()
