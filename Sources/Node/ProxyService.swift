@@ -159,31 +159,36 @@ struct ProxyService: Service {
         self.logger.notice("draining", metadata: times)
         self.warnIfDrainNoticeTooShort(drain.noticePeriod)
         SystemdNotifier.notifyStopping(status: "\(self.nodeName): draining")
-        let left =
-            await withTaskGroup(of: Int?.self) { group in
-                group.addTask {
-                    await self.runPeriodically(Self.systemdStopTimeoutExtension / 2, immediately: true) {
-                        SystemdNotifier.extendTimeout(by: Self.systemdStopTimeoutExtension)
-                    }
-                    return nil
+        await withTaskGroup(of: Void.self) { group in
+            group.addTask {
+                await self.runPeriodically(Self.systemdStopTimeoutExtension / 2, immediately: true) {
+                    SystemdNotifier.extendTimeout(by: Self.systemdStopTimeoutExtension)
                 }
-                group.addTask {
-                    try? await Task.sleep(for: drain.noticePeriod)
-                    return await self.proxy.drain(deadline: .now + drain.deadline)
-                }
-                defer { group.cancelAll() }
-                return await group.first { $0 != nil } ?? nil
-            } ?? 0
-        await self.proxy.failureLogger.flushAll()
-        if left > 0 {
-            self.logger.warning(
-                "drain deadline passed: aborting in-flight requests and connections",
-                metadata: ["in_flight": "\(left)", "remedy": "raise drain.deadline"]
-            )
-        } else {
-            self.logger.notice("drained")
+            }
+            group.addTask {
+                try? await Task.sleep(for: drain.noticePeriod)
+                await self.drainAndLogResult(deadline: .now + drain.deadline)
+            }
+            await group.next()
+            group.cancelAll()
         }
         await self.proxy.shutdown()
+    }
+
+    private func drainAndLogResult(deadline: ContinuousClock.Instant) async {
+        let (clients, exchanges): (Int, Int) = await self.proxy.drain(deadline: deadline)
+        await self.proxy.failureLogger.flushAll()
+        var metadata: Logger.Metadata = ["in_flight": "\(exchanges)", "connections": "\(clients)"]
+        // A client without an exchange may still be sending its request headers or reading a buffered response.
+        if clients == 0, exchanges == 0 {
+            self.logger.notice("drained")
+        } else {
+            metadata["remedy"] = "raise drain.deadline"
+            self.logger.warning(
+                "drain deadline passed: aborting in-flight requests and connections",
+                metadata: metadata
+            )
+        }
     }
 
     /// Warns if `drain.notice` is too short for the load balancer in front of Apus to detect that the node is unready.

@@ -54,8 +54,8 @@ extension ProxyServer {
     /// Keep-alive connections are closed only after one idle second, to avoid losing a request in transit. TCP streams
     /// run until they end or the deadline passes, since only their endpoints know when they are done.
     ///
-    /// - Returns: The number of exchanges and streams still active at the deadline.
-    package func drain(deadline: ContinuousClock.Instant) async -> Int {
+    /// - Returns: The client connections, and the exchanges and streams, that remain at the deadline.
+    package func drain(deadline: ContinuousClock.Instant) async -> (clients: Int, exchanges: Int) {
         if self.state.withLockedValue({ $0.listeners.contains { $0.isSocketInherited && $0.acceptor != nil } }) {
             let start = NIODeadline.now()
             await self.serveSharedSocketsDuringShutdown(
@@ -66,7 +66,7 @@ extension ProxyServer {
         } else {
             await self.stopAccepting()
         }
-        return await self.waitForClientsToDisconnect(until: deadline) { $0 == 0 }.exchanges
+        return await self.waitForClientsToDisconnect(until: deadline) { $0 == 0 }
     }
 
     /// Keeps serving, during shutdown, the connections on systemd's sockets that no other Apus process accepts.

@@ -42,7 +42,7 @@ import Testing
         let second = try await self.server(on: held, backend: address)
         try await send("both")
         await first.stopAccepting()
-        #expect(await first.drain(deadline: .now + .seconds(20)) == 0)
+        #expect(await first.drain(deadline: .now + .seconds(20)).exchanges == 0)
         await first.shutdown()
         try await send("one")
         await second.shutdown()

@@ -31,7 +31,7 @@ import Testing
         let second = try await self.server(on: held, backend: address)
         for _ in 0..<20 { #expect(try await self.greeting(at: boundAddress) == "hello") }
         await first.stopAccepting()
-        #expect(await first.drain(deadline: .now + .seconds(20)) == 0)
+        #expect(await first.drain(deadline: .now + .seconds(20)).exchanges == 0)
         await first.shutdown()
         for _ in 0..<20 { #expect(try await self.greeting(at: boundAddress) == "hello") }
         await second.shutdown()

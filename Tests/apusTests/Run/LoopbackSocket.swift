@@ -25,6 +25,13 @@ final class LoopbackSocket {
         return socket
     }
 
+    static func connected(toPort port: Int) throws -> LoopbackSocket {
+        let socket = try LoopbackSocket()
+        let address = try SocketAddress(ipAddress: "127.0.0.1", port: port)
+        try #require(address.withSockAddr { connect(socket.descriptor, $0, socklen_t($1)) } == 0)
+        return socket
+    }
+
     var address: String { "127.0.0.1:\(SocketAddressBytes(boundTo: self.descriptor)?.ipComponents?.port ?? 0)" }
 
     func accept() throws -> LoopbackSocket { try LoopbackSocket(Glibc.accept(self.descriptor, nil, nil)) }
@@ -38,6 +45,17 @@ final class LoopbackSocket {
     }
 
     func send(_ text: String) { Glibc.send(self.descriptor, text, text.utf8.count, CInt(MSG_NOSIGNAL)) }
+
+    /// Discards input up to and including `text`.
+    func read(through text: String) throws {
+        var (input, byte) = ([UInt8](), UInt8(0))
+        while !input.suffix(text.utf8.count).elementsEqual(text.utf8) {
+            let count = recv(self.descriptor, &byte, 1, 0)
+            if count < 0, errno == EINTR { continue }
+            try #require(count == 1)
+            input.append(byte)
+        }
+    }
 
     /// Reads until the peer closes the connection, and returns the status code of the response.
     func status() throws -> Int {
