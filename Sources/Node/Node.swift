@@ -169,7 +169,8 @@ package final class Node: Sendable {
         await self.certificateManager.loadStoredCertificates(self.reloader.acmeSettings)
         await self.auxiliaryClusterServices.restorePersistedState()
         if self.clusterServices.isEmpty { await self.cluster.startStandalone() }
-        if handlesSignals { await ForceQuitHandler.install() }
+        let forceQuit: ForceQuitHandler = ForceQuitHandler()
+        if handlesSignals { await forceQuit.install() }
         // Services shut down in reverse order, so the health, admin and metrics servers stay up until the data plane is drained.
         let signals: [any Service] =
             handlesSignals ? [ReloadSignalService(reloader: self.reloader), LogRotationService(proxy: self.proxy)] : []
@@ -194,6 +195,7 @@ package final class Node: Sendable {
                     hostCoordinator: self.hostCoordinator,
                     reloader: self.reloader,
                     discovery: self.discovery,
+                    forceQuit: forceQuit,
                     nodeName: self.name,
                     logger: self.logger
                 ),

@@ -38,6 +38,7 @@ struct ProxyService: Service {
     let hostCoordinator: SameHostInstanceCoordinator
     let reloader: ConfigurationReloader
     let discovery: Discovery
+    let forceQuit: ForceQuitHandler
     let nodeName: String
     let logger: Logger
 
@@ -169,10 +170,12 @@ struct ProxyService: Service {
                 try? await Task.sleep(for: drain.noticePeriod)
                 await self.drainAndLogResult(deadline: .now + drain.deadline)
             }
+            group.addTask { await self.forceQuit.waitUntilRequested() }
             await group.next()
             group.cancelAll()
         }
         await self.proxy.shutdown()
+        await self.forceQuit.exitIfRequested()
     }
 
     private func drainAndLogResult(deadline: ContinuousClock.Instant) async {
@@ -182,6 +185,8 @@ struct ProxyService: Service {
         // A client without an exchange may still be sending its request headers or reading a buffered response.
         if clients == 0, exchanges == 0 {
             self.logger.notice("drained")
+        } else if self.forceQuit.isRequested {
+            self.logger.warning("second SIGINT: aborting in-flight requests and connections", metadata: metadata)
         } else {
             metadata["remedy"] = "raise drain.deadline"
             self.logger.warning(

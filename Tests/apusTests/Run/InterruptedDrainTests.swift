@@ -48,4 +48,27 @@ final class InterruptedDrainTests {
         let warning = try #require(node.lines.first { $0.contains("drain deadline passed") })
         #expect(warning.contains("connections=1 in_flight=0"))
     }
+
+    @Test(
+        "a second Ctrl-C resets and logs a truncated response",
+        arguments: ["notice: 1h", "notice: 0s, deadline: 1h"]
+    )
+    func secondInterrupt(drain: String) throws {
+        let (node, client) = try self.start(drain: drain)
+        client.send("GET / HTTP/1.0\r\nHost: test\r\n\r\n")
+        let upstream = try self.backend.accept()
+        defer { withExtendedLifetime((client, upstream)) {} }
+        try upstream.read(through: "\r\n\r\n")
+        upstream.send("HTTP/1.1 200 OK\r\n\r\nfirst half")
+        try client.read(through: "first half")
+        node.send(SIGINT)
+        try node.untilLine(with: "draining")
+        node.send(SIGINT)
+        #expect(node.untilEnded() == 130)
+        var byte: UInt8 = 0
+        let error = recv(client.descriptor, &byte, 1, 0) < 0 ? errno : 0
+        #expect(error == ECONNRESET)
+        #expect(node.lines.contains { $0.contains("second SIGINT") && $0.contains("in_flight=1") })
+        #expect(node.lines.contains { $0.contains(#""reason":"shutdown""#) })
+    }
 }
