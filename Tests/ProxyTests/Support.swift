@@ -25,7 +25,9 @@ extension Sample {
             limits: .defaults,
             timeouts: .defaults
         )
-        return PerLoopListenerState(try ListenerSettings(listener, fallbackHost: "127.0.0.1:80", tls: nil))
+        return PerLoopListenerState(
+            ListenerSnapshot(try ListenerSettings(listener, fallbackHost: "127.0.0.1:80", tls: nil))
+        )
     }
 
     static func backend(_ name: String, _ address: Endpoint, maxConnections: Int? = nil) -> Pool.Backend {

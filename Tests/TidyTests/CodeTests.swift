@@ -26,6 +26,17 @@ struct CodeTests {
         #expect(offences(in: tree.sources) { Words.contains(call, in: $0) } == [])
     }
 
+    @Test("code that handles a request reads the request's snapshot, never the listener's current one")
+    func requestsSeeOneConfiguration() {
+        let connectionCode = ["/ClientConnection", "/SlowClientGuard.swift", "/Exchange.swift"]
+        let requestCode = tree.sources.filter { file in
+            ["Proxy/HTTP/", "Proxy/Filters/", "Proxy/Traces/"].contains { file.path.contains($0) }
+                && !connectionCode.contains { file.path.contains($0) }
+        }
+        #expect(!requestCode.isEmpty)
+        #expect(offences(in: requestCode) { $0.contains("listener.current") || $0.contains("worker.pools") } == [])
+    }
+
     private func offences(in files: [SourceTree.File], where isWrong: (String) -> Bool) -> [String] {
         files.flatMap { file in
             file.swift.code.enumerated().filter { isWrong($0.element) }.map { index, _ in

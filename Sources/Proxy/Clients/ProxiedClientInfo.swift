@@ -20,13 +20,15 @@ final class ProxiedClientInfo: Sendable {
             peer.port = source.port
         }
         if proxyHeader?.clientUsedTLS == true { peer.isSecure = true }
-        if listener.settings.peerPolicy.infersHTTPSFromProxyPort, proxyHeader?.endpoints?.destination.port == 443 {
+        if listener.current.settings.peerPolicy.infersHTTPSFromProxyPort,
+            proxyHeader?.endpoints?.destination.port == 443
+        {
             peer.isSecure = true
         }
-        if !listener.settings.peerPolicy.trustedProxies.isEmpty,
-            listener.settings.peerPolicy.trustedProxies.contains(peer.address)
+        if !listener.current.settings.peerPolicy.trustedProxies.isEmpty,
+            listener.current.settings.peerPolicy.trustedProxies.contains(peer.address)
         {
-            peer.trustedHeaders = listener.settings.peerPolicy.trustedForwardingHeaders
+            peer.trustedHeaders = listener.current.settings.peerPolicy.trustedForwardingHeaders
         }
         // A direct client that is not a trusted proxy needs only the socket address.
         guard proxyHeader != nil || !peer.trustedHeaders.isEmpty else { return nil }

@@ -61,14 +61,16 @@ final class DatagramListener: SocketEventSource, @unchecked Sendable {
     }
 
     /// The UDP session settings from the current configuration.
-    var settings: UDPSessionSettings { self.listener.settings.udpSessionSettings ?? self.initialSettings }
+    var settings: UDPSessionSettings { self.listener.current.settings.udpSessionSettings ?? self.initialSettings }
 
     /// Returns the route number and pool for a client's new UDP sessions, or nil if no route matches the client.
     func route(for client: RawSocketAddress) -> (number: Int, pool: PerLoopPoolState)? {
         let settings = self.settings
         guard let index = settings.routeIndex(for: client.address) else { return nil }
         // Hash the address and port, so that all datagrams of a client go to the same pool of the traffic split.
-        return settings.poolIndex(ofRoute: index, hash: client.hashValue).map { (index + 1, self.listener.pools[$0]) }
+        return settings.poolIndex(ofRoute: index, hash: client.hashValue).map {
+            (index + 1, self.listener.current.pool(at: $0))
+        }
     }
 
     var sessionCount: Int { self.sessionsByAddressPair.count }
@@ -256,7 +258,7 @@ extension DatagramListener {
             self.countDroppedDatagrams(sizes.datagramCount, .addressDenied)
             return .rejected(.notAccepted)
         }
-        guard let limits = self.listener.settings.l4ClientLimits else { return .unlimited }
+        guard let limits = self.listener.current.settings.l4ClientLimits else { return .unlimited }
         let outcome = limits.admit(client, now: now)
         if case .rejected(let reason) = outcome {
             self.countDroppedDatagrams(sizes.datagramCount, reason == .rateLimited ? .rateLimited : .clientLimit)

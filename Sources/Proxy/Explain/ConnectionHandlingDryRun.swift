@@ -22,7 +22,7 @@ struct ConnectionHandlingDryRun {
     ///
     /// If not, records its outcome in the explanation.
     mutating func connectionReachesHTTPLayer() throws(InvalidDryRunQueryError) -> Bool {
-        let (settings, hello) = (self.listener.settings, self.request.clientHello)
+        let (settings, hello) = (self.listener.current.settings, self.request.clientHello)
         if !settings.peerPolicy.proxyProtocolPeers.isEmpty {
             self.explanation.notes.append("the client address is assumed to come from a PROXY protocol header")
         }
@@ -32,8 +32,8 @@ struct ConnectionHandlingDryRun {
             self.routeUDP(using: sessions)
         } else if let router = settings.tcpRouter {
             self.routeTCP(by: router)
-        } else if let index = self.listener.passthroughPoolIndex(for: hello) {
-            let origin = self.listener.pools[index].shared.configuration.origin
+        } else if let index = self.listener.current.passthroughPoolIndex(for: hello) {
+            let origin = self.listener.current.pool(at: index).shared.configuration.origin
             self.recordForwarding(toPoolAt: index, isTrafficSplit: false)
             self.explanation.reason = "TLS passthrough" + (origin.map { " of \($0)" } ?? "")
         } else if !self.request.scheme.isHTTP {
@@ -51,7 +51,9 @@ struct ConnectionHandlingDryRun {
 
     /// Why the listener closes the connection before routing it, if it does.
     private var rejectionReason: String? {
-        let (settings, client, hello) = (self.listener.settings, self.request.clientAddress, self.request.clientHello)
+        let (settings, client, hello) = (
+            self.listener.current.settings, self.request.clientAddress, self.request.clientHello
+        )
         let isHTTP = settings.tcpRouter == nil && settings.udpSessionSettings == nil
         let isDirect = settings.peerPolicy.proxyProtocolPeers.isEmpty
         if isDirect || !isHTTP, settings.banEnforcer?.rejectsConnection(client) == true {
@@ -64,15 +66,15 @@ struct ConnectionHandlingDryRun {
             return isHTTP && isDirect && hello != nil ? "the listener has no TLS" : nil
         }
         guard let hello else { return isHTTP ? nil : "the listener requires TLS" }
-        guard self.listener.passthroughPoolIndex(for: hello) == nil else { return nil }
+        guard self.listener.current.passthroughPoolIndex(for: hello) == nil else { return nil }
         if tls.snapshot.rejectsServerName(hello.serverName) { return "no certificate matches the SNI name" }
         return tls.rejectsALPNProtocols(of: hello) ? "the listener supports none of the client's ALPN protocols" : nil
     }
 
     private mutating func routeTCP(by router: TCPRouter) {
         let (hello, client) = (self.request.clientHello, self.request.clientAddress)
-        let routes = self.listener.settings.routes.baseListenerConfiguration.tcpRoutes ?? []
-        let pools = self.listener.pools.map(\.settings.name)
+        let routes = self.listener.current.settings.routes.baseListenerConfiguration.tcpRoutes ?? []
+        let pools = self.listener.current.poolNames
         var matched: Int?
         let pool = router.poolIndex(for: hello, from: client) { matched = $0 }
         self.recordRoutes(count: routes.count, matchedIndex: matched) { index in
@@ -88,9 +90,9 @@ struct ConnectionHandlingDryRun {
 
     private mutating func routeUDP(using sessionSettings: UDPSessionSettings) {
         let (routes, client) = (
-            self.listener.settings.routes.baseListenerConfiguration.routes, self.request.clientAddress
+            self.listener.current.settings.routes.baseListenerConfiguration.routes, self.request.clientAddress
         )
-        let pools = self.listener.pools.map(\.settings.name)
+        let pools = self.listener.current.poolNames
         let matched = sessionSettings.routeIndex(for: client)
         self.recordRoutes(count: routes.count, matchedIndex: matched) { index in
             RequestDryRunReport.Route(routes[index], number: index + 1, pools: pools)
@@ -125,8 +127,8 @@ struct ConnectionHandlingDryRun {
             (self.explanation.outcome, self.explanation.reason) = (.close, "\(LocalResponseReason.noRoute.name)")
             return
         }
-        let pool = self.listener.pools[index]
-        if self.listener.settings.l4ClientLimits != nil {
+        let pool = self.listener.current.pool(at: index)
+        if self.listener.current.settings.l4ClientLimits != nil {
             self.explanation.notes.append("apus explain does not evaluate per-client limits")
         }
         // TCP and UDP routes from a Kubernetes Gateway do not record where they were defined, so use their pool's

@@ -28,7 +28,7 @@ final class HTTPRequestDryRun {
         on worker: Worker,
         extending explanation: RequestDryRunReport
     ) {
-        let lacksTLS = listener.settings.tls != nil && request.clientHello == nil
+        let lacksTLS = listener.current.settings.tls != nil && request.clientHello == nil
         let redirecting = lacksTLS ? listener.copyForHTTPSRedirect(requestHead: ByteBuffer(bytes: request.head)) : nil
         (self.request, self.explanation, self.isRedirectedToTLS) = (request, explanation, lacksTLS)
         self.connection = ClientConnection(worker: worker, listener: redirecting ?? listener)
@@ -42,7 +42,10 @@ final class HTTPRequestDryRun {
         connection.clientAddressString = connection.client.addressString
         if self.isRedirectedToTLS { self.explanation.reason = "the listener requires TLS" }
         request.head.withUnsafeBytes { raw in
-            switch worker.parser.parseRequest(raw, limits: connection.listener.settings.limitsAndTimeouts.headLimits) {
+            switch worker.parser.parseRequest(
+                raw,
+                limits: connection.listener.current.settings.limitsAndTimeouts.headLimits
+            ) {
             case .incomplete: self.rejectHead(.malformedRequest)
             case .failed(let error): self.rejectHead(LocalResponseReason(error))
             case .complete:
@@ -73,8 +76,10 @@ final class HTTPRequestDryRun {
     /// Records the router's decision, and why earlier routes did not match.
     func record(_ match: RouteMatchResult, for request: RequestView, body: RequestBodyView) {
         guard match.isMatch || match.target == .none, !self.isRedirectedToTLS else { return }
-        let (routes, budget) = (self.connection.listener.settings.routes, self.connection.worker.routeMatchBudget)
-        let (pools, spent) = (self.connection.listener.pools.map(\.settings.name), budget.usedNanoseconds)
+        let (routes, budget) = (
+            self.connection.listener.current.settings.routes, self.connection.worker.routeMatchBudget
+        )
+        let (pools, spent) = (self.connection.listener.current.poolNames, budget.usedNanoseconds)
         defer { budget.reset(usedNanoseconds: spent) }
         let failures = routes.router.failedConditions(before: match, for: request, body: body, budget: budget)
         let closest = failures.sorted { $0.condition < $1.condition }.suffix(RequestDryRunReport.maxSkippedRoutes)

@@ -19,7 +19,7 @@ extension ProxyServer {
             guard let open = worker.listeners.first(where: { $0.name == name && !$0.isRemoved }) else {
                 throw InvalidDryRunQueryError("listener \(name) is not open; try again when the node is ready")
             }
-            return open.settings
+            return open.current.settings
         }
     }
 
@@ -56,9 +56,8 @@ extension ProxyServer {
         let worker = self.workers[0]
         return try await worker.eventLoop.submit {
             // Use a temporary copy of the listener, so that the simulated request does not affect its metrics.
-            let listener = PerLoopListenerState(try settings())
-            (listener.pools, listener.writesAccessLog) = (worker.pools, false)
-            listener.makeMapEvaluator(budget: worker.routeMatchBudget)
+            let listener = PerLoopListenerState(worker.snapshot(of: try settings()))
+            listener.writesAccessLog = false
             var connection = ConnectionHandlingDryRun(request, at: listener)
             guard try connection.connectionReachesHTTPLayer() else {
                 return worker.eventLoop.makeSucceededFuture(connection.explanation)

@@ -21,7 +21,7 @@ extension ClientConnection {
         self.closeState = .writing
         // Buffered input is part of the request body, so parse it to find where the body ends.
         if let bytes = self.input.unprocessedBytes.take(), self.lingeringCloseReader != nil { self.discardInput(bytes) }
-        self.setDeadline(.closing, now: now, after: self.listener.settings.limitsAndTimeouts.idleTimeout)
+        self.setDeadline(.closing, now: now, after: self.listener.current.settings.limitsAndTimeouts.idleTimeout)
         if self.stream == nil, linger || self.tls != nil || self.isDrainingWithUnackedResponse, !self.input.isHalfClosed
         {
             // Only half-close, since more input would trigger a reset: a TLS client still sends close_notify, and a

@@ -21,7 +21,11 @@ extension ClientConnection: ConnectionDelegate {
         self.idleSince = now
         if self.stream == nil { self.lifetime = ConnectionLifetime(openedAt: now, random: self.worker.random.next()) }
         // The header timeout also applies to a client that sends nothing.
-        self.setDeadline(.nextRequest, now: now, after: self.listener.settings.limitsAndTimeouts.requestHeadTimeout)
+        self.setDeadline(
+            .nextRequest,
+            now: now,
+            after: self.listener.current.settings.limitsAndTimeouts.requestHeadTimeout
+        )
         // If a PROXY protocol header is expected, the TLS handshake starts only after it has arrived.
         if let tls = self.tls, !self.expectsProxyHeader { self.beginTLSHandshake(tls, now: now) }
     }

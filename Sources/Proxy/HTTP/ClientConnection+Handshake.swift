@@ -25,7 +25,9 @@ extension ClientConnection {
                 port: remote?.port ?? 0,
                 isSecure: self.isSecure
             )
-            if self.listener.settings.peerPolicy.isBehindTrustedProxies { self.setProxiedClientInfo(proxyHeader: nil) }
+            if self.listener.current.settings.peerPolicy.isBehindTrustedProxies {
+                self.setProxiedClientInfo(proxyHeader: nil)
+            }
             self.clientAddressString = self.client.addressString
         }
     }
@@ -47,7 +49,7 @@ extension ClientConnection {
     /// Starts the TLS handshake and its timeout.
     func beginTLSHandshake(_ tls: DownstreamTLSState, now: UInt64) {
         self.listener.beginHandshake(tls, delegate: self, eventLoopCount: self.worker.loopCount)
-        self.setDeadline(.handshake, now: now, after: self.listener.settings.tlsHandshakeLimits.timeout)
+        self.setDeadline(.handshake, now: now, after: self.listener.current.settings.tlsHandshakeLimits.timeout)
     }
 
     /// Cleans up any handshake in progress when the connection closes.
@@ -68,7 +70,11 @@ extension ClientConnection {
         self.listener.metrics.completedTLSHandshakes &+= 1
         let now = self.worker.now
         self.idleSince = now
-        self.setDeadline(.nextRequest, now: now, after: self.listener.settings.limitsAndTimeouts.requestHeadTimeout)
+        self.setDeadline(
+            .nextRequest,
+            now: now,
+            after: self.listener.current.settings.limitsAndTimeouts.requestHeadTimeout
+        )
         if negotiatedProtocol == "h2" { HTTP2PrefaceDetector.switchToHTTP2(self) }
     }
 
@@ -87,8 +93,8 @@ extension DownstreamTLSState {
     ///
     /// - Returns: False if the client certificate is expired or revoked.
     fileprivate func recordHandshakeIfClientValid(on listener: PerLoopListenerState) -> Bool {
-        if listener.settings.requestsClientCertificates, let certificate = self.handler.peerCertificate,
-            let tls = listener.settings.tls
+        if listener.current.settings.requestsClientCertificates, let certificate = self.handler.peerCertificate,
+            let tls = listener.current.settings.tls
         {
             guard tls.acceptsClientCertificate(certificate, at: Int(time(nil))) else { return false }
             (self.subject, self.certificate) = tls.subjectAndXFCCHeader(of: certificate)

@@ -10,7 +10,7 @@ extension ClientConnection {
             self.worker.parser,
             in: rawHead,
             peer: proxyInfo.proxyHeaderClientOrSocketPeer,
-            trustedProxies: self.listener.settings.peerPolicy.trustedProxies
+            trustedProxies: self.listener.current.settings.peerPolicy.trustedProxies
         )
         if self.client.address != before { self.clientAddressString = self.client.addressString }
     }

@@ -201,7 +201,11 @@ final class ClientConnection: TimerWheelEntry, @unchecked Sendable {
             }
             self.input.unprocessedBytes = bytes
             if self.deadlinePurpose != .head {
-                self.setDeadline(.head, now: now, after: self.listener.settings.limitsAndTimeouts.requestHeadTimeout)
+                self.setDeadline(
+                    .head,
+                    now: now,
+                    after: self.listener.current.settings.limitsAndTimeouts.requestHeadTimeout
+                )
             }
             return false
         case .rejected(let reason):
@@ -218,7 +222,7 @@ final class ClientConnection: TimerWheelEntry, @unchecked Sendable {
     }
 
     private func parseHead(_ rawHead: UnsafeRawBufferPointer, now: UInt64) -> RequestHeadOutcome {
-        let limits = self.listener.settings.limitsAndTimeouts.headLimits
+        let limits = self.listener.current.settings.limitsAndTimeouts.headLimits
         guard self.input.headScanProgress.mayBeComplete(rawHead, limits: limits) else { return .incomplete }
         switch self.worker.parser.parseRequest(rawHead, limits: limits) {
         case .incomplete: return .incomplete
@@ -240,7 +244,7 @@ final class ClientConnection: TimerWheelEntry, @unchecked Sendable {
         self.exchange = exchange
         if self.stream == nil {
             self.lifetime.requestBegan(
-                limits: self.listener.settings.limitsAndTimeouts.connectionLifetimeLimits,
+                limits: self.listener.current.settings.limitsAndTimeouts.connectionLifetimeLimits,
                 now: now
             )
         }
@@ -261,7 +265,11 @@ final class ClientConnection: TimerWheelEntry, @unchecked Sendable {
         case .keep:
             self.flush()
             self.idleSince = now
-            self.setDeadline(.nextRequest, now: now, after: self.listener.settings.limitsAndTimeouts.idleTimeout)
+            self.setDeadline(
+                .nextRequest,
+                now: now,
+                after: self.listener.current.settings.limitsAndTimeouts.idleTimeout
+            )
             if self.input.unprocessedBytes != nil || self.input.isHalfClosed {
                 self.processInput()
                 if !self.input.isProcessing { self.exchange?.flushBackend() }

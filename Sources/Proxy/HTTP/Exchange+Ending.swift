@@ -19,7 +19,7 @@ extension Exchange {
         if let log = self.worker.accessLog {
             self.accessLogLine = RequestMetricsAndLogRecorder.beginLogLine(of: self, in: log)
         }
-        self.connection.listener.settings.filterChains.preRoutingChain?.onInvalidRequest(head, FilterContext(self))
+        self.snapshot.settings.filterChains.preRoutingChain?.onInvalidRequest(head, FilterContext(self))
         self.respond(reason, now: now)
     }
 

@@ -15,19 +15,19 @@ extension Exchange {
             client: connection.client,
             identity: connection.clientTLS,
             trustedProxies: connection.client.trustedHeaders.isEmpty
-                ? nil : connection.listener.settings.peerPolicy.trustedProxies,
-            maps: connection.listener.mapEvaluator,
+                ? nil : self.snapshot.settings.peerPolicy.trustedProxies,
+            maps: self.snapshot.mapEvaluator,
             identityHeaders: self.identityHeaders
         )
     }
 
     /// The headers that carry the user's identity to the backend, or nil if the listener has none.
-    var identityHeaders: IdentityHeaders? { self.identity.headers ?? self.connection.listener.identityHeaders }
+    var identityHeaders: IdentityHeaders? { self.identity.headers ?? self.snapshot.identityHeaders }
 
     /// The route's response rules, or the listener's if there is no route.
     var responsePolicy: CompiledResponseSettings? {
         if let route = self.routeSettings { return route.responseSettings }
-        return self.connection.listener.settings.responsePolicy
+        return self.snapshot.settings.responsePolicy
     }
 
     /// The route's changes to the request, with its variables filled in.
@@ -36,7 +36,7 @@ extension Exchange {
     }
 
     var maxBodySize: UInt64 {
-        self.routeSettings?.maxBodySize ?? self.connection.listener.settings.limitsAndTimeouts.maxBodySize
+        self.routeSettings?.maxBodySize ?? self.snapshot.settings.limitsAndTimeouts.maxBodySize
     }
 
     /// Whether the request's `Content-Length` exceeds the limit.
@@ -50,7 +50,7 @@ extension Exchange {
         if self.connection.stream?.isGRPC == true, let pool = self.pool {
             return self.routeSettings?.idleTimeout ?? pool.settings.idleTimeout
         }
-        return self.routeSettings?.bodyTimeout ?? self.connection.listener.settings.limitsAndTimeouts.bodyReadTimeout
+        return self.routeSettings?.bodyTimeout ?? self.snapshot.settings.limitsAndTimeouts.bodyReadTimeout
     }
 
     /// Counts a new request and resets the state of the previous one.
@@ -73,7 +73,7 @@ extension Exchange {
     ///
     /// It is usually unchanged, and skipping the assignment avoids reference counting.
     func usePool(_ pool: PerLoopPoolState) {
-        if self.pool !== pool { self.pool = pool.replacementOrSelf }
+        if self.pool !== pool { self.pool = pool }
     }
 
     /// Records when the request, or its last body byte, was sent to the backend.

@@ -24,6 +24,12 @@ final class Exchange {
     let parser: HeadParser
     /// The client connection, which outlives the exchange.
     unowned(unsafe) private(set) var connection: ClientConnection
+    /// The configuration that the request began with.
+    ///
+    /// It is released once only response or tunnel data remains, so that long streams do not keep old routes in memory.
+    private var pinnedSnapshot: ListenerSnapshot?
+    /// The source of all listener settings, routes and pools for this request.
+    var snapshot: ListenerSnapshot { self.pinnedSnapshot ?? self.connection.listener.current }
     var stateMachine = ExchangeStateMachine()
 
     // The request's method.
@@ -84,6 +90,7 @@ final class Exchange {
     ///
     /// `rawHead` is valid only during this call.
     func begin(_ rawHead: UnsafeRawBufferPointer, now: UInt64) -> RequestDestination {
+        self.pinnedSnapshot = self.connection.listener.current
         let head = self.parser.request
         self.method = head.method
         self.isHTTP10 = head.minorVersion == 0
@@ -96,10 +103,10 @@ final class Exchange {
         )
         self.countRequestAndResetState(now: now)
         self.requestSummary.store(head, rawHead)
-        let (connection, listener) = (self.connection, self.connection.listener)
+        let connection = self.connection
         if let origin = connection.proxiedClient { connection.resolveForwardedClient(rawHead, from: origin) }
         self.countVersionAndSetAltSvcPort(rawHead)
-        if let traces = listener.settings.traceSettings {
+        if let traces = self.snapshot.settings.traceSettings {
             self.span = ExchangeTracing.beginSpan(for: self, headBytes: rawHead, settings: traces)
         }
         return RequestPipeline(self, rawHead).start()
@@ -212,7 +219,10 @@ final class Exchange {
         case .inProgress:
             if bytes.readableBytes > 0 { self.attempt?.unparsedBytes = bytes }
             // A partial response head does not extend the response timeout.
-            if self.stateMachine.response != .pending { self.setDeadline(now: now) }
+            if self.stateMachine.response != .pending {
+                self.setDeadline(now: now)
+                if self.stateMachine.request != .receivingBody { self.pinnedSnapshot = nil }
+            }
             if self.stateMachine.request == .tunnel,
                 self.connection.input.isStalled || self.connection.input.isHalfClosed
             {
@@ -261,5 +271,6 @@ final class Exchange {
             RequestMetricsAndLogRecorder.finishLogLine(line, of: self, extras, reason, trace: trace, now: now)
         }
         self.identity = RequestUserIdentity()
+        self.pinnedSnapshot = nil
     }
 }

@@ -20,7 +20,7 @@ enum ExchangeTimeoutHandler {
     /// Restarts the timeout of a response that involves no backend.
     static func startIdleTimeout(of exchange: Exchange) {
         let timeout =
-            exchange.routeSettings?.idleTimeout ?? exchange.connection.listener.settings.limitsAndTimeouts.idleTimeout
+            exchange.routeSettings?.idleTimeout ?? exchange.snapshot.settings.limitsAndTimeouts.idleTimeout
         exchange.connection.setDeadline(.exchange, now: exchange.worker.now, after: timeout)
     }
 

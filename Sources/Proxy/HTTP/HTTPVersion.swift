@@ -33,6 +33,6 @@ extension Exchange {
     func countVersionAndSetAltSvcPort(_ rawHead: UnsafeRawBufferPointer) {
         let listener = self.connection.listener
         listener.metrics.requestsByVersion[self.version.rawValue] &+= 1
-        if listener.settings.http3 != nil { self.altSvcPort = AltSvcHeader.advertisedPort(for: self, rawHead) }
+        if self.snapshot.settings.http3 != nil { self.altSvcPort = AltSvcHeader.advertisedPort(for: self, rawHead) }
     }
 }

@@ -40,7 +40,7 @@ final class LingeringCloseReader {
 
     /// Creates a reader that discards the remaining request body after the response has been sent.
     convenience init(restOf exchange: Exchange) {
-        let minBytesPerSecond = exchange.connection.listener.settings.limitsAndTimeouts.minTransferRate
+        let minBytesPerSecond = exchange.snapshot.settings.limitsAndTimeouts.minTransferRate
         self.init(
             exchange.requestBodyReader,
             readTimeout: exchange.bodyReadTimeout,

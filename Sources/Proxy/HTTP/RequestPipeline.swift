@@ -11,7 +11,7 @@ struct RequestPipeline {
     /// The next step after all filters of a chain have accepted the request.
     enum NextStep {
         case findRoute
-        case forward(PerLoopPoolState)
+        case forward(poolIndex: Int)
         case resolveRouteTarget
         case reportNoRoute
     }
@@ -31,18 +31,18 @@ struct RequestPipeline {
         self.rawHead = raw
     }
 
-    private var listener: PerLoopListenerState { self.exchange.connection.listener }
+    private var snapshot: ListenerSnapshot { self.exchange.snapshot }
     private var request: RequestView { self.exchange.requestView(self.rawHead) }
 
     /// Returns the destination of a new request and starts its access log line.
     func start() -> RequestDestination {
-        let (exchange, listener) = (self.exchange, self.listener)
-        let chain = listener.settings.filterChains.preRoutingChain
+        let (exchange, snapshot) = (self.exchange, self.snapshot)
+        let chain = snapshot.settings.filterChains.preRoutingChain
         // Reset the work limit for evaluating configured `maps`, because a filter may evaluate one.
-        listener.mapEvaluator?.budget.reset()
+        snapshot.mapEvaluator?.budget.reset()
         return self.withCredentialsRemoved(by: chain, restoresHead: false) { pipeline in
             let destination = pipeline.runFilters(chain, then: .findRoute)
-            if let log = exchange.worker.accessLog, listener.writesAccessLog {
+            if let log = exchange.worker.accessLog, exchange.connection.listener.writesAccessLog {
                 exchange.accessLogLine = RequestMetricsAndLogRecorder.beginLogLine(
                     of: exchange,
                     pipeline.rawHead,
@@ -96,8 +96,8 @@ struct RequestPipeline {
             return self.findRoute(
                 RoutingContext(body: self.exchange.requestBodyReader.isComplete ? .unusable : .unread)
             )
-        case .forward(let pool):
-            self.exchange.usePool(pool)
+        case .forward(let index):
+            self.exchange.usePool(self.snapshot.pool(at: index))
             return self.prepareRequest(for: .pool(ForwardingOptions()))
         case .resolveRouteTarget:
             guard let route = self.exchange.matchedRoute else { preconditionFailure("the request has no route") }
@@ -152,7 +152,7 @@ struct RequestPipeline {
         switch RouteFinder.findRoute(
             for: self.request,
             body: context.body,
-            using: self.listener.settings.router,
+            using: self.snapshot.settings.router,
             budget: budget
         ) {
         case .route(let match):
@@ -167,17 +167,17 @@ struct RequestPipeline {
     }
 
     private func destination(for match: RouteMatchResult) -> RequestDestination {
-        let (exchange, listener) = (self.exchange, self.listener)
+        let (exchange, snapshot) = (self.exchange, self.snapshot)
         if match.isMatch {
-            listener.routeRequestCounts.countRequest(forRouteAt: match.routePosition)
+            exchange.connection.listener.countRequest(forRouteAt: match.routePosition, of: snapshot)
             if exchange.worker.accessLog != nil {
-                exchange.timingsAndOutcome.routeNumber = listener.settings.routes.routeNumber(at: match.routePosition)
+                exchange.timingsAndOutcome.routeNumber = snapshot.settings.routes.routeNumber(at: match.routePosition)
             }
             if exchange.span != nil {
                 ExchangeTracing.applyRouteTracing(to: exchange, routePosition: match.routePosition)
             }
-            if let stripped = listener.identityHeaders,
-                let names = listener.settings.routes.identityHeadersToStrip(for: self.request, at: match.routePosition)
+            if let stripped = snapshot.identityHeaders,
+                let names = snapshot.settings.routes.identityHeadersToStrip(for: self.request, at: match.routePosition)
             {
                 exchange.identity.headers = IdentityHeaders(stripped, adding: names, .none)
             }
@@ -185,15 +185,15 @@ struct RequestPipeline {
         switch match.target {
         case .pool(let index):
             return self.runFilters(
-                listener.settings.filterChains.forwardOnlyRouteChain,
-                then: .forward(listener.pools[index])
+                snapshot.settings.filterChains.forwardOnlyRouteChain,
+                then: .forward(poolIndex: index)
             )
-        case .none: return self.runFilters(listener.settings.filterChains.noRouteChain, then: .reportNoRoute)
+        case .none: return self.runFilters(snapshot.settings.filterChains.noRouteChain, then: .reportNoRoute)
         case .actions(let index, let group):
-            let actions = listener.settings.router.actions(at: index, inGroup: group).actionsForSplitTarget(
+            let actions = snapshot.settings.router.actions(at: index, inGroup: group).actionsForSplitTarget(
                 using: exchange.worker.random.next()
             )
-            let chain = listener.settings.filterChains[actions]
+            let chain = snapshot.settings.filterChains[actions]
             return self.withCredentialsRemoved(by: chain, restoresHead: true) { pipeline in
                 pipeline.setRoute(actions, chain)
                 return pipeline.runFilters(chain, then: .resolveRouteTarget)
@@ -204,7 +204,7 @@ struct RequestPipeline {
     }
 
     private func setRoute(_ actions: RouteActions, _ chain: FilterChain?) {
-        let route = MatchedRoute(actions: actions, pools: self.listener.pools)
+        let route = MatchedRoute(actions: actions)
         self.exchange.matchedRoute = route
         self.exchange.routeSettings = actions.settings
         route.renderTemplates(for: self.exchange, self.rawHead)
@@ -213,14 +213,14 @@ struct RequestPipeline {
 
     /// Matches the route of a rejected request only to apply its response headers, such as CORS, to the error response.
     private func matchRouteForErrorHeaders() {
-        let (exchange, router) = (self.exchange, self.listener.settings.router)
+        let (exchange, router) = (self.exchange, self.snapshot.settings.router)
         guard router.modifiesResponses else { return }
         let budget = exchange.worker.routeMatchBudget
         budget.reset()
         let target = router.target(for: self.request, body: .unusable, budget: budget)
         if case .actions(let index, let group) = target {
             let actions = router.actions(at: index, inGroup: group)
-            self.setRoute(actions, self.listener.settings.filterChains[actions])
+            self.setRoute(actions, self.snapshot.settings.filterChains[actions])
         } else if target == .hasDotSegments {
             RequestHeadEdit(.removeDotSegments, of: self.request)?.apply(to: self.rawHead, of: exchange) {
                 RequestPipeline(exchange, $0).matchRouteForErrorHeaders()
@@ -252,7 +252,7 @@ struct RequestPipeline {
         } else {
             exchange.pool = nil
             if exchange.routeSettings == nil {
-                self.collectResponseHeaders(of: self.listener.settings.filterChains.preRoutingChain)
+                self.collectResponseHeaders(of: self.snapshot.settings.filterChains.preRoutingChain)
             }
             ErrorPageContext.save(exchange, self.rawHead, for: destination)
         }

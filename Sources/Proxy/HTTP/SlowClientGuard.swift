@@ -6,7 +6,7 @@ import Routing
 enum SlowClientGuard {
     /// Returns false if `receivedBytes`, the body size so far, is below the minimum rate.
     static func meetsMinimumUploadRate(_ exchange: Exchange, receivedBytes: UInt64, now: UInt64) -> Bool {
-        let rate = exchange.connection.listener.settings.limitsAndTimeouts.minTransferRate
+        let rate = exchange.snapshot.settings.limitsAndTimeouts.minTransferRate
         guard rate > 0 else { return true }
         let extras = exchange.ensureRarelyUsedState()
         var tracker =
@@ -23,14 +23,14 @@ enum SlowClientGuard {
     /// Aborts the connection and returns false if it is too low.
     static func enforceMinimumDownloadRate(_ exchange: Exchange, now: UInt64) -> Bool {
         let connection = exchange.connection
-        let rate = connection.listener.settings.limitsAndTimeouts.minTransferRate
+        let rate = exchange.snapshot.settings.limitsAndTimeouts.minTransferRate
         guard rate > 0, exchange.stateMachine.response == .receivingBody else { return true }
         let extras = exchange.ensureRarelyUsedState()
         var tracker =
             extras.downloadRateTracker
             ?? MinimumTransferRateTracker(
                 minBytesPerSecond: rate,
-                gracePeriod: connection.listener.settings.limitsAndTimeouts.idleTimeout
+                gracePeriod: exchange.snapshot.settings.limitsAndTimeouts.idleTimeout
             )
         if connection.isWritable {
             tracker.endWaitingForClient(now: now)
@@ -59,8 +59,8 @@ enum SlowClientGuard {
     /// Whether a client that has read `bytesRead` bytes during one idle timeout is fast enough.
     static func isReadingFastEnough(_ bytesRead: Int, on listener: PerLoopListenerState) -> Bool {
         let wanted =
-            Double(listener.settings.limitsAndTimeouts.minTransferRate)
-            * Double(listener.settings.limitsAndTimeouts.idleTimeout) / 1e9
+            Double(listener.current.settings.limitsAndTimeouts.minTransferRate)
+            * Double(listener.current.settings.limitsAndTimeouts.idleTimeout) / 1e9
         return bytesRead > 0 && Double(bytesRead) >= wanted
     }
 
@@ -78,7 +78,11 @@ enum SlowClientGuard {
             // the last call.
             guard self.isReadingFastEnough(before - left, on: listener) else { return false }
         }
-        client.setDeadline(client.deadlinePurpose, now: now, after: listener.settings.limitsAndTimeouts.idleTimeout)
+        client.setDeadline(
+            client.deadlinePurpose,
+            now: now,
+            after: listener.current.settings.limitsAndTimeouts.idleTimeout
+        )
         return true
     }
 

@@ -49,7 +49,7 @@ final class DownstreamHTTP2Connection: HTTP2Connection, MultiplexedClientConnect
             proxiedClient: first.proxiedClient
         )
         self.idleSince = first.worker.now
-        super.init(first.listener.settings.http2, worker: first.worker, isSecure: first.tls != nil)
+        super.init(first.listener.current.settings.http2, worker: first.worker, isSecure: first.tls != nil)
         self.session.delegate = self
         self.session.buffersHeadUntilEndStream = true
     }
@@ -65,7 +65,7 @@ final class DownstreamHTTP2Connection: HTTP2Connection, MultiplexedClientConnect
         self.canSendFrames = true
         self.worker.clients.add(self, on: self.worker)
         self.listener.metrics.openConnections += 1
-        self.setDeadline(after: self.listener.settings.limitsAndTimeouts.requestHeadTimeout)
+        self.setDeadline(after: self.listener.current.settings.limitsAndTimeouts.requestHeadTimeout)
         self.scheduleFlush()
         if let initialBytes { self.received(initialBytes) }
         newTransport.read()
@@ -124,7 +124,7 @@ final class DownstreamHTTP2Connection: HTTP2Connection, MultiplexedClientConnect
             self.scheduleFlush()
         case .end:
             // Allow a full idle timeout before closing, since a slow client may still be reading the last response.
-            self.setDeadline(after: self.listener.settings.limitsAndTimeouts.idleTimeout)
+            self.setDeadline(after: self.listener.current.settings.limitsAndTimeouts.idleTimeout)
             self.session.closeConnection(with: .noError)
             self.scheduleFlush()
         case .close: self.closeNow()
@@ -132,7 +132,7 @@ final class DownstreamHTTP2Connection: HTTP2Connection, MultiplexedClientConnect
     }
 
     private func startIdleTimer() {
-        let timeout = self.listener.settings.limitsAndTimeouts.idleTimeout
+        let timeout = self.listener.current.settings.limitsAndTimeouts.idleTimeout
         self.idleSince = self.worker.now
         self.setDeadline(after: min(timeout, Self.memoryReleaseDelay))
         if timeout > Self.memoryReleaseDelay { self.deferredIdleDeadline = self.idleSince &+ timeout }
@@ -152,7 +152,8 @@ final class DownstreamHTTP2Connection: HTTP2Connection, MultiplexedClientConnect
         self.hasFailed =
             self.stateMachine.connectionFailed() == .end || (self.session.goAwayCode ?? .noError) != .noError
         self.setDeadline(
-            after: self.hasFailed ? Self.errorLingerTimeout : self.listener.settings.limitsAndTimeouts.idleTimeout
+            after: self.hasFailed
+                ? Self.errorLingerTimeout : self.listener.current.settings.limitsAndTimeouts.idleTimeout
         )
         self.transport?.endOutput()
     }
@@ -200,7 +201,7 @@ final class DownstreamHTTP2Connection: HTTP2Connection, MultiplexedClientConnect
             return false
         }
         self.undeliveredBytesAtLastCheck = left
-        self.setDeadline(after: self.listener.settings.limitsAndTimeouts.idleTimeout)
+        self.setDeadline(after: self.listener.current.settings.limitsAndTimeouts.idleTimeout)
         return true
     }
 

@@ -12,7 +12,7 @@ enum HTTP2PrefaceDetector {
     ///
     /// This applies to cleartext only; TLS uses ALPN.
     static func detectPreface(on client: ClientConnection) -> Bool {
-        guard !client.isSecure, client.stream == nil, client.listener.settings.isHTTP2Enabled,
+        guard !client.isSecure, client.stream == nil, client.listener.current.settings.isHTTP2Enabled,
             !client.lifetime.hasServedRequest,
             let bytes = client.input.unprocessedBytes
         else { return false }

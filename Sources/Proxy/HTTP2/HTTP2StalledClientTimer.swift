@@ -28,7 +28,7 @@ final class HTTP2StalledClientTimer: TimerWheelEntry {
         connection.worker.timers.setDeadline(
             self,
             now: now,
-            after: connection.listener.settings.limitsAndTimeouts.idleTimeout
+            after: connection.listener.current.settings.limitsAndTimeouts.idleTimeout
         )
     }
 

@@ -97,7 +97,7 @@ final class DownstreamHTTP3Connection: MultiplexedConnection, MultiplexedClientC
     }
 
     private func completeHandshake(now: UInt64) {
-        let connectionSlots = self.listener.settings.concurrencyLimits.connectionLimiter
+        let connectionSlots = self.listener.current.settings.concurrencyLimits.connectionLimiter
         self.connectionLimiter = connectionSlots
         connectionSlots.acquire()
         self.worker.unloggedFailures.addIfAtConnectionLimit(self.listener)
@@ -107,7 +107,7 @@ final class DownstreamHTTP3Connection: MultiplexedConnection, MultiplexedClientC
         self.listener.metrics.acceptedConnections &+= 1
         self.listener.metrics.completedTLSHandshakes &+= 1
         self.idleSince = now
-        self.setDeadline(after: self.listener.settings.limitsAndTimeouts.requestHeadTimeout)
+        self.setDeadline(after: self.listener.current.settings.limitsAndTimeouts.requestHeadTimeout)
         if let keys = self.endpoint.sharedState.keys {
             self.session.sendAddressValidationToken(keys: keys, unixNanoseconds: WallClock.unixNanoseconds)
         }
@@ -204,7 +204,7 @@ final class DownstreamHTTP3Connection: MultiplexedConnection, MultiplexedClientC
         case .none: return
         case .awaitRequest:
             self.idleSince = self.worker.now
-            return self.setDeadline(after: self.listener.settings.limitsAndTimeouts.idleTimeout)
+            return self.setDeadline(after: self.listener.current.settings.limitsAndTimeouts.idleTimeout)
         case .cancelIdleTimer: return self.worker.timers.clearDeadline(self)
         case .sendGoAway:
             self.session.sendGoAway(isFinal: false)
@@ -270,7 +270,7 @@ extension DownstreamHTTP3Connection: QUICSessionDelegate {
     func retireConnectionID(_ id: ConnectionID) { self.endpoint.retireConnectionID(id) }
 
     func selectCertificateAndKey(for serverName: String?) -> QUICCertificateAndKey? {
-        let identity = self.listener.settings.tls.flatMap {
+        let identity = self.listener.current.settings.tls.flatMap {
             self.endpoint.certificateCache.certificateAndKey(for: serverName, of: $0)
         }
         if identity == nil { self.handshakeAbortReason = .unknownName }
@@ -278,7 +278,7 @@ extension DownstreamHTTP3Connection: QUICSessionDelegate {
     }
 
     func acceptsClient(serverName: String?, certificates: [[UInt8]]) -> Bool {
-        guard let tls = self.listener.settings.tls else { return false }
+        guard let tls = self.listener.current.settings.tls else { return false }
         self.handshakeAbortReason =
             self.endpoint.isBelowConnectionLimits
             ? self.clientTLS.validateHandshake(serverName: serverName, certificates: certificates, using: tls) : .limit

@@ -156,13 +156,13 @@ final class QUICEndpoint: SocketEventSource, @unchecked Sendable {
             })
         else { return self.countPacket(.dropped) }
         guard !self.isDrainRequested, !opening.hasInvalidRetryToken, self.isBelowConnectionLimits,
-            let configuration = self.listener.settings.http3
+            let configuration = self.listener.current.settings.http3
         else {
             return self.sendStatelessResponse(countedAs: .refused, via: clientPath, now: now) {
                 opening.writeConnectionRejection(to: $0)
             }
         }
-        let limit = max(1, self.listener.settings.tlsHandshakeLimits.limit / self.worker.loopCount)
+        let limit = max(1, self.listener.current.settings.tlsHandshakeLimits.limit / self.worker.loopCount)
         if opening.isAddressValidated
             || self.handshakingConnections.count
                 < min(limit / 2, max(1, Self.maxHandshakesWithoutRetry / self.worker.loopCount))
@@ -192,7 +192,7 @@ final class QUICEndpoint: SocketEventSource, @unchecked Sendable {
     /// Whether both the node and the listener are below their connection limits.
     var isBelowConnectionLimits: Bool {
         self.worker.canAcceptClient
-            && self.listener.settings.concurrencyLimits.connectionLimiter.remainingConnections > 0
+            && self.listener.current.settings.concurrencyLimits.connectionLimiter.remainingConnections > 0
     }
 
     /// Issues a new connection ID and registers it.

@@ -9,12 +9,17 @@ extension Worker {
     ///
     /// Each new request checks the age too, so this catches the connections on which none arrives.
     func closeExpiredConnections() {
-        guard self.listeners.contains(where: { $0.settings.limitsAndTimeouts.connectionLifetimeLimits.age != .max })
+        guard
+            self.listeners.contains(where: {
+                $0.current.settings.limitsAndTimeouts.connectionLifetimeLimits.age != .max
+            })
         else { return }
         let now = self.now
         self.clients.forEachClosableConnection {
-            if $0.lifetime.isExpired(limits: $0.listener.settings.limitsAndTimeouts.connectionLifetimeLimits, now: now)
-            {
+            if $0.lifetime.isExpired(
+                limits: $0.listener.current.settings.limitsAndTimeouts.connectionLifetimeLimits,
+                now: now
+            ) {
                 $0.closeGracefully()
             }
         }

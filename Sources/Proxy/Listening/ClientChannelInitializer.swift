@@ -16,11 +16,11 @@ enum ClientChannelInitializer {
     static func configure(_ channel: any Channel, dispatcher: ConnectionDispatcher) throws {
         let pipeline = channel.pipeline.syncOperations
         let listener = dispatcher.listener
-        let proxySources = listener.settings.peerPolicy.proxyProtocolPeers
+        let proxySources = listener.current.settings.peerPolicy.proxyProtocolPeers
         let expectsProxyHeader = !proxySources.isEmpty && proxySources.contains(IPAddress(channel.remoteAddress))
         if expectsProxyHeader { try pipeline.addHandler(ProxyProtocolHeaderDecoder(listener: listener)) }
-        if let router = listener.settings.tcpRouter {
-            guard dispatcher.worker.canAcceptClient, let tls = listener.settings.tls else {
+        if let router = listener.current.settings.tcpRouter {
+            guard dispatcher.worker.canAcceptClient, let tls = listener.current.settings.tls else {
                 // A TCP listener has no protocol-independent error response, so just close the connection.
                 try pipeline.addHandler(OverloadRejectionHandler(dispatcher, sendsResponse: false))
                 return
@@ -34,9 +34,9 @@ enum ClientChannelInitializer {
             )
             return
         }
-        let plain = listener.settings.tls.map { _ in PlainHTTPRedirectHandler() }
+        let plain = listener.current.settings.tls.map { _ in PlainHTTPRedirectHandler() }
         if let plain { try pipeline.addHandler(plain) }
-        let tls = try listener.settings.tls?.addTLSHandlers(in: pipeline)
+        let tls = try listener.current.settings.tls?.addTLSHandlers(in: pipeline)
         guard dispatcher.worker.canAcceptClient else {
             try pipeline.addHandler(
                 OverloadRejectionHandler(dispatcher, sendsResponse: dispatcher.worker.canSendOverloadResponse)

@@ -47,15 +47,16 @@ struct ConnectionDispatcher: Sendable {
         let listener = self.listener
         self.worker.unloggedFailures.addIfAtConnectionLimit(listener)
         // The PROXY protocol, TLS and overload rejection need a channel pipeline.
-        let isSecure = listener.settings.tls != nil
+        let isSecure = listener.current.settings.tls != nil
         let isPlain =
-            !isSecure && !listener.settings.peerPolicy.proxyProtocolPeers.contains(connection.clientAddress?.address)
-        guard isPlain || listener.settings.tcpRouter != nil && !isSecure, self.worker.canAcceptClient else {
+            !isSecure
+            && !listener.current.settings.peerPolicy.proxyProtocolPeers.contains(connection.clientAddress?.address)
+        guard isPlain || listener.current.settings.tcpRouter != nil && !isSecure, self.worker.canAcceptClient else {
             client.serve { try ClientChannelInitializer.configure($0, dispatcher: self) }
             return
         }
         // Check the protocol for each connection, since a reload may have switched the listener between HTTP and TCP.
-        if let router = listener.settings.tcpRouter {
+        if let router = listener.current.settings.tcpRouter {
             TCPProxyStream.begin(on: client, dispatcher: self, router: router)
         } else {
             ClientConnection(worker: self.worker, listener: listener).begin(on: client)

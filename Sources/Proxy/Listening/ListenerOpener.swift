@@ -178,7 +178,10 @@ struct ListenerOpener: Sendable {
     private func makeDispatchers(of bound: BoundListener) async throws -> [ConnectionDispatcher] {
         var dispatchers: [ConnectionDispatcher] = []
         for worker in self.workers {
-            let dispatcher = ConnectionDispatcher(worker: worker, listener: PerLoopListenerState(bound.settings))
+            let dispatcher = ConnectionDispatcher(
+                worker: worker,
+                listener: PerLoopListenerState(ListenerSnapshot(bound.settings))
+            )
             dispatchers.append(dispatcher)
             try await worker.eventLoop.submit { worker.add(dispatcher.listener) }.get()
         }

@@ -92,7 +92,7 @@ final class SocketAcceptor: SocketEventSource, ConnectionAcceptor, @unchecked Se
 
     /// Accepts up to `count` connections, within the connection limit.
     private func accept(atMost count: Int) {
-        let limiter = self.listener.settings.concurrencyLimits.connectionLimiter
+        let limiter = self.listener.current.settings.concurrencyLimits.connectionLimiter
         for _ in 0..<count where !self.hasSocketFailed {
             guard limiter.remainingConnections > 0 else {
                 self.pauseUntilSlotAvailable(in: limiter)

@@ -87,7 +87,7 @@ struct ProxyFailureCountsByCause: Sendable {
 
     /// Records a connection limit failure if the listener has reached `max_connections`.
     mutating func addIfAtConnectionLimit(_ listener: PerLoopListenerState) {
-        let slots = listener.settings.concurrencyLimits.connectionLimiter
+        let slots = listener.current.settings.concurrencyLimits.connectionLimiter
         guard slots.hasLimit, slots.remainingConnections == 0 else { return }
         self.add(.connectionLimit(listener: listener.name))
     }

@@ -136,10 +136,6 @@ final class Worker: @unchecked Sendable {
         }
         if !patch.changes.isEmpty || patch.newCount != self.pools.count { patch.apply(to: &self.pools) }
         self.applyListenerSettings(settings)
-        // Replace a removed listener's pools in place, since its routes still refer to them by their old indices.
-        for listener in self.listeners where listener.isRemoved && !new.isEmpty {
-            listener.pools = listener.pools.map { new[$0.settings.name] ?? $0 }
-        }
         for (name, pool) in old { pool.retire(successor: new[name]) }
         for pool in new.values { pool.failOverFromDownBackends() }
         if !old.isEmpty { self.tcpStreams.moveToReloadedPools(new) }
@@ -152,9 +148,13 @@ final class Worker: @unchecked Sendable {
         self.loopPoolsBySharedPool[ObjectIdentifier(sharedPool)]
     }
 
+    /// Combines a listener's settings with the current pools.
+    func snapshot(of settings: ListenerSettings) -> ListenerSnapshot {
+        ListenerSnapshot(settings, pools: self.pools, budget: self.routeMatchBudget)
+    }
+
     func add(_ listener: PerLoopListenerState) {
-        listener.pools = self.pools
-        listener.makeMapEvaluator(budget: self.routeMatchBudget)
+        listener.apply(self.snapshot(of: listener.current.settings))
         self.listeners.append(listener)
     }
 
@@ -167,14 +167,7 @@ final class Worker: @unchecked Sendable {
                 listener.isRemoved = true
                 continue
             }
-            // If the protocol changed between HTTP and TCP, close HTTP connections after their next response.
-            if (listener.settings.tcpRouter == nil) != (new.tcpRouter == nil) {
-                listener.clientCAGeneration &+= 1
-            }
-            listener.settings = new
-            listener.makeMapEvaluator(budget: self.routeMatchBudget)
-            listener.updateTrustedClientCAs()
-            listener.pools = self.pools
+            listener.apply(self.snapshot(of: new))
         }
         self.listeners.removeAll { $0.isRemoved && $0.metrics.openConnections == 0 }
     }

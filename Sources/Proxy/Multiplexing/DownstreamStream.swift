@@ -78,7 +78,7 @@ final class DownstreamStream: StreamConnectionAdapter {
         self.isCountedAsInFlight = true
         let peer = self.clientInfo
         peer.lifetime.requestBegan(
-            limits: peer.listener.settings.limitsAndTimeouts.connectionLifetimeLimits,
+            limits: peer.listener.current.settings.limitsAndTimeouts.connectionLifetimeLimits,
             now: self.connection.worker.now
         )
         self.connection.streamBegan(self)

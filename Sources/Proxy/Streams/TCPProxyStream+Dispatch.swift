@@ -13,17 +13,19 @@ extension TCPProxyStream {
     func findBackend(now: UInt64) {
         self.worker.inFlightCount += 1
         self.countsAsInFlight = true
+        let snapshot: ListenerSnapshot = self.snapshot
+        self.pinnedSnapshot = nil
         guard
-            let index = self.listener.settings.tcpRouter?.poolIndex(
+            let index = snapshot.settings.tcpRouter?.poolIndex(
                 for: self.clientHello,
                 from: self.clientInfo.address,
                 onMatch: { self.timingsAndOutcome.routeNumber = $0 + 1 }
-            ) ?? self.listener.passthroughPoolIndex(for: self.clientHello)
+            ) ?? snapshot.passthroughPoolIndex(for: self.clientHello)
         else {
             self.end(.noRoute)
             return
         }
-        self.assignPool(self.listener.pools[index], now: now)
+        self.assignPool(snapshot.pool(at: index), now: now)
     }
 
     /// Assigns the TCP stream to a pool and starts backend selection.

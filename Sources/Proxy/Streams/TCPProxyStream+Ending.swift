@@ -21,7 +21,7 @@ extension TCPProxyStream {
         self.setDeadline(
             .idleCheck,
             now: now,
-            after: self.listener.settings.limitsAndTimeouts.idleTimeout / UInt64(Self.checksPerIdleTimeout)
+            after: self.listener.current.settings.limitsAndTimeouts.idleTimeout / UInt64(Self.checksPerIdleTimeout)
         )
     }
 
@@ -35,7 +35,7 @@ extension TCPProxyStream {
             self.setDeadline(
                 .idleCheck,
                 now: now,
-                after: self.listener.settings.limitsAndTimeouts.idleTimeout / UInt64(Self.checksPerIdleTimeout)
+                after: self.listener.current.settings.limitsAndTimeouts.idleTimeout / UInt64(Self.checksPerIdleTimeout)
             )
         }
     }

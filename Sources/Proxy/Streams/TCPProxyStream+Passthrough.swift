@@ -39,7 +39,7 @@ extension TCPProxyStream {
     }
 }
 
-extension PerLoopListenerState {
+extension ListenerSnapshot {
     /// The index of the TLS passthrough pool for this ClientHello, or nil if the listener terminates TLS.
     func passthroughPoolIndex(for hello: ClientHello?) -> Int? {
         hello?.serverName.flatMap { self.settings.tls?.settings.passthroughPoolIndicesBySNI[$0.lowercased()] }

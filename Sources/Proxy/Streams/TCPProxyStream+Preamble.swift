@@ -17,7 +17,7 @@ extension TCPProxyStream {
     /// Call this on its event loop.
     static func begin(on connection: Connection, dispatcher: ConnectionDispatcher, router: TCPRouter) {
         let stream = TCPProxyStream(worker: dispatcher.worker, listener: dispatcher.listener)
-        let proxySources = dispatcher.listener.settings.peerPolicy.proxyProtocolPeers
+        let proxySources = dispatcher.listener.current.settings.peerPolicy.proxyProtocolPeers
         stream.attachClient(connection, tls: nil)
         if !proxySources.isEmpty, proxySources.contains(stream.clientInfo.address) {
             stream.pendingPreambleSteps.append(.proxyHeader)
@@ -136,11 +136,11 @@ extension TCPProxyStream {
         case .hello where !self.needsClientHello:
             self.continueWithoutClientHello()
         case .proxyHeader, .hello:
-            self.setDeadline(.preamble, now: now, after: self.listener.settings.limitsAndTimeouts.requestHeadTimeout)
+            self.setDeadline(.preamble, now: now, after: self.snapshot.settings.limitsAndTimeouts.requestHeadTimeout)
         case .handshake:
             guard let tls = self.clientTLS else { break }
             self.listener.beginHandshake(tls, delegate: self, eventLoopCount: self.worker.loopCount)
-            self.setDeadline(.preamble, now: now, after: self.listener.settings.tlsHandshakeLimits.timeout)
+            self.setDeadline(.preamble, now: now, after: self.snapshot.settings.tlsHandshakeLimits.timeout)
         case nil:
             self.stateMachine.preambleCompleted()
             self.findBackend(now: now)
@@ -149,7 +149,7 @@ extension TCPProxyStream {
 
     /// Whether routing must read the ClientHello, which is unnecessary if a PROXY header has supplied both SNI and ALPN.
     private var needsClientHello: Bool {
-        self.listener.settings.tcpRouter?.needsClientHello(of: self.clientInfo.address) == true
+        self.snapshot.settings.tcpRouter?.needsClientHello(of: self.clientInfo.address) == true
             && (self.proxyHeader?.authority == nil || self.proxyHeader?.applicationProtocol == nil)
     }
 
@@ -204,10 +204,10 @@ extension TCPProxyStream {
     /// Whether the client's certificate, if it was asked for one, is neither expired nor revoked.
     private func acceptsClientCertificate(of tls: TLSConnectionState) -> Bool {
         let listener = self.listener
-        guard listener.settings.requestsClientCertificates, let certificate = tls.handler.peerCertificate else {
+        guard listener.current.settings.requestsClientCertificates, let certificate = tls.handler.peerCertificate else {
             return true
         }
-        return listener.settings.tls?.acceptsClientCertificate(certificate, at: Int(time(nil))) != false
+        return listener.current.settings.tls?.acceptsClientCertificate(certificate, at: Int(time(nil))) != false
     }
 
     /// Stops waiting for a TLS ClientHello and continues setting up the stream without one.
@@ -251,13 +251,13 @@ extension TCPProxyStream {
     /// Checks bans and limits against the real client address, and resets the connection if they reject it.
     private func admitClient(now: UInt64) -> Bool {
         if self.proxyHeader != nil,
-            self.listener.settings.banEnforcer?.rejectsConnection(self.clientInfo.address) == true
+            self.snapshot.settings.banEnforcer?.rejectsConnection(self.clientInfo.address) == true
         {
             self.listener.metrics.errorsByReason[Int(LocalResponseReason.banned.rawValue)] &+= 1
             self.end(nil)
             return false
         }
-        guard let limits = self.listener.settings.l4ClientLimits else { return true }
+        guard let limits = self.snapshot.settings.l4ClientLimits else { return true }
         // A downstream load balancer's own connection, such as a health check, is exempt from bans and limits.
         if let proxyHeader = self.proxyHeader, proxyHeader.endpoints == nil { return true }
         switch limits.admit(self.clientInfo.address, now: now) {

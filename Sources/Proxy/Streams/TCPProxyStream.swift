@@ -32,6 +32,9 @@ final class TCPProxyStream: TimerWheelEntry, PoolWaiter {
 
     let worker: Worker
     let listener: PerLoopListenerState
+    /// The configuration that the stream began with, until the stream is routed.
+    var pinnedSnapshot: ListenerSnapshot?
+    var snapshot: ListenerSnapshot { self.pinnedSnapshot ?? self.listener.current }
     var stateMachine = TCPStreamStateMachine()
     var deadlinePurpose = DeadlinePurpose.preamble
 
@@ -85,6 +88,7 @@ final class TCPProxyStream: TimerWheelEntry, PoolWaiter {
     init(worker: Worker, listener: PerLoopListenerState) {
         self.worker = worker
         self.listener = listener
+        self.pinnedSnapshot = listener.current
     }
 
     // MARK: Bytes

@@ -76,7 +76,7 @@ extension PerLoopListenerState {
     /// Otherwise silent clients could hold every slot until they time out. The limit is split equally between
     /// `eventLoopCount` event loops.
     func beginHandshake(_ tls: DownstreamTLSState, delegate: any TLSHandshakeDelegate, eventLoopCount: Int) {
-        if self.handshakeQueue.count >= max(1, self.settings.tlsHandshakeLimits.limit / eventLoopCount) {
+        if self.handshakeQueue.count >= max(1, self.current.settings.tlsHandshakeLimits.limit / eventLoopCount) {
             self.handshakeQueue.oldest?.failHandshake(.limit)
         }
         self.handshakeQueue.append(tls, delegate: delegate)

@@ -61,7 +61,7 @@ extension ListenerTLS {
         }
         if !self.settings.passthroughPoolIndicesBySNI.isEmpty,
             let client = tls.handshakeDelegate as? ClientConnection,
-            client.listener.passthroughPoolIndex(for: hello) != nil
+            client.listener.current.passthroughPoolIndex(for: hello) != nil
         {
             return TCPProxyStream.takeOverForTLSPassthrough(client, after: hello, in: context)
         }

@@ -41,7 +41,7 @@ final class PlainHTTPRedirectHandler: ChannelInboundHandler, RemovableChannelHan
         }
         self.head.setOrWriteBuffer(&bytes)
         guard let head = self.head, let client = self.client else { return }
-        let limit = client.listener.settings.limitsAndTimeouts.headLimits.headerSize
+        let limit = client.listener.current.settings.limitsAndTimeouts.headLimits.headerSize
         if let end = head.readableBytesView.firstRange(of: Self.headTerminator)?.upperBound {
             self.hasResponded = true
             self.respond(
@@ -94,7 +94,7 @@ extension PerLoopListenerState {
         guard let router = try? Router([host.isEmpty ? Route.tlsRequiredErrorRoute : .httpsRedirect]) else {
             return nil
         }
-        let own = self.copyForSubrequests(with: router)
+        let own = self.current.makeSubrequestListener(with: router)
         // Mark the temporary redirect listener as removed, since connections of a removed listener close after their response.
         own.isRemoved = true
         return own

@@ -88,7 +88,7 @@ enum ExchangeTracing {
     static func applyRouteTracing(to exchange: Exchange, routePosition: RouteTablePosition) {
         // The lookup can fail, because a `forward_auth` subrequest uses a synthetic route that is not among the
         // listener's.
-        guard let route = exchange.connection.listener.settings.routes.tracingInfo(at: routePosition) else { return }
+        guard let route = exchange.snapshot.settings.routes.tracingInfo(at: routePosition) else { return }
         guard route.isTraced else {
             exchange.span = nil
             return

@@ -53,7 +53,9 @@ import Testing
     /// Sends a request through both filters.
     private func start() throws -> (ProxyHarness, FakeConnection) {
         let harness = try ProxyHarness()
-        harness.worker.listeners[0].settings.filterChains.preRoutingChain = FilterChain([self.first, self.second])
+        var settings = harness.worker.listeners[0].current.settings
+        settings.filterChains.preRoutingChain = FilterChain([self.first, self.second])
+        harness.worker.listeners[0].apply(harness.worker.snapshot(of: settings))
         let client = try harness.client()
         client.send(Self.get)
         harness.settle()

@@ -122,7 +122,7 @@ final class ProxyHarness {
                 limits: self.server.listenerResources.sharedResources(slots),
                 loopIdentity: self.server.listenerResources.cdnLoopID
             )
-            self.worker.add(PerLoopListenerState(settings))
+            self.worker.add(PerLoopListenerState(ListenerSnapshot(settings)))
             let open = OpenListener(
                 name: listener.name,
                 configuration: listener,
@@ -141,7 +141,7 @@ final class ProxyHarness {
     /// Connects a client.
     func client(to listener: Int = 0) throws -> FakeConnection {
         let (wire, listener) = (FakeConnection(), self.worker.listeners[listener])
-        if let router = listener.settings.tcpRouter {
+        if let router = listener.current.settings.tcpRouter {
             TCPProxyStream.begin(
                 on: wire,
                 dispatcher: ConnectionDispatcher(worker: self.worker, listener: listener),

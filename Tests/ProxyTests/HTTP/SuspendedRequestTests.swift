@@ -46,7 +46,7 @@ import Testing
         #expect(harness.worker.inFlightCount == 0 && harness.worker.requestBufferUsage.bufferedBytes == 0)
     }
 
-    @Test func body_routing_uses_the_reloaded_routes() throws {
+    @Test func body_routing_keeps_the_routes_that_it_began_with() throws {
         let body = "{match: {body: {regex: gold}}, pool: "
         let harness = try ProxyHarness(try Self.configuration("a b c", route: "\(body)c}, {pool: a}"))
         let client = try harness.client()
@@ -56,7 +56,7 @@ import Testing
         try harness.reload(try Self.configuration("- b", route: "\(body)b}"))
         client.send("fish")
         harness.settle()
-        #expect(harness.connector.pendingConnects.map(\.port) == [2])
+        #expect(harness.connector.pendingConnects.map(\.port) == [3])
         harness.end()
     }
 }

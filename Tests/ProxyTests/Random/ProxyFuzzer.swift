@@ -117,7 +117,7 @@ struct ProxyFuzzer {
 
     private mutating func connect(_ generator: inout FuzzInputGenerator) throws {
         let listener = generator.below(self.harness.worker.listeners.count)
-        let settings = self.harness.worker.listeners[listener].settings
+        let settings = self.harness.worker.listeners[listener].current.settings
         let isFramed = settings.isHTTP2Enabled && generator.chance(30)
         self.clients.append(FuzzClient(try self.harness.client(to: listener), to: settings.name, isFramed: isFramed))
     }

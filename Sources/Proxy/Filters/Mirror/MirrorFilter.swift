@@ -30,9 +30,9 @@ private final class MirrorRequestBuilder: FilterState, RequestBodyObserver {
         let worker = context.worker
         // Upgrades are not mirrored, since the mirrored tunnel would have no client.
         guard !context.isUpgrade, let mirror = self.settings,
-            let pool = context.pool(at: mirror.poolIndex)?.replacementOrSelf,
             worker.random.nextIntBelow(1_000_000) < mirror.ratePerMillion
         else { return }
+        let pool: PerLoopPoolState = context.pool(at: mirror.poolIndex)
         guard context.remainingContentLength ?? 0 <= UInt64(mirror.maxBodyBytes), worker.requestBufferUsage.isBelowLimit
         else {
             pool.metrics.droppedMirrorRequests &+= 1

@@ -70,8 +70,8 @@ struct FilterContext {
     /// The name of the pool that serves the request, once one is chosen.
     var poolName: String? { self.exchange.pool?.settings.name }
 
-    /// Returns the pool at `index` in the configuration that routed the request, even if a reload has replaced it.
-    func pool(at index: Int) -> PerLoopPoolState? { self.exchange.matchedRoute?.pools[index] }
+    /// Returns the pool at `index` in the configuration that routed the request.
+    func pool(at index: Int) -> PerLoopPoolState { self.exchange.snapshot.pool(at: index) }
 
     func observeRequestBody(with observer: any RequestBodyObserver) {
         self.exchange.ensureRarelyUsedState().requestBodyObservers.append(observer)
@@ -85,7 +85,7 @@ struct FilterContext {
         SubrequestConnection.send(
             head,
             for: client,
-            through: client.listener.copyForSubrequests(with: router),
+            through: self.exchange.snapshot.makeSubrequestListener(with: router),
             trustedHeaders: [.forwarded, .xForwardedPrefix],
             completion: completion
         )

@@ -5,13 +5,11 @@ import Routing
 
 /// A request that a filter has suspended, with its head and its position in the filter chain.
 ///
-/// The request keeps its chain, route and pools across a reload. Confined to its event loop, which makes the unchecked
-/// conformance sound; other threads may use only ``eventLoop``.
+/// Confined to its event loop, which makes the unchecked conformance sound; other threads may use only ``eventLoop``.
 final class SuspendedRequest: @unchecked Sendable {
     let eventLoop: any EventLoop
     private let exchange: Exchange
     private let head: ByteBuffer
-    private let headLimits: HeadLimits
     private let pipelinePosition: RequestPipeline.Position
     private let filterOperation: (SuspendedRequest) -> Void
 
@@ -25,7 +23,6 @@ final class SuspendedRequest: @unchecked Sendable {
         self.eventLoop = exchange.worker.eventLoop
         self.exchange = exchange
         self.head = ByteBuffer(bytes: UnsafeRawBufferPointer(rebasing: raw[..<exchange.parser.headLength]))
-        self.headLimits = exchange.connection.listener.settings.limitsAndTimeouts.headLimits
         self.pipelinePosition = position
         self.filterOperation = operation
     }
@@ -64,7 +61,7 @@ final class SuspendedRequest: @unchecked Sendable {
         exchange.worker.routeMatchBudget.reset()
         let destination = self.head.withUnsafeReadableBytes { raw in
             // Parsing cannot fail: the head was already parsed with the same limits.
-            _ = exchange.parser.parseRequest(raw, limits: self.headLimits)
+            _ = exchange.parser.parseRequest(raw, limits: exchange.snapshot.settings.limitsAndTimeouts.headLimits)
             let identity = exchange.identity.headers
             let result = makeFilterResult(exchange.requestView(raw), FilterContext(exchange))
             let destination = RequestPipeline(exchange, raw).proceed(from: self.pipelinePosition, with: result)

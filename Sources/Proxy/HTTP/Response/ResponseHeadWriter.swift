@@ -107,7 +107,7 @@ enum ResponseHeadWriter {
     static func hstsValue(for exchange: Exchange) -> [UInt8]? {
         let connection = exchange.connection
         guard connection.isSecure, exchange.routeSettings?.responseChanges?.modifiesHSTS != true else { return nil }
-        return connection.listener.settings.hstsValue
+        return exchange.snapshot.settings.hstsValue
     }
 
     private static func writeHead(

@@ -19,7 +19,7 @@ enum Tunnel {
 
     /// Returns the allowed protocol that the client's `Upgrade` header requests, in the client's spelling.
     static func requestedProtocol(of exchange: Exchange, _ rawHead: UnsafeRawBufferPointer) -> [UInt8]? {
-        let protocols = exchange.routeSettings?.allowedUpgrades ?? exchange.connection.listener.settings.allowedUpgrades
+        let protocols = exchange.routeSettings?.allowedUpgrades ?? exchange.snapshot.settings.allowedUpgrades
         return protocols.protocolRequested(by: exchange.parser, in: rawHead).map { Array($0.slice(of: rawHead)) }
     }
 

@@ -118,7 +118,7 @@ enum UpstreamRequestBuilder {
         for pool: PerLoopPoolState
     ) {
         var rules = TrailerRules()
-        rules.limits = exchange.connection.listener.settings.limitsAndTimeouts.headLimits
+        rules.limits = exchange.snapshot.settings.limitsAndTimeouts.headLimits
         rules.receiverKeepsTrailersSeparate = pool.settings.isHTTP2
         exchange.requestBodyReader.setTrailerRules(rules)
         let identity = exchange.identityHeaders?.ignoredClientHeaderNames ?? HeaderNameSet()

@@ -95,7 +95,7 @@ enum UpstreamRequestHeadWriter {
             )
             rewrite.maxForwards = maxForwards
             rewrite.loopToken = ForwardingLoopGuard.loopToken(of: exchange, pool)
-            if let via = connection.listener.settings.viaHeader {
+            if let via = exchange.snapshot.settings.viaHeader {
                 rewrite.viaHeaderValue = via[exchange.version].bytes
             }
             if let route = exchange.routeSettings { rewrite.changes = route.requestChanges }
@@ -107,7 +107,7 @@ enum UpstreamRequestHeadWriter {
                 var peer = origin.peerAddressString
                 peer.withUTF8 { peer in
                     rewrite.peerAddress = UnsafeRawBufferPointer(peer)
-                    let trusted = connection.listener.settings.peerPolicy.trustedProxies
+                    let trusted = exchange.snapshot.settings.peerPolicy.trustedProxies
                     if let host = ForwardedClientResolver.forwardedHost(
                         exchange.parser,
                         in: rawHead,
@@ -115,21 +115,21 @@ enum UpstreamRequestHeadWriter {
                     ) {
                         rewrite.forwardedHost = host
                     }
-                    self.withClientCertificateAndHost(of: connection, exchange.parser, &rewrite, body)
+                    self.withClientCertificateAndHost(of: exchange, &rewrite, body)
                 }
             } else {
-                self.withClientCertificateAndHost(of: connection, exchange.parser, &rewrite, body)
+                self.withClientCertificateAndHost(of: exchange, &rewrite, body)
             }
         }
     }
 
     /// Calls `body` with rewrite options that include the client's TLS certificate, and a default `Host` if the request has none.
     private static func withClientCertificateAndHost(
-        of connection: ClientConnection,
-        _ parser: HeadParser,
+        of exchange: Exchange,
         _ rewriteOptions: inout RequestHeadRewriteOptions,
         _ body: (RequestHeadRewriteOptions) -> Void
     ) {
+        let (connection, parser) = (exchange.connection, exchange.parser)
         let certificate = connection.clientTLS?.certificate ?? []
         certificate.withUnsafeBytes { certificate in
             rewriteOptions.clientCertificate = certificate
@@ -137,7 +137,7 @@ enum UpstreamRequestHeadWriter {
                 body(rewriteOptions)
             } else {
                 let requestedHost = connection.proxiedClient?.proxyHeader?.authority.map { Array($0.utf8) }
-                (requestedHost ?? connection.listener.settings.hostForRequestsWithoutHost).withUnsafeBytes { host in
+                (requestedHost ?? exchange.snapshot.settings.hostForRequestsWithoutHost).withUnsafeBytes { host in
                     rewriteOptions.fallbackHost = host
                     body(rewriteOptions)
                 }

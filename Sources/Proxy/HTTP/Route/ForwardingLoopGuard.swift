@@ -8,7 +8,7 @@ enum ForwardingLoopGuard {
     /// Returns the loop detection token added to requests for this pool.
     static func loopToken(of exchange: Exchange, _ pool: PerLoopPoolState) -> CDNLoopToken {
         CDNLoopToken(
-            prefix: exchange.connection.listener.settings.cdnLoopToken.bytes,
+            prefix: exchange.snapshot.settings.cdnLoopToken.bytes,
             pool: pool.settings.loopDetectionToken.bytes
         )
     }

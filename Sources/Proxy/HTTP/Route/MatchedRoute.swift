@@ -7,8 +7,6 @@ import Routing
 /// The route that matched a request, stored until the request's destination is decided.
 struct MatchedRoute {
     let actions: RouteActions
-    /// The pool list that the route's pool indices refer to, held so that they stay valid after a reload.
-    let pools: [PerLoopPoolState]
 
     /// Renders the route's templates, if it has any, replacing earlier results.
     func renderTemplates(for exchange: Exchange, _ rawHead: UnsafeRawBufferPointer) {
@@ -56,7 +54,7 @@ struct MatchedRoute {
                 ?? .unrouted(.malformedRequest)
         case .respond(let fixed): return .response(fixed.response)
         }
-        exchange.usePool(self.pools[index])
+        exchange.usePool(exchange.snapshot.pool(at: index))
         if let timeout = self.actions.settings.requestTimeout { RequestTimer.start(for: exchange, timeout: timeout) }
         return .pool(forwarding)
     }

@@ -6,13 +6,12 @@ import Routing
 enum RequestBodyBasedRouting {
     /// Suspends a request whose route depends on its body.
     static func suspend(_ exchange: Exchange, _ rawHead: UnsafeRawBufferPointer) -> RequestDestination {
-        let listener = exchange.connection.listener
         let parser = exchange.parser
         var inspector = RoutingBodyInspector(
             head: ByteBuffer(bytes: UnsafeRawBufferPointer(rebasing: rawHead[..<parser.headLength])),
-            headLimits: listener.settings.limitsAndTimeouts.headLimits,
+            headLimits: exchange.snapshot.settings.limitsAndTimeouts.headLimits,
             framing: parser.request.framing,
-            maxPayloadBytes: listener.settings.router.maxInspectedBodySize,
+            maxPayloadBytes: exchange.snapshot.settings.router.maxInspectedBodySize,
             spentMatchBudget: exchange.worker.routeMatchBudget.usedNanoseconds
         )
         inspector.handlesExpectContinue = parser.request.expectsContinue

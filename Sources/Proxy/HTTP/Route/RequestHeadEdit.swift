@@ -15,7 +15,7 @@ struct RequestHeadEdit {
         restoresHead: Bool = true,
         _ body: (UnsafeRawBufferPointer) -> Result
     ) -> Result? {
-        let (parser, limits) = (exchange.parser, exchange.connection.listener.settings.limitsAndTimeouts.headLimits)
+        let (parser, limits) = (exchange.parser, exchange.snapshot.settings.limitsAndTimeouts.headLimits)
         let rest = UnsafeRawBufferPointer(rebasing: rawHead[self.range.end..<parser.headLength])
         let restOffset = self.range.offset + self.replacement.count
         let length = restOffset + rest.count
@@ -38,7 +38,7 @@ struct RequestHeadEdit {
         _ body: (UnsafeRawBufferPointer) -> Result
     ) -> Result {
         guard exchange.parser.request.hasQuery,
-            let chain = exchange.connection.listener.settings.filterChains.preRoutingChain,
+            let chain = exchange.snapshot.settings.filterChains.preRoutingChain,
             let names = chain.redactedQueryParameters(of: exchange.requestView(rawHead))
         else { return body(rawHead) }
         let edit = RequestHeadEdit(removingParameters: names, from: exchange.requestView(rawHead))

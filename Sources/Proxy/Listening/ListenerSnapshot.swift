@@ -1,0 +1,47 @@
+import Backends
+import HTTPWire
+import Routing
+
+/// One configuration of a listener on one event loop: its settings, and the pools that its routes refer to by index.
+///
+/// A reload replaces the snapshot and never changes it. A request keeps the snapshot that it began with, so it cannot
+/// combine two configurations. Confined to its event loop.
+final class ListenerSnapshot {
+    /// The compiled settings.
+    ///
+    /// Read individual properties: copying the struct retains up to thirty objects that event loops share.
+    let settings: ListenerSettings
+    /// Evaluates the `maps` lookup tables; nil if none are configured.
+    let mapEvaluator: VariableMapEvaluator?
+    /// The values of the identity headers for an unauthenticated request, or nil if the listener has no such headers.
+    let identityHeaders: IdentityHeaders?
+    private let pools: [PerLoopPoolState]
+
+    /// Creates a snapshot. `budget` limits the work of evaluating maps, which are unavailable without it.
+    init(_ settings: ListenerSettings, pools: [PerLoopPoolState] = [], budget: RuleMatchingCPUBudget? = nil) {
+        self.settings = settings
+        self.pools = pools
+        self.mapEvaluator = budget.flatMap { budget in
+            settings.variableMaps.map { VariableMapEvaluator($0, budget: budget) }
+        }
+        self.identityHeaders = settings.strippedIdentityHeaders.map { IdentityHeaders($0) }
+    }
+
+    var poolNames: [String] { self.pools.map(\.settings.name) }
+
+    /// Returns the pool that a route refers to, with its current backends and their health.
+    func pool(at index: Int) -> PerLoopPoolState { self.pools[index].replacementOrSelf }
+
+    /// Returns a listener for subrequests with the given router and no filters, error pages or access log.
+    func makeSubrequestListener(with router: Router) -> PerLoopListenerState {
+        var settings: ListenerSettings = self.settings
+        settings.router = router
+        settings.filterChains = ListenerFilterChains()
+        settings.strippedIdentityHeaders = nil
+        settings.banEnforcer = nil
+        settings.responsePolicy = nil
+        let listener = PerLoopListenerState(ListenerSnapshot(settings, pools: self.pools))
+        listener.writesAccessLog = false
+        return listener
+    }
+}
