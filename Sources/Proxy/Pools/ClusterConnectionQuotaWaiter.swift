@@ -52,8 +52,8 @@ final class ClusterConnectionQuotaWaiter: PoolWaiter {
         self.onFailure()
     }
 
-    func move(to replacementPool: PerLoopPoolState?) {
+    func move(to replacementPool: PerLoopPoolState) {
         self.cancel()
-        if let replacementPool, let onReload { onReload(replacementPool) } else { self.onFailure() }
+        if let onReload { onReload(replacementPool) } else { self.onFailure() }
     }
 }

@@ -1,5 +1,6 @@
 import Backends
 import Balancing
+import NIOCore
 
 /// The queue of requests that wait for a backend to drop below its connection limit.
 extension PerLoopPoolState {
@@ -78,12 +79,29 @@ extension PerLoopPoolState {
     /// This pool, or the one that a reload has put in its place.
     var replacementOrSelf: PerLoopPoolState { self.isReplacedByReload ? self.replacementPool ?? self : self }
 
+    /// Moves a retired pool's waiters to its successor. Without one, they keep waiting for this pool's backends.
+    func continueQueues(in successor: PerLoopPoolState?) {
+        if let successor {
+            while let waiter = self.waitQueue.first ?? self.recoveryQueue?.oldestWaiter { waiter.move(to: successor) }
+            return
+        }
+        if self.clusterQuotaWaiterCount > 0 { self.rejectClusterQuotaWaiters() }
+        guard self.waitQueue.first != nil, !self.isPollingQueue else { return }
+        // Neither the cluster nor other event loops wake a removed pool when a slot becomes free.
+        self.isPollingQueue = true
+        self.worker.eventLoop.assumeIsolated().scheduleTask(in: .milliseconds(10)) {
+            self.isPollingQueue = false
+            self.dispatchQueueOrWakeOtherLoop()
+            self.continueQueues(in: self.replacementPool)
+        }
+    }
+
     /// Dispatches a queued request now that a backend has capacity.
     ///
     /// If a reload replaced this pool, its replacement is used.
     func backendSlotFreed() {
-        let pool = self.isReplacedByReload ? self.replacementPool : self
-        guard let pool, pool.backendList.hasConnectionLimits, pool.shared.hasWaitersAfterSlotRelease() else { return }
+        let pool = self.replacementOrSelf
+        guard pool.backendList.hasConnectionLimits, pool.shared.hasWaitersAfterSlotRelease() else { return }
         pool.dispatchQueuedRequests()
     }
 

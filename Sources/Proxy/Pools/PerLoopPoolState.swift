@@ -53,6 +53,8 @@ final class PerLoopPoolState: @unchecked Sendable {
     ///
     /// It finishes its requests and keeps no idle connections.
     private(set) var isReplacedByReload = false
+    /// Whether a timer is set to dispatch the queue of this removed pool.
+    var isPollingQueue: Bool = false
 
     /// Creates a pool, carrying over the metrics of the `previous` pool of that name.
     init(worker: Worker, shared: SharedPoolState, snapshot: PoolSnapshot, previous: PerLoopPoolState? = nil) {
@@ -162,7 +164,7 @@ final class PerLoopPoolState: @unchecked Sendable {
     func retire(successor: PerLoopPoolState?) {
         self.isReplacedByReload = true
         self.closeAllIdleConnections()
-        while let client = self.waitQueue.first ?? self.recoveryQueue?.oldestWaiter { client.move(to: successor) }
+        self.continueQueues(in: successor)
         // Wake queued requests in the replacement pool. Other event loops may have switched to it earlier, and were not
         // notified of requests that finished in the old pool since.
         successor?.backendSlotFreed()

@@ -19,7 +19,5 @@ protocol PoolWaiter: AnyObject {
     /// Removes the waiter from the queue and rejects it, because the pool is full and the queue exceeds `queue.limit`.
     func rejectAsQueueFull()
     /// Moves the waiter to the pool's replacement after a reload.
-    ///
-    /// Nil means that the pool was removed.
-    func move(to replacementPool: PerLoopPoolState?)
+    func move(to replacementPool: PerLoopPoolState)
 }

@@ -64,7 +64,7 @@ extension TCPProxyStream {
         }
         self.setDeadline(.queue, now: now, after: pool.settings.queueTimeout)
         if pool.isReplacedByReload {
-            self.move(to: pool.replacementPool)
+            pool.continueQueues(in: pool.replacementPool)
             return
         }
         // A backend may have gained capacity just before this stream was queued, and nothing else would wake the
@@ -95,13 +95,9 @@ extension TCPProxyStream {
         self.end(.queueFull)
     }
 
-    func move(to replacementPool: PerLoopPoolState?) {
+    func move(to replacementPool: PerLoopPoolState) {
         guard let pool = self.pool, self.isQueued else { return }
         pool.dequeue(self)
-        guard let replacementPool else {
-            self.end(.noBackend)
-            return
-        }
         self.triedBackends = TriedBackends()
         self.backend = nil
         self.assignPool(replacementPool, now: self.worker.now)

@@ -108,14 +108,10 @@ final class QueuedRequest: PoolWaiter {
         self.exchange.respond(.queueFull, now: self.exchange.worker.now)
     }
 
-    func move(to replacementPool: PerLoopPoolState?) {
+    func move(to replacementPool: PerLoopPoolState) {
         guard self.isQueued else { return }
         self.leaveQueue()
         let now = self.exchange.worker.now
-        guard let replacementPool else {
-            self.exchange.respond(.noBackend, now: now)
-            return
-        }
         self.exchange.changePool(to: replacementPool)
         self.exchange.stateMachine.upstreamDetached()
         self.exchange.pickBackend(from: replacementPool, now: now)
@@ -140,7 +136,7 @@ final class QueuedRequest: PoolWaiter {
         self.exchange.stateMachine.requestQueued()
         self.exchange.connection.setDeadline(.exchange, now: now, after: pool.settings.queueTimeout)
         if pool.isReplacedByReload {
-            self.move(to: pool.replacementPool)
+            pool.continueQueues(in: pool.replacementPool)
             return
         }
         // A backend may have gained capacity just before this request was queued, and nothing else would wake the
@@ -176,7 +172,7 @@ final class QueuedRequest: PoolWaiter {
         self.recoveryWait = BackendRecoveryWait(deadline: until, reason: reason)
         self.exchange.stateMachine.backendRecoveryWaitBegan()
         self.exchange.connection.setDeadline(.exchange, now: now, after: until - now)
-        if pool.isReplacedByReload { self.move(to: pool.replacementPool) }
+        if pool.isReplacedByReload { pool.continueQueues(in: pool.replacementPool) }
     }
 
     /// Returns the deadline for a backend to recover after this failure, or nil if waiting cannot help.
