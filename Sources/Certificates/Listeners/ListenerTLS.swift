@@ -355,7 +355,7 @@ package struct ClientCertificateTrust: Sendable, Equatable {
     let caCertificates: [NIOSSLCertificate]
     /// A digest of the revoked certificates; empty without CRLs.
     let crlDigest: [UInt8]
-    let requiresCertificate: Bool
+    package let requiresCertificate: Bool
     var verifyDepth: Int?
     var policies: [String: ClientCertificatePolicy] = [:]
 }

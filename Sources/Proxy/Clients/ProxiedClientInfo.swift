@@ -2,6 +2,7 @@ import HTTPWire
 
 /// The real client of a connection that has a PROXY header or comes from a trusted proxy.
 final class ProxiedClientInfo: Sendable {
+    let socketPeer: EffectiveClientInfo
     let proxyHeader: ProxyProtocolHeader?
     /// The client named in the PROXY header, or else the socket's peer.
     let proxyHeaderClientOrSocketPeer: EffectiveClientInfo
@@ -14,7 +15,6 @@ final class ProxiedClientInfo: Sendable {
     /// `listener` supplies the trusted proxies.
     init?(_ socketPeer: EffectiveClientInfo, proxyHeader: ProxyProtocolHeader?, at listener: PerLoopListenerState) {
         var peer = socketPeer
-        peer.trustedHeaders = []
         if let source = proxyHeader?.endpoints?.source {
             peer.address = source.address
             peer.port = source.port
@@ -25,13 +25,14 @@ final class ProxiedClientInfo: Sendable {
         {
             peer.isSecure = true
         }
-        if !listener.current.settings.peerPolicy.trustedProxies.isEmpty,
-            listener.current.settings.peerPolicy.trustedProxies.contains(peer.address)
-        {
-            peer.trustedHeaders = listener.current.settings.peerPolicy.trustedForwardingHeaders
-        }
+        peer.trustedHeaders = listener.current.settings.peerPolicy.trustedHeaders(from: peer.address)
         // A direct client that is not a trusted proxy needs only the socket address.
         guard proxyHeader != nil || !peer.trustedHeaders.isEmpty else { return nil }
+        self.socketPeer = EffectiveClientInfo(
+            address: socketPeer.address,
+            port: socketPeer.port,
+            isSecure: socketPeer.isSecure
+        )
         self.proxyHeader = proxyHeader
         self.proxyHeaderClientOrSocketPeer = peer
         self.peerAddressString = peer.addressString

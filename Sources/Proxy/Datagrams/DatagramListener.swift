@@ -91,6 +91,11 @@ final class DatagramListener: SocketEventSource, @unchecked Sendable {
             self.listener.metrics.udpMetrics.requests.record(arrival)
             let path = DatagramAddressPair(client: batch.senderAddress(slot), local: control.localAddress)
             if let session = self.sessionsByAddressPair[path] {
+                if self.listener.rejectIfDeniedOrBanned(path.client.address) {
+                    self.countDroppedDatagrams(arrival.datagramCount, .addressDenied)
+                    session.end(.denied, now: now)
+                    continue
+                }
                 session.forwardToBackend(batchSlot: slot, arrival, now: now)
             } else if let pool = self.route(for: path.client)?.pool {
                 self.startSession(path, with: arrival, pool: pool, now: now)?.forwardToBackend(

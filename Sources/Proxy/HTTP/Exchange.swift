@@ -104,12 +104,13 @@ final class Exchange {
         self.countRequestAndResetState(now: now)
         self.requestSummary.store(head, rawHead)
         let connection = self.connection
+        let denial: LocalResponseReason? = connection.listener.rechecksClients ? connection.recheckAccess() : nil
         if let origin = connection.proxiedClient { connection.resolveForwardedClient(rawHead, from: origin) }
         self.countVersionAndSetAltSvcPort(rawHead)
         if let traces = self.snapshot.settings.traceSettings {
             self.span = ExchangeTracing.beginSpan(for: self, headBytes: rawHead, settings: traces)
         }
-        return RequestPipeline(self, rawHead).start()
+        return RequestPipeline(self, rawHead).start(denial: denial)
     }
 
     // MARK: Pick
@@ -217,6 +218,12 @@ final class Exchange {
             let isUpstreamReusable = bytes.readableBytes == 0 && !self.responseBodyReader.hasAmbiguousFraming
             self.finish(nil, isUpstreamReusable: isUpstreamReusable, now: now)
         case .inProgress:
+            // The client may have lost its access while it waited for the upgrade.
+            if self.pinnedSnapshot != nil, self.stateMachine.isTunnel, self.connection.listener.rechecksClients,
+                !self.connection.isAccepted
+            {
+                return self.abort(.notAccepted, now: now)
+            }
             if bytes.readableBytes > 0 { self.attempt?.unparsedBytes = bytes }
             // A partial response head does not extend the response timeout.
             if self.stateMachine.response != .pending {

@@ -35,13 +35,18 @@ struct RequestPipeline {
     private var request: RequestView { self.exchange.requestView(self.rawHead) }
 
     /// Returns the destination of a new request and starts its access log line.
-    func start() -> RequestDestination {
+    ///
+    /// `denial` is set if the connection has lost its access.
+    func start(denial: LocalResponseReason?) -> RequestDestination {
         let (exchange, snapshot) = (self.exchange, self.snapshot)
         let chain = snapshot.settings.filterChains.preRoutingChain
         // Reset the work limit for evaluating configured `maps`, because a filter may evaluate one.
         snapshot.mapEvaluator?.budget.reset()
         return self.withCredentialsRemoved(by: chain, restoresHead: false) { pipeline in
-            let destination = pipeline.runFilters(chain, then: .findRoute)
+            let destination: RequestDestination =
+                if let denial { pipeline.prepareRequest(for: .rejection(RequestRejection(denial))) } else {
+                    pipeline.runFilters(chain, then: .findRoute)
+                }
             if let log = exchange.worker.accessLog, exchange.connection.listener.writesAccessLog {
                 exchange.accessLogLine = RequestMetricsAndLogRecorder.beginLogLine(
                     of: exchange,

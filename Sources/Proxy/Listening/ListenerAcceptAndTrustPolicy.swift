@@ -4,7 +4,7 @@ import HTTPWire
 import Routing
 
 /// The peers that may connect to a listener, and those that are trusted to report client addresses.
-struct ListenerAcceptAndTrustPolicy: Sendable {
+struct ListenerAcceptAndTrustPolicy: Sendable, Equatable {
     /// The peer addresses that may connect.
     ///
     /// If empty, all may.
@@ -25,6 +25,17 @@ struct ListenerAcceptAndTrustPolicy: Sendable {
         self.trustedProxies = AddressSet(listener.trustedProxies)
         self.trustedForwardingHeaders = TrustedForwardingHeaders(listener)
         self.isBehindTrustedProxies = !self.proxyProtocolPeers.isEmpty || !self.trustedProxies.isEmpty
+    }
+
+    /// Whether the peer of a socket may use the listener.
+    func accepts(_ peer: IPAddress?, withProxyHeader: Bool = false) -> Bool {
+        (self.allowedPeers.isEmpty || self.allowedPeers.contains(peer))
+            && (!withProxyHeader || self.proxyProtocolPeers.contains(peer))
+    }
+
+    /// The forwarding headers that are trusted in a sender's requests.
+    func trustedHeaders(from sender: IPAddress?) -> TrustedForwardingHeaders {
+        !self.trustedProxies.isEmpty && self.trustedProxies.contains(sender) ? self.trustedForwardingHeaders : []
     }
 }
 

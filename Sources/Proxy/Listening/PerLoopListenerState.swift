@@ -25,6 +25,8 @@ final class PerLoopListenerState: @unchecked Sendable {
     var clientTrust: ClientCertificateTrust?
     /// Incremented when the trusted client CAs change, so that existing connections close after their next response.
     var clientCAGeneration: UInt32 = 0
+    /// Whether the rules for connecting have ever changed, after which each request checks its connection again.
+    private(set) var rechecksClients: Bool = false
 
     init(_ snapshot: ListenerSnapshot) {
         self.current = snapshot
@@ -38,6 +40,7 @@ final class PerLoopListenerState: @unchecked Sendable {
         self.routeRequestCounts.resetCountsOfChangedGroups(from: previous.settings.routes, to: next.settings.routes)
         // If the protocol changed between HTTP and TCP, close HTTP connections after their next response.
         if (previous.settings.tcpRouter == nil) != (next.settings.tcpRouter == nil) { self.clientCAGeneration &+= 1 }
+        if previous.settings.peerPolicy != next.settings.peerPolicy { self.rechecksClients = true }
         self.updateTrustedClientCAs()
     }
 
@@ -59,9 +62,7 @@ final class PerLoopListenerState: @unchecked Sendable {
 extension PerLoopListenerState {
     /// Returns whether a peer is denied or banned before anything is read from it, and counts the rejection.
     func rejectIfDeniedOrBanned(_ peer: IPAddress?) -> Bool {
-        let isAccepted =
-            self.current.settings.peerPolicy.allowedPeers.isEmpty
-            || self.current.settings.peerPolicy.allowedPeers.contains(peer)
+        let isAccepted = self.current.settings.peerPolicy.accepts(peer)
         guard !isAccepted || self.current.settings.banEnforcer?.rejectsConnection(peer) == true else { return false }
         self.metrics.errorsByReason[Int((isAccepted ? LocalResponseReason.banned : .notAccepted).rawValue)] &+= 1
         return true
@@ -74,6 +75,7 @@ extension PerLoopListenerState {
         let current = self.current.settings.tls?.clientTrust
         guard current != self.clientTrust else { return }
         self.clientTrust = current
+        self.rechecksClients = true
         if current != nil { self.clientCAGeneration &+= 1 }
     }
 }

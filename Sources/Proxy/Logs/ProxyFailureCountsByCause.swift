@@ -76,7 +76,7 @@ struct ProxyFailureCountsByCause: Sendable {
         var listener: String { session.listener.listener.name }
         var pool: String { session.pool.settings.name }
         switch endReason {
-        case .answered, .idle, .shutdown: break
+        case .answered, .idle, .shutdown, .denied: break
         case .unanswered: if let backend = session.backend { self.add(.timeout, of: backend.shared, pool: pool) }
         case .evicted: self.add(.sessionEvicted(listener: listener))
         case .backendsFull: self.add(.backendsFull(listener: listener, pool: pool))

@@ -162,12 +162,18 @@ final class Worker: @unchecked Sendable {
     ///
     /// A listener with no entry keeps its routes and pools until its last connection closes.
     private func applyListenerSettings(_ settingsByName: [String: ListenerSettings]) {
+        var hasNewPeerPolicy: Bool = false
         for listener in self.listeners {
             guard !listener.isRemoved, let new = settingsByName[listener.name] else {
                 listener.isRemoved = true
                 continue
             }
+            if listener.current.settings.peerPolicy != new.peerPolicy { hasNewPeerPolicy = true }
             listener.apply(self.snapshot(of: new))
+        }
+        if hasNewPeerPolicy {
+            self.clients.closeDeniedTunnels()
+            self.tcpStreams.endDeniedStreams()
         }
         self.listeners.removeAll { $0.isRemoved && $0.metrics.openConnections == 0 }
     }

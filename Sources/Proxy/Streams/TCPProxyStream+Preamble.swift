@@ -59,6 +59,7 @@ extension TCPProxyStream {
         self.listener.metrics.acceptedConnections &+= 1
         self.timingsAndOutcome.startedAt = self.worker.now
         let remote = connection.remoteEndpoint
+        self.peerAddress = remote?.address
         self.clientInfo = EffectiveClientInfo(address: remote?.address, port: remote?.port ?? 0, isSecure: tls != nil)
     }
 

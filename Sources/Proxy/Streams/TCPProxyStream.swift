@@ -1,5 +1,6 @@
 import Backends
 import Balancing
+import Base
 import ClientLimits
 import EventLoops
 import HTTPWire
@@ -32,6 +33,8 @@ final class TCPProxyStream: TimerWheelEntry, PoolWaiter {
 
     let worker: Worker
     let listener: PerLoopListenerState
+    /// The address of the socket's peer, which a PROXY header does not change.
+    var peerAddress: IPAddress?
     /// The configuration that the stream began with, until the stream is routed.
     var pinnedSnapshot: ListenerSnapshot?
     var snapshot: ListenerSnapshot { self.pinnedSnapshot ?? self.listener.current }

@@ -44,6 +44,11 @@ final class TCPStreamList {
         for stream in self.streams() { stream.end(.shutdown) }
     }
 
+    /// Ends the streams that `accept_from` or `accept_proxy` no longer allows.
+    func endDeniedStreams() {
+        for stream in self.streams(where: { !$0.isAccepted }) { stream.end(.notAccepted) }
+    }
+
     /// Ends the streams to a backend that is down or has finished draining.
     func endStreams(to backend: SharedBackendState) {
         for stream in self.streams(where: { $0.isServed(by: backend) }) { stream.end(.backendWithdrawn) }
@@ -56,6 +61,13 @@ final class TCPStreamList {
 }
 
 extension TCPProxyStream {
+    fileprivate var isAccepted: Bool {
+        self.listener.current.settings.peerPolicy.accepts(
+            self.peerAddress,
+            withProxyHeader: self.proxyHeader != nil || self.pendingPreambleSteps.first == .proxyHeader
+        )
+    }
+
     /// Whether this TCP stream is forwarding data to the given backend.
     fileprivate func isServed(by backend: SharedBackendState) -> Bool {
         self.lease != nil && self.stateMachine.phase == .open && self.backend?.shared === backend

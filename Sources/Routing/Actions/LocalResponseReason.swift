@@ -58,7 +58,7 @@ package enum LocalResponseReason: UInt8, CaseIterable, Sendable {
         switch self {
         case .malformedRequest, .malformedBody: 400
         case .unauthorized: 401
-        case .banned: 403
+        case .banned, .notAccepted: 403
         case .noRoute: 404
         case .headTimeout, .bodyTimeout: 408
         case .bodyTooLarge: 413
@@ -77,7 +77,7 @@ package enum LocalResponseReason: UInt8, CaseIterable, Sendable {
         case .connectTimeout, .responseTimeout: 504
         case .versionNotSupported: 505
         case .clientGone, .clientStalled, .malformedProxyHeader, .idleTimeout, .responseStalled, .backendWithdrawn,
-            .backendDown, .tunnelIdle, .shutdown, .notAccepted:
+            .backendDown, .tunnelIdle, .shutdown:
             0
         }
     }

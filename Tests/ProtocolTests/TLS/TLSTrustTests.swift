@@ -43,9 +43,9 @@ struct TLSTrustTests {
               main: {backends: ["\(backend.address)"]}
             """
         }
-        func isLast(_ client: OpenSSLClient) throws -> Bool {
+        func isLast(_ client: OpenSSLClient, status: Int = 200) throws -> Bool {
             let response = try client.get()
-            #expect(response.status == 200)
+            #expect(response.status == status)
             return response["connection"] == "close"
         }
         try await serve(yaml: yaml(""), stopping: [backend]) { node in
@@ -53,7 +53,7 @@ struct TLSTrustTests {
             #expect(try !isLast(first))
             let clientAuthYAML = yaml(", client_certificates: {ca: \(testCA.certificate)}")
             try await node.reload(clientAuthYAML)
-            #expect(try isLast(first))
+            #expect(try isLast(first, status: 421))
             let second = try OpenSSLClient(
                 node.port,
                 ["-cert", clientIdentity.certificate, "-key", clientIdentity.key]

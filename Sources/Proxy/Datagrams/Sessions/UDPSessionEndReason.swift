@@ -15,6 +15,8 @@ enum UDPSessionEndReason: UInt8, CaseIterable, Sendable {
     /// The node has no descriptor, port or memory for another socket.
     case resourcesExhausted
     case shutdown
+    /// The client was banned or removed from `accept_from`.
+    case denied
 
     /// The name in metrics and in the access log.
     var name: StaticString {
@@ -27,6 +29,7 @@ enum UDPSessionEndReason: UInt8, CaseIterable, Sendable {
         case .backendsFull: "backends_full"
         case .resourcesExhausted: "resources_exhausted"
         case .shutdown: "shutdown"
+        case .denied: "denied"
         }
     }
 }
