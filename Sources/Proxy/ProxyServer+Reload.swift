@@ -3,6 +3,7 @@ import Backends
 import Balancing
 import Base
 import Certificates
+import ClientLimits
 import EventLoops
 import Gossip
 import Health
@@ -75,6 +76,9 @@ extension ProxyServer {
         let new = supervisors.filter { previous.pool(of: $0) == nil }
         let replaced = previous.supervisors(except: supervisors)
         // From here on, the configuration can no longer be rejected.
+        for (old, new) in plan.listenerChanges {
+            self.listenerResources.bans.prepareBlocklists(of: new, replacing: old)
+        }
         self.spanExporter.setCollector(collector)
         self.quicSharedState.setKeys(quicKeys)
         let renewed = secured.compactMap(\.reloadedFiles).filter { $0.tls.apply($0.files) }.map(\.tls)
@@ -207,6 +211,8 @@ extension ProxyServer {
         /// Listeners whose sockets were opened for this configuration.
         var addedListeners: [BoundListener] = []
         var removed: [OpenListener] = []
+        /// Each listener of the new configuration, with the one that it replaces.
+        var listenerChanges: [(old: Listener?, new: Listener)] = []
         /// The new HTTP/3 sockets of existing listeners, keyed by each listener's new name.
         var quicSocketsByListener: [String: [QUICSockets]] = [:]
     }
@@ -230,6 +236,8 @@ extension ProxyServer {
             }
             let retiring = SocketsClosingOnReload(of: plan.removed)
             for (listener, kept) in zip(configuration.listeners, allKept) {
+                let replaced: OpenListener? = kept.first ?? listeners.first { $0.name == listener.name }
+                plan.listenerChanges.append((replaced?.configuration, listener))
                 if kept.isEmpty {
                     plan.addedListeners += try self.listenerOpener.bind(listener, sharingPortWith: retiring)
                 }

@@ -107,6 +107,23 @@ package final class BanTable: Sendable {
         }
     }
 
+    /// Fills the blocklists that a reload adds to a listener, so that no blocked client gets in before they are loaded.
+    ///
+    /// A file is read now, which blocks. A URL takes over the addresses of the lists that the reload removes.
+    package func prepareBlocklists(of listener: Listener, replacing previous: Listener?) {
+        let old: [IPBlocklistSource] = previous?.banRules.flatMap(\.blocklists) ?? []
+        let new: [IPBlocklistSource] = listener.banRules.flatMap(\.blocklists)
+        let removed: [IPBlocklist] = old.filter { !new.map(\.location).contains($0.location) }.map(self.blocklist)
+        for source in new where !old.map(\.location).contains(source.location) {
+            let copy = IPBlocklist()
+            if case .file(let path) = source, (try? copy.replaceEntries(file: path)) != nil {
+                self.blocklist(source).blockUntilLoaded([copy])
+            } else {
+                self.blocklist(source).blockUntilLoaded(removed)
+            }
+        }
+    }
+
     /// Returns the IP blocklist for a configured file or URL.
     ///
     /// The list is empty until first loaded.

@@ -50,7 +50,7 @@ package final class IPBlocklist: Sendable {
     package func replaceEntries(download bytes: [UInt8], now: UInt64) throws(LoadError) {
         let previous = self.snapshot
         guard bytes.trimmingPrefix("\u{FEFF}".utf8).contains(where: { $0 > 32 }) else {
-            if previous.entryCount == 0 { return }
+            if previous.entryCount == 0 { return self.contents.withLock { if $0.entryCount == 0 { $0.ranges = [] } } }
             throw LoadError(message: "returned an empty body; to clear the list, serve a comment such as '# empty'")
         }
         var next = try self.parse(bytes)
@@ -63,17 +63,29 @@ package final class IPBlocklist: Sendable {
     private func parse(_ bytes: [UInt8]) throws(LoadError) -> BlocklistSnapshot {
         let parser = try BlocklistParser(bytes)
         self.parserWarnings.withLock { $0 = parser.warnings }
+        var snapshot = BlocklistSnapshot()
+        (snapshot.ranges, snapshot.entryCount) = (Self.merged(parser.ranges), parser.ranges.count)
+        return snapshot
+    }
+
+    /// Sorts address ranges and joins those that overlap.
+    private static func merged(_ unsorted: [BlocklistSnapshot.Range]) -> [BlocklistSnapshot.Range] {
         var ranges: [BlocklistSnapshot.Range] = []
-        for range in parser.ranges.sorted(by: { $0.first < $1.first }) {
+        for range in unsorted.sorted(by: { $0.first < $1.first }) {
             if let last = ranges.last?.last, range.first <= last {
                 if last < range.last { ranges[ranges.count - 1].last = range.last }
             } else {
                 ranges.append(range)
             }
         }
-        var snapshot = BlocklistSnapshot()
-        (snapshot.ranges, snapshot.entryCount) = (ranges, parser.ranges.count)
-        return snapshot
+        return ranges
+    }
+
+    /// Blocks the addresses of other lists until this one is first loaded.
+    func blockUntilLoaded(_ others: [IPBlocklist]) {
+        guard self.entryCount == 0 else { return }
+        let ranges: [BlocklistSnapshot.Range] = Self.merged(([self] + others).flatMap(\.snapshot.ranges))
+        self.contents.withLock { if $0.entryCount == 0, $0.downloadedAtUnixMilliseconds == 0 { $0.ranges = ranges } }
     }
 
     /// Loads the blocklist from a file, blocking the calling thread.
