@@ -102,9 +102,14 @@ extension Configuration {
             )
         )
         let conditions = RoutingOnAuthHeaderChecker(maps)
+        let bans = BanRuleChecker(
+            maps: maps,
+            hasDynamicRoutes: ["docker", "kubernetes"].contains { section.field.entry($0) != nil }
+        )
         for (listener, field) in listeners {
             loopChecker.check(listener)
             conditions.check(listener, field)
+            bans.check(listener, field)
             StaticFileAuthBypassChecker.check(listener, field)
             ShadowedRouteChecker.check(listener, field)
         }
