@@ -1,3 +1,4 @@
+import Base
 import CLinux
 import Glibc
 import Synchronization
@@ -12,7 +13,7 @@ final class DocumentRootFileSystem: Sendable {
         0x7461_636F,
     ]
 
-    let queue: DiskIOQueue
+    let queue: BlockingQueue
     private let hasSeenLocalFileSystem = Atomic(false)
     private let hasSeenNetworkFileSystem = Atomic(false)
 

@@ -1,3 +1,4 @@
+package import Base
 import CLinux
 import Glibc
 import Synchronization
@@ -13,7 +14,7 @@ package final class OpenFile: Sendable {
     /// The modification time in Unix seconds.
     var modificationTime: Int { self.fileStatus.st_mtim.tv_sec }
     /// The queue for blocking reads of this file.
-    package var diskQueue: DiskIOQueue { self.fileSystem.queue }
+    package var diskQueue: BlockingQueue { self.fileSystem.queue }
 
     /// Whether the file is on a network or FUSE file system, where even a read of cached data may block.
     package var isOnNetworkFileSystem: Bool { self.fileSystem.isNetworkFileSystem }

@@ -1,4 +1,5 @@
 package import ApusConfiguration
+package import Base
 import HTTPWire
 
 /// Serves static files from a directory.
@@ -57,7 +58,7 @@ package final class StaticFileServer: Sendable {
     }
 
     /// The thread pool queue for file lookups that need blocking disk I/O.
-    package var diskQueue: DiskIOQueue { self.fileSystem.queue }
+    package var diskQueue: BlockingQueue { self.fileSystem.queue }
 
     /// Looks up the requested file.
     ///

@@ -14,6 +14,9 @@ import TLS
 ///
 /// Confined to its event loop, except for ``send(_:)``.
 package final class HTTPClient: @unchecked Sendable {
+    /// Reloads TLS files. Each client uses at most one thread.
+    private static let fileQueue: BlockingQueue = BlockingQueue(maxThreads: 64)
+
     package struct Request: Sendable {
         package var method: String
         package var address: HTTPURL
@@ -178,7 +181,7 @@ package final class HTTPClient: @unchecked Sendable {
             )
             done.succeed()
         }
-        NIOThreadPool.singleton.runIfActive(eventLoop: self.eventLoop, self.reloadTLSFiles).whenComplete { result in
+        Self.fileQueue.run(self.reloadTLSFiles) { result in
             files.withLockedValue { files in
                 files.isInProgress = false
                 switch result {
@@ -252,7 +255,10 @@ package final class HTTPClient: @unchecked Sendable {
         let channel =
             origin.isUnixSocket
             ? bootstrap.connect(unixDomainSocketPath: origin.host)
-            : bootstrap.connect(host: origin.host, port: origin.port)
+            : bootstrap.resolver(HostResolver(origin.host, port: origin.port, on: self.eventLoop)).connect(
+                host: origin.host,
+                port: origin.port
+            )
         channel.whenComplete { result in
             switch result {
             case .success: bound.value.send(exchange, retryOnEarlyClose: nil)

@@ -77,15 +77,7 @@ struct ProxyService: Service {
             }
             group.addTask { await self.runPeriodically(HeapTrimmer.checkInterval) { await memory.trimIfNeeded() } }
             group.addTask {
-                await self.runPeriodically(Self.certificateCheckInterval) { await self.proxy.refreshCertificates() }
-            }
-            group.addTask {
-                await self.runPeriodically(Self.certificateCheckInterval) {
-                    await self.proxy.authKeyRefresher.reloadAuthFiles()
-                }
-            }
-            group.addTask {
-                await self.runPeriodically(Self.certificateCheckInterval) { await self.proxy.refreshVariableMaps() }
+                await self.runPeriodically(Self.certificateCheckInterval) { self.proxy.refreshFiles() }
             }
             group.addTask {
                 await self.runPeriodically(Self.certificateCheckInterval, immediately: true) {

@@ -9,7 +9,6 @@ package import Logging
 import Logs
 import NIOConcurrencyHelpers
 package import NIOCore
-import NIOPosix
 import Routing
 import Statistics
 package import Systemd
@@ -324,17 +323,12 @@ package final class ProxyServer: Sendable {
         }
     }
 
-    /// Reloads the certificate files that have changed.
-    package func refreshCertificates() async {
+    /// Starts reloading the certificate, password, key and map files that have changed.
+    package func refreshFiles() {
         let (listeners, pools) = self.state.withLockedValue { ($0.listeners, $0.pools) }
-        await self.certificateMonitor.reloadChangedCertificates(listeners: listeners, pools: pools)
-    }
-
-    /// Reloads the map files that have changed.
-    package func refreshVariableMaps() async {
-        let (maps, logger) = (self.listenerResources.mapLoader, self.logger)
-        // File I/O blocks, so use the thread pool.
-        try? await NIOThreadPool.singleton.runIfActive { maps.reloadChangedFiles(logger) }
+        self.certificateMonitor.reloadChangedCertificates(listeners: listeners, pools: pools)
+        self.authKeyRefresher.reloadAuthFiles()
+        self.listenerResources.mapLoader.reloadChangedFiles(self.logger)
     }
 
     /// Flushes finished spans and starts any export that is due.

@@ -1,3 +1,4 @@
+import Base
 import Glibc
 import Testing
 
@@ -8,7 +9,7 @@ import Testing
     private let site = TestSite(["a": "a"])
     private let lookup = StaticFileLookup(path: Array("/a".utf8), isHeadRequest: true) { _ in [] }
 
-    private func runJob(on queue: DiskIOQueue) async {
+    private func runJob(on queue: BlockingQueue) async {
         await withCheckedContinuation { continuation in queue.submit { continuation.resume() } }
     }
 
@@ -18,7 +19,7 @@ import Testing
         try #require(pipe(&ends) == 0)
         let queue = StaticFileServer(Route.Files(directory: site.path)).diskQueue
         let (finished, signal) = AsyncStream<Void>.makeStream()
-        for _ in 0..<DiskIOQueue.maxUnfinishedJobs {
+        for _ in 0..<BlockingQueue.maxUnfinishedJobs {
             queue.submit { [reader = ends[0]] in
                 var event = pollfd(fd: reader, events: Int16(POLLIN), revents: 0)
                 poll(&event, 1, -1)
@@ -29,7 +30,7 @@ import Testing
         #expect(throws: StaticFileError.tooManyOpen) { try reloaded.response(lookup, mayBlock: false) }
         await runJob(on: StaticFileServer(Route.Files(directory: site.path + "-other")).diskQueue)
         #expect(write(ends[1], "x", 1) == 1)
-        for await _ in finished.prefix(DiskIOQueue.maxUnfinishedJobs) {}
+        for await _ in finished.prefix(BlockingQueue.maxUnfinishedJobs) {}
         #expect(!queue.isFull)
         for end in ends { close(end) }
     }

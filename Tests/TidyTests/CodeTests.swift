@@ -37,6 +37,11 @@ struct CodeTests {
         #expect(offences(in: requestCode) { $0.contains("listener.current") || $0.contains("worker.pools") } == [])
     }
 
+    @Test("blocking work uses the queue of its resource", arguments: ["NIOThreadPool.singleton", "global().async {"])
+    func noSharedThreadPool(call: String) {
+        #expect(offences(in: tree.sources) { $0.contains(call) } == [])
+    }
+
     private func offences(in files: [SourceTree.File], where isWrong: (String) -> Bool) -> [String] {
         files.flatMap { file in
             file.swift.code.enumerated().filter { isWrong($0.element) }.map { index, _ in
@@ -52,7 +57,7 @@ enum CodeRules {
     static let impure = [
         "Date()", "Date.now", "print(", "debugPrint(", "dump(", "readLine(", "ContinuousClock", "SuspendingClock",
         "Task.sleep", "SystemRandomNumberGenerator", "clock_gettime(", "getenv(", "CommandLine", "UUID()",
-        "WallClock", "NamedFile", "FileChangeStamp", "DetachedThread",
+        "WallClock", "NamedFile", "FileChangeStamp", "DetachedThread", "BlockingQueue",
     ]
 
     /// Whether a line draws from the system's random source: a random function without `using:`.

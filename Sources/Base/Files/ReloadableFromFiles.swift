@@ -1,3 +1,4 @@
+import Glibc
 import Synchronization
 
 /// An object that is loaded from files and reloaded when they change.
@@ -27,12 +28,22 @@ package final class FileChangeTracker: Sendable {
     }
 
     fileprivate let state: Mutex<State>
+    /// The queue of the file systems that hold the files.
+    fileprivate let queue: BlockingQueue
+    fileprivate let isBusy: Atomic<Bool> = Atomic(false)
 
     /// Records the current metadata of the files, which the caller reads next.
     package init(_ files: [String]) {
         var state = State(pollers: Set(files).map { FilePoller(path: $0) })
         _ = state.poll()
         self.state = Mutex(state)
+        let devices: Set<dev_t> = Set(
+            files.map { path in
+                var status = stat()
+                return stat(path, &status) == 0 ? status.st_dev : 0
+            }
+        )
+        self.queue = .shared(for: "devices \(devices.sorted())", maxThreads: 4)
     }
 }
 
@@ -48,6 +59,17 @@ package enum FileReloadResult: Equatable {
 }
 
 extension ReloadableFromFiles {
+    /// Reloads changed files on another thread and passes on the result there, unless the previous check is still running.
+    package func reloadInBackground(then handle: @escaping @Sendable (FileReloadResult) -> Void) {
+        let tracker: FileChangeTracker = self.changeTracker
+        guard !tracker.isBusy.exchange(true, ordering: .acquiring) else { return }
+        tracker.queue.run {
+            handle(self.reloadIfChanged())
+        } completion: { _ in
+            tracker.isBusy.store(false, ordering: .releasing)
+        }
+    }
+
     /// Reloads the files if they have changed; blocks.
     ///
     /// A certificate and its key are rarely replaced atomically, so an error is reported only if it persists until the

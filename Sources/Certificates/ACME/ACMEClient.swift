@@ -1,7 +1,7 @@
 import ApusConfiguration
+import Base
 import HTTPClient
 import NIOCore
-import NIOPosix
 
 /// Sends the requests of ``ACMEOrderStateMachine`` to an ACME server over HTTPS.
 struct ACMEClient: Sendable {
@@ -101,6 +101,9 @@ struct ACMEClient: Sendable {
 
 /// The settings of the configured ACME server and the HTTP client for it.
 struct ACMEServerContext: Sendable {
+    /// Reads the files of the ACME account and the CA.
+    private static let queue: BlockingQueue = BlockingQueue(maxThreads: 8)
+
     /// The delay before retrying after the client could not be created.
     private static let retryInterval = Duration.seconds(60)
 
@@ -117,7 +120,7 @@ struct ACMEServerContext: Sendable {
         reusing current: ACMEServerContext?,
         on eventLoop: any EventLoop
     ) async -> ACMEServerContext? {
-        try? await NIOThreadPool.singleton.runIfActive {
+        try? await Self.queue.run {
             if let current, current.isUpToDate(with: acmeSettings) { return current }
             return ACMEServerContext(acmeSettings, eventLoop)
         }

@@ -1,9 +1,12 @@
 import ApusConfiguration
 import Base
-import NIOPosix
+import Glibc
 
 /// Creates and deletes the TXT records of DNS-01 challenges.
 struct DNSChallengeProvider: Sendable {
+    /// Waits for hook programs and DNS servers.
+    private static let queue: BlockingQueue = BlockingQueue(maxThreads: 32)
+
     /// The maximum length of a CNAME chain.
     private static let maxCNAMEChainLength = 8
 
@@ -28,7 +31,7 @@ struct DNSChallengeProvider: Sendable {
         let means = self.dnsSettings.provider
         // Resolve CNAMEs only for dynamic DNS updates; hook programs follow them on their own.
         let target = if case .server = means { await self.recordName(of: challenge) } else { "" }
-        let errorMessage = try? await NIOThreadPool.singleton.runIfActive { () -> String? in
+        let update: @Sendable () -> String? = {
             switch means {
             case .programs(let present, let cleanup):
                 DNSChallengeHook.run(
@@ -43,6 +46,8 @@ struct DNSChallengeProvider: Sendable {
                 )
             }
         }
+        let errorMessage: String?
+        do { errorMessage = try await Self.queue.run(update) } catch { errorMessage = "cannot update DNS: \(error)" }
         if let errorMessage { throw ACMEOrderStateMachine.Failure(text: errorMessage, isTemporary: true) }
     }
 

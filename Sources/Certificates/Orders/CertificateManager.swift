@@ -5,12 +5,14 @@ import HTTPClient
 package import Logging
 import NIOConcurrencyHelpers
 package import NIOCore
-import NIOPosix
 
 /// Drives ``CertificateIssuanceStateMachine``: feeds it events and performs its effects.
 ///
 /// Confined to the cluster's event loop, except for methods documented as thread-safe.
 package final class CertificateManager: @unchecked Sendable {
+    /// Reloads listeners' certificates, which may come from files too.
+    private static let listenerQueue: BlockingQueue = BlockingQueue(maxThreads: 4)
+
     /// The delay before retrying a failed write to disk.
     private static let writeRetryDelay = TimeAmount.seconds(10)
 
@@ -144,7 +146,7 @@ package final class CertificateManager: @unchecked Sendable {
     package func loadStoredCertificates(_ acmeSettings: ACMESettings?) async {
         let file = self.stateFile
         let found =
-            (try? await NIOThreadPool.singleton.runIfActive { file.read() }) ?? CertificateStateFile.LoadResult()
+            (try? await BlockingQueue.stateDirectory.run { file.read() }) ?? CertificateStateFile.LoadResult()
         if let errorMessage = found.errorMessage {
             self.logger.error("cannot load stored certificates", metadata: ["reason": "\(errorMessage)"])
         }
@@ -267,7 +269,9 @@ package final class CertificateManager: @unchecked Sendable {
             self.stateFile,
             CertificateStateFileContents(records: records, unknownLines: self.unrecognizedStateFileLines)
         )
-        NIOThreadPool.singleton.runIfActive(eventLoop: self.eventLoop) { file.write(text) }.whenComplete { result in
+        let written: EventLoopPromise<String?> = self.eventLoop.makePromise()
+        BlockingQueue.stateDirectory.run({ file.write(text) }, completion: { written.completeWith($0) })
+        written.futureResult.recover { "\($0)" }.whenComplete { result in
             self.isWritingStateFile = false
             guard case .success(let errorMessage?) = result else {
                 self.lastWriteError = nil
@@ -299,7 +303,7 @@ package final class CertificateManager: @unchecked Sendable {
     private func install(_ certificateState: CertificateIssuanceStateMachine.ServedCertificateState) async {
         let (issued, logger) = (self.issuedCertificates, self.logger)
         // Parsing and matching many keys is too slow for the event loop.
-        _ = try? await NIOThreadPool.singleton.runIfActive {
+        _ = try? await BlockingQueue.computation.run {
             for name in issued.replaceCertificates(with: certificateState) {
                 logger.error("cannot load an issued certificate", metadata: ["name": "\(name)"])
             }
@@ -311,7 +315,7 @@ package final class CertificateManager: @unchecked Sendable {
     private func updateListeners() async {
         let (behind, logger) = (self.listeners().filter(\.tls.hasOutdatedACMECertificates), self.logger)
         guard !behind.isEmpty else { return }
-        _ = try? await NIOThreadPool.singleton.runIfActive {
+        _ = try? await Self.listenerQueue.run {
             for (name, tls) in behind {
                 do {
                     try tls.load()

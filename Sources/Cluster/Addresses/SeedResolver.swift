@@ -1,6 +1,6 @@
+import Base
 import NIOConcurrencyHelpers
 import NIOCore
-import NIOPosix
 
 /// Resolves seeds on blocking threads.
 ///
@@ -29,13 +29,7 @@ final class SeedResolver: Sendable {
     }
 
     /// The threads that wait for the resolver, which may take half a minute for each name.
-    ///
-    /// They are separate from `NIOThreadPool.singleton`, whose threads other work needs.
-    private static let threadPool = {
-        let threads = NIOThreadPool(numberOfThreads: 4)
-        threads.start()
-        return threads
-    }()
+    private let queue: BlockingQueue = BlockingQueue(maxThreads: 4)
 
     private let settings: Options
     private let eventLoop: any EventLoop
@@ -63,10 +57,7 @@ final class SeedResolver: Sendable {
             return promise.futureResult
         }
         let resolve = self.settings.resolve
-        Self.threadPool.submit { poolState in
-            guard case .active = poolState else { return self.completeLookup(id, .failure(ClusterError.stopped)) }
-            self.completeLookup(id, .success(resolve(seeds)))
-        }
+        self.queue.run({ resolve(seeds) }, completion: { self.completeLookup(id, $0) })
         return promise.futureResult
     }
 

@@ -1,14 +1,7 @@
+import Base
 import Gossip
 import Logging
 import NIOCore
-import NIOPosix
-
-/// Dedicated threads for override files, so that a hung disk blocks nothing else and other work does not delay saving.
-let persistenceThreads = {
-    let threads = NIOThreadPool(numberOfThreads: 4)
-    threads.start()
-    return threads
-}()
 
 /// Saves backend overrides to disk, so that they survive a restart of the node or of the whole cluster.
 ///
@@ -107,7 +100,7 @@ final class BackendOverridePersister: @unchecked Sendable {
         let timer = self.eventLoop.scheduleTask(in: self.diskIOTimeout * Self.startupDiskIOTimeoutMultiplier) {
             promise.succeed(files.map { _ in .init(status: .unreadable("disk I/O timed out")) })
         }
-        persistenceThreads.runIfActive(eventLoop: self.eventLoop) {
+        self.accessDisk {
             let isShared = lock.acquireAndDetectOtherNodes()
             return files.map {
                 $0.read(
@@ -170,6 +163,12 @@ final class BackendOverridePersister: @unchecked Sendable {
         return EventLoopFuture.andAllComplete(pendingSaves, on: self.eventLoop).map { self.directoryLock?.release() }
     }
 
+    private func accessDisk<Value: Sendable>(_ job: @escaping @Sendable () -> Value) -> EventLoopFuture<Value> {
+        let promise: EventLoopPromise<Value> = self.eventLoop.makePromise()
+        BlockingQueue.stateDirectory.run(job) { promise.completeWith($0) }
+        return promise.futureResult
+    }
+
     /// Writes the files whose overrides have changed.
     private func writeChangedFiles(onFailure: @escaping (String) -> Void) {
         guard !self.isWriting, let overrides = self.pendingOverrides else { return }
@@ -182,7 +181,7 @@ final class BackendOverridePersister: @unchecked Sendable {
             return local == entry.savedOverrides
                 ? nil : BackendOverrideFileContents(local, unknownLines: entry.unknownLines)
         }
-        persistenceThreads.runIfActive(eventLoop: self.eventLoop) { [entries = self.fileStates] in
+        self.accessDisk { [entries = self.fileStates] in
             zip(entries, drafts).map { entry, draft in
                 draft.flatMap { entry.file.write($0, isWriteProtected: entry.isWriteProtected) }
             }

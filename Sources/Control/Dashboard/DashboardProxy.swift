@@ -1,8 +1,8 @@
 import ApusConfiguration
+import Base
 package import Logging
 package import NIOCore
 import NIOHTTP1
-import NIOPosix
 import Synchronization
 
 /// Serves a node's dashboard on loopback, for an admin API that is on a Unix socket or requires a token.
@@ -53,6 +53,9 @@ package final class DashboardProxy: Sendable {
 }
 
 extension DashboardProxy.Forwarder {
+    /// Waits for responses from the admin API.
+    private static let queue: BlockingQueue = BlockingQueue(maxThreads: 16)
+
     /// An HTML page that redirects from the single-use login link to the dashboard.
     ///
     /// After an HTTP redirect, browsers would treat the request as cross-site and omit the `SameSite=Strict` session
@@ -124,7 +127,7 @@ extension DashboardProxy.Forwarder {
     private func send(_ method: HTTPMethod, _ target: String, _ json: String? = nil) async -> ControlResponse {
         let client = self.client
         do {
-            let response = try await NIOThreadPool.singleton.runIfActive {
+            let response = try await Self.queue.run {
                 try client.forwardRequest(method: method.rawValue, target: target, jsonBody: json)
             }
             return .forwardedJSON(HTTPResponseStatus(statusCode: response.status), response.body)

@@ -21,6 +21,7 @@ final class BackendListFileWatcher: Sendable {
         var pendingPaths: [String] = []
     }
 
+    private let queue: BlockingQueue = BlockingQueue(maxThreads: 256)
     private let state = Mutex(State())
 
     /// Checks files sequentially on a background thread.
@@ -33,7 +34,7 @@ final class BackendListFileWatcher: Sendable {
             return !state.pendingPaths.isEmpty
         }
         // If no thread can be created, the files stay queued until the next poll.
-        if hasWork { _ = BlockingWorkThread.tryStart { self.checkPendingFiles(handler) } }
+        if hasWork { queue.run({ self.checkPendingFiles(handler) }, completion: { _ in }) }
     }
 
     /// Evicts the cached state of all files except those at the given paths.
@@ -64,14 +65,5 @@ final class BackendListFileWatcher: Sendable {
         if status == .changed { file.result = BackendListFile(path: path).result }
         state.withLock { [file] in $0.filesByPath[path] = file }
         return status == .pending ? nil : file.result
-    }
-}
-
-extension BlockingWorkThread {
-    /// Runs blocking work on a separate thread and returns its result, or nil if no thread can be created.
-    static func runAndAwait<Value: Sendable>(_ work: @escaping @Sendable () -> Value) async -> Value? {
-        await withCheckedContinuation { continuation in
-            if !tryStart({ continuation.resume(returning: work()) }) { continuation.resume(returning: nil) }
-        }
     }
 }

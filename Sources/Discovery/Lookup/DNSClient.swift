@@ -1,3 +1,4 @@
+import Base
 import CLinux
 import Glibc
 import Synchronization
@@ -37,7 +38,7 @@ final class DNSClient: Sendable {
             "cannot create the DNS client's eventfd: \(String(cString: strerror(errno)))"
         )
         self.wakeupDescriptor = wakeupDescriptor
-        precondition(BlockingWorkThread.tryStart { self.run() }, "cannot start the DNS client's thread")
+        precondition(DetachedThread.start { self.run() } == 0, "cannot start the DNS client's thread")
     }
 
     func query(

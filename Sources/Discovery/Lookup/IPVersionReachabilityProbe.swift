@@ -4,6 +4,9 @@ import Glibc
 
 /// Connects to a host to find out whether it is reachable over IPv4, or else over IPv6.
 enum IPVersionReachabilityProbe {
+    /// Waits for connection attempts.
+    private static let queue: BlockingQueue = BlockingQueue(maxThreads: 256)
+
     /// The minimum and maximum interval between IPv4/IPv6 reachability probes of a host.
     ///
     /// A failed backend connection brings the next probe forward.
@@ -18,11 +21,11 @@ enum IPVersionReachabilityProbe {
         AddressFamily
     > {
         guard case .host(_, let port) = endpoint else { return .failed(reason: "not a hostname") }
-        let found = await BlockingWorkThread.runAndAwait { () -> AddressFamily? in
+        let found = try? await queue.run { () -> AddressFamily? in
             if anyAcceptsConnections(addresses.filter { !$0.isIPv6 }, port: port) { return .ipv4 }
             return anyAcceptsConnections(addresses.filter(\.isIPv6), port: port) ? .ipv6 : nil
         }
-        return switch found ?? nil {
+        return switch found {
         // Cache a fallback to IPv6 only briefly. Once IPv4 works again, all nodes should return to it and so use the
         // same backend addresses.
         case .ipv6: .found([.ipv6], lifetime: .seconds(10))

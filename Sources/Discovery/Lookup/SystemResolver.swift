@@ -19,13 +19,12 @@ final class SystemResolver: Sendable {
     private struct State {
         /// The callers waiting for each queued or in-flight lookup, keyed by hostname and then by waiter ID.
         var waitersByHostname: [String: [Int: CheckedContinuation<[ScopedIPAddress], Never>]] = [:]
-        var queue: [String] = []
-        var threadCount = 0
         var lastWaiterID = 0
         var cachedResults: [String: (addresses: [ScopedIPAddress], time: ContinuousClock.Instant)] = [:]
     }
 
     private let blockingResolve: BlockingResolve
+    private let queue: BlockingQueue = BlockingQueue(maxThreads: SystemResolver.maxConcurrentLookups)
     private let state = Mutex(State())
 
     /// Creates a resolver that calls `blockingResolve`, which defaults to getaddrinfo(3).
@@ -47,19 +46,13 @@ final class SystemResolver: Sendable {
     }
 
     private func addWaiter(_ continuation: CheckedContinuation<[ScopedIPAddress], Never>, for name: String) -> Int {
-        let (waiter, needsThread) = state.withLock { state in
+        let (waiter, isFirst) = state.withLock { state in
             state.lastWaiterID += 1
-            if state.waitersByHostname[name] == nil { state.queue.append(name) }
+            let isFirst: Bool = state.waitersByHostname[name] == nil
             state.waitersByHostname[name, default: [:]][state.lastWaiterID] = continuation
-            let needsThread = !state.queue.isEmpty && state.threadCount < Self.maxConcurrentLookups
-            if needsThread { state.threadCount += 1 }
-            return (state.lastWaiterID, needsThread)
+            return (state.lastWaiterID, isFirst)
         }
-        // If no thread can be created, the name stays queued until an existing thread resolves it or the caller times
-        // out.
-        if needsThread, !BlockingWorkThread.tryStart({ self.resolveQueuedNames() }) {
-            state.withLock { $0.threadCount -= 1 }
-        }
+        if isFirst { queue.submit { self.resolve(name) } }
         return waiter
     }
 
@@ -73,33 +66,21 @@ final class SystemResolver: Sendable {
 
     // MARK: Worker threads
 
-    private func resolveQueuedNames() {
-        while let name = dequeueName() {
-            let addresses = blockingResolve(name)
-            let waitersByHostname = state.withLock { state in
-                state.cachedResults = state.cachedResults.filter {
-                    $0.value.time.duration(to: .now) < Self.staleResultRetention
-                }
-                state.cachedResults[name] = addresses.isEmpty ? nil : (addresses, .now)
-                return state.waitersByHostname.removeValue(forKey: name) ?? [:]
-            }
-            for waiter in waitersByHostname.values { waiter.resume(returning: addresses) }
+    private func resolve(_ name: String) {
+        let isAwaited: Bool = state.withLock { state in
+            if state.waitersByHostname[name]?.isEmpty == true { state.waitersByHostname[name] = nil }
+            return state.waitersByHostname[name] != nil
         }
-    }
-
-    /// Removes and returns the next hostname to resolve.
-    ///
-    /// Nil tells the worker thread to exit.
-    private func dequeueName() -> String? {
-        state.withLock { state in
-            while !state.queue.isEmpty {
-                let name = state.queue.removeFirst()
-                if state.waitersByHostname[name]?.isEmpty == false { return name }
-                state.waitersByHostname[name] = nil
+        guard isAwaited else { return }
+        let addresses = blockingResolve(name)
+        let waitersByHostname = state.withLock { state in
+            state.cachedResults = state.cachedResults.filter {
+                $0.value.time.duration(to: .now) < Self.staleResultRetention
             }
-            state.threadCount -= 1
-            return nil
+            state.cachedResults[name] = addresses.isEmpty ? nil : (addresses, .now)
+            return state.waitersByHostname.removeValue(forKey: name) ?? [:]
         }
+        for waiter in waitersByHostname.values { waiter.resume(returning: addresses) }
     }
 
     /// Finds addresses through all sources in nsswitch.conf(5).

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import Synchronization
 
 /// Identifies a backend list that a pool fetches from a URL.
@@ -110,7 +111,7 @@ final class BackendListFetcher: Sendable {
             if response["content-type"]?.lowercased().hasPrefix("text/html") == true {
                 return failed("is an HTML page; use the URL of a backend list")
             }
-            let result = await BlockingWorkThread.runAndAwait {
+            let result = try? await BlockingQueue.computation.run {
                 DiscoveryResult(
                     list: body,
                     named: list.displayName,

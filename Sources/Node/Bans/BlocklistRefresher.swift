@@ -5,7 +5,6 @@ import Control
 import Discovery
 import Logging
 import NIOConcurrencyHelpers
-import NIOPosix
 
 /// Reloads IP blocklists: files when they change, and URLs at their refresh interval.
 ///
@@ -121,7 +120,7 @@ final class BlocklistRefresher: Sendable {
         switch source {
         case .file(let path):
             next =
-                (try? await NIOThreadPool.singleton.runIfActive {
+                (try? await BlockingQueue.shared(for: path).run {
                     Self.reloadFileIfChanged(at: path, previousState: begun)
                 }) ?? begun
         case .url(let remote):
@@ -169,7 +168,7 @@ final class BlocklistRefresher: Sendable {
         case .failed(let reason): return reason
         case .response(200, _, let body):
             do {
-                try await NIOThreadPool.singleton.runIfActive {
+                try await BlockingQueue.computation.run {
                     try list.replaceEntries(download: body, now: WallClock.unixMilliseconds)
                 }
                 return nil

@@ -5,7 +5,6 @@ import Cryptography
 import Glibc
 import Logging
 import NIOConcurrencyHelpers
-import NIOPosix
 
 /// Keeps copies of downloaded blocklists in the state directory, and exchanges them with other members.
 final class BlocklistSnapshotStore: Sendable {
@@ -68,7 +67,7 @@ final class BlocklistSnapshotStore: Sendable {
     func restore(_ source: IPBlocklistSource, into list: IPBlocklist) async {
         let id = Self.id(of: source)
         guard self.blocklistsByID.withLockedValue({ $0[id]?.list !== list }) else { return }
-        let stored = try? await NIOThreadPool.singleton.runIfActive { self.read(self.snapshotPath(blocklistID: id)) }
+        let stored = try? await BlockingQueue.stateDirectory.run { self.read(self.snapshotPath(blocklistID: id)) }
         if let stored { list.replaceIfNewer(stored) }
         self.blocklistsByID.withLockedValue {
             $0[id] = TrackedBlocklist(list: list, savedDownloadTime: stored?.downloadedAtUnixMilliseconds ?? 0)
@@ -109,7 +108,7 @@ final class BlocklistSnapshotStore: Sendable {
         }
         guard let snapshot else { return }
         // Use a new task, so that a shutdown does not cancel the write.
-        await Task { try? await NIOThreadPool.singleton.runIfActive { self.write(snapshot, id: id) } }.value
+        await Task { try? await BlockingQueue.stateDirectory.run { self.write(snapshot, id: id) } }.value
         self.blocklistsByID.withLockedValue { $0[id]?.isSaving = false }
     }
 
@@ -142,7 +141,7 @@ final class BlocklistSnapshotStore: Sendable {
     func removeUnusedFiles(keeping sources: [IPBlocklistSource]) async {
         let used = Set(sources.map(Self.id))
         self.blocklistsByID.withLockedValue { $0 = $0.filter { used.contains($0.key) } }
-        try? await NIOThreadPool.singleton.runIfActive {
+        try? await BlockingQueue.stateDirectory.run {
             var unused: Set<String> = []
             for name in FileOperations.entryNames(in: self.directory) {
                 let id = String(name.split(separator: "-").dropFirst().first ?? "")

@@ -1,4 +1,4 @@
-import Dispatch
+import Base
 
 /// A marker file showing that a state directory was used in a cluster, and so holds the cluster's backend overrides.
 ///
@@ -22,6 +22,6 @@ struct ClusterMembershipMarkerFile {
     ///
     /// If that fails, the only effect is that the next startup waits longer.
     func create() {
-        DispatchQueue.global().async { try? self.file.setExists(true) }
+        BlockingQueue.stateDirectory.submit { try? self.file.setExists(true) }
     }
 }

@@ -1,7 +1,6 @@
 import ApusConfiguration
 import Base
 import Control
-import Dispatch
 import Gossip
 import Logging
 import NIOConcurrencyHelpers
@@ -22,7 +21,7 @@ final class NodeDrainController: Sendable {
     private let state = NIOLockedValueBox(State())
     private let isRefreshing = Atomic(false)
     /// Serializes the blocking file operations.
-    private let queue = DispatchQueue(label: "host drain")
+    private let queue: BlockingQueue = BlockingQueue(maxThreads: 1)
 
     /// Reads the host's drain marker file, so that an instance that starts on a drained host never reports ready.
     init(_ context: Node.ClusterContext, readiness: NodeReadiness) {
@@ -54,7 +53,7 @@ final class NodeDrainController: Sendable {
     /// Rereads the host's drain marker file, which another instance may have changed, without blocking on the disk.
     func refreshHostDrain() {
         guard !self.isRefreshing.exchange(true, ordering: .relaxed) else { return }
-        self.queue.async {
+        self.queue.submit {
             self.readHostDrainMarker()
             self.isRefreshing.store(false, ordering: .relaxed)
         }
@@ -77,6 +76,6 @@ final class NodeDrainController: Sendable {
     }
 
     private func runOnQueue<Value: Sendable>(_ body: @escaping @Sendable () -> Value) async -> Value {
-        await withCheckedContinuation { continuation in self.queue.async { continuation.resume(returning: body()) } }
+        await withCheckedContinuation { continuation in self.queue.submit { continuation.resume(returning: body()) } }
     }
 }

@@ -2,7 +2,6 @@ import ApusConfiguration
 import Base
 import Logging
 import NIOConcurrencyHelpers
-import NIOPosix
 import SharedTables
 
 /// Runs a shared table's replica on the real network, disk and clock.
@@ -72,7 +71,7 @@ final class SharedTableReplicator: Sendable {
 
     /// Restores the table from its state file before the node accepts requests.
     func restore() async {
-        let error = try? await NIOThreadPool.singleton.runIfActive {
+        let error = try? await BlockingQueue.stateDirectory.run {
             self.replica.persister.restore(now: WallClock.unixMilliseconds)
         }
         guard let error else { return }
@@ -141,7 +140,7 @@ final class SharedTableReplicator: Sendable {
 
     private func save() async {
         let compacts = self.state.withLockedValue { exchange(&$0.isCompactionDue, with: false) }
-        let error = try? await NIOThreadPool.singleton.runIfActive { self.replica.persister.save(compacting: compacts) }
+        let error = try? await BlockingQueue.stateDirectory.run { self.replica.persister.save(compacting: compacts) }
         let hadFailed = self.state.withLockedValue { exchange(&$0.lastWriteFailed, with: error != nil) }
         guard let error, !hadFailed else { return }
         self.logger.warning(

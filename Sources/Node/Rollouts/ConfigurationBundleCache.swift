@@ -1,7 +1,6 @@
 import Base
 import Control
 import NIOConcurrencyHelpers
-import NIOPosix
 import Rollouts
 
 /// Caches packed bundles in transit between the operator, other members and the disk.
@@ -112,7 +111,7 @@ final class ConfigurationBundleCache: Sendable {
         let cached = self.state.withLockedValue { $0.cached[hash] }
         var bytes = cached?.isWhole == true ? cached?.bytes : nil
         if bytes == nil {
-            bytes = try? await NIOThreadPool.singleton.runIfActive { [store] in
+            bytes = try? await BlockingQueue.stateDirectory.run { [store] in
                 if let cached, ConfigurationBundle.contentHash(of: cached.bytes) == hash {
                     cached.bytes
                 } else {

@@ -1,4 +1,4 @@
-import NIOPosix
+import Base
 import Rollouts
 
 /// Copies the committed revisions that this node missed or lost, so that a rollback does not depend on other hosts.
@@ -32,7 +32,7 @@ struct MissingConfigRevisionFetcher {
             return
         }
         guard let packed = await self.bundleCache.fetchBundle(hash: hash, preferredMembers: [], timeout: .seconds(3)),
-            (try? await NIOThreadPool.singleton.runIfActive({ [store] in try store.unpackBundle(packed, hash: hash) }))
+            (try? await BlockingQueue.stateDirectory.run({ [store] in try store.unpackBundle(packed, hash: hash) }))
                 != nil
         else {
             self.failureTimesByHash[hash] = .now

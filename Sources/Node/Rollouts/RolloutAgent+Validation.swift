@@ -2,7 +2,6 @@ import ApusConfiguration
 import Base
 import Control
 import Gossip
-import NIOPosix
 import Rollouts
 
 extension RolloutAgent {
@@ -25,7 +24,7 @@ extension RolloutAgent {
             throw InvalidConfigurationError(["error: no member provided the files of revision \(revision.number)"])
         }
         do {
-            let part = try await NIOThreadPool.singleton.runIfActive {
+            let part = try await BlockingQueue.stateDirectory.run {
                 try store.unpackBundle(packed, hash: revision.bundleHash)
             }
             self.bundleCache.markSavedToDisk(bundleHash: revision.bundleHash)

@@ -4,7 +4,6 @@ import Control
 import Gossip
 import Logging
 import NIOConcurrencyHelpers
-import NIOPosix
 import Proxy
 import Rollouts
 
@@ -249,7 +248,7 @@ final class RolloutAgent: Sendable {
             let store = self.store
         else { return }
         do {
-            try await NIOThreadPool.singleton.runIfActive { [checkpoint = taskState.checkpoint] in
+            try await BlockingQueue.stateDirectory.run { [checkpoint = taskState.checkpoint] in
                 try store.write(checkpoint, serving: status.servedRevision)
             }
             taskState.savedCheckpoint = taskState.checkpoint

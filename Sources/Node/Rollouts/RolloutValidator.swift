@@ -4,11 +4,13 @@ import Discovery
 import EventLoops
 import Glibc
 import NIOCore
-import NIOPosix
 import Systemd
 
 /// Validates a shared configuration on a running node's host, including its files, ports and DNS names.
 struct RolloutValidator: Sendable {
+    /// Reads the files that a configuration refers to.
+    private static let queue: BlockingQueue = BlockingQueue(maxThreads: 8)
+
     let loadConfiguration: RolloutConfigurationLoader.LoadFunction
     let inheritedSockets: [InheritedSocket]
     let nameResolver: any NameResolver
@@ -21,7 +23,7 @@ struct RolloutValidator: Sendable {
     {
         let configuration: Configuration
         do {
-            configuration = try await NIOThreadPool.singleton.runIfActive {
+            configuration = try await Self.queue.run {
                 try self.loadConfiguration(
                     files,
                     self.localMachineInfo(activeConfiguration, highestInstance: highestInstance)
@@ -142,7 +144,7 @@ struct RolloutValidator: Sendable {
     {
         var errors: [String] = []
         for directory in directories.sorted() {
-            let problems = try? await NIOThreadPool.singleton.runIfActive {
+            let problems = try? await Self.queue.run {
                 Node.validateFile(.directory(directory), isStrict: true)
             }
             for problem in problems ?? [] {
@@ -187,7 +189,7 @@ struct RolloutValidator: Sendable {
 
     /// Returns `FILE:LINE: ` for the first line containing a string, or just the main file if there is none.
     private static func fileAndLinePrefix(of text: String, in files: RolloutConfigurationFiles) async -> String {
-        let found = try? await NIOThreadPool.singleton.runIfActive { () -> String? in
+        let found = try? await BlockingQueue.stateDirectory.run { () -> String? in
             for name in [files.mainFileName]
                 + files.localPathsByRelativePath.keys.filter({ $0.hasSuffix("ml") }).sorted()
             {

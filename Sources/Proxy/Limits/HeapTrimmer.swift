@@ -1,5 +1,5 @@
+import Base
 import CLinux
-import NIOPosix
 import Synchronization
 
 /// Returns freed heap memory to the operating system.
@@ -31,7 +31,7 @@ package final class HeapTrimmer: Sendable {
     ///
     /// Trimming locks a heap and can stall an event loop for milliseconds, so it runs rarely and on another thread.
     package func trimIfNeeded() async {
-        try? await NIOThreadPool.singleton.runIfActive {
+        try? await BlockingQueue.computation.run {
             self.policy.withLock { policy in
                 guard policy.shouldTrim(freeBytes: Self.freeResidentBytes) else { return }
                 Self.trim()

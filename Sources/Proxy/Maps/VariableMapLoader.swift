@@ -69,18 +69,20 @@ final class VariableMapLoader: Sendable {
         }
     }
 
-    /// Reloads changed files and logs the result.
+    /// Reloads changed files in the background and logs the result.
     ///
-    /// Blocks on file I/O. An invalid file leaves its map unchanged.
+    /// An invalid file leaves its map unchanged.
     func reloadChangedFiles(_ logger: Logger) {
         for file in self.state.withLockedValue({ $0.files }) {
-            var metadata: Logger.Metadata = ["file": "\(file.table.path ?? "")"]
-            switch file.reloadIfChanged() {
-            case .none: break
-            case .reloaded: logger.notice("map reloaded", metadata: metadata)
-            case .rejected(let reason):
-                metadata["reason"] = "\(reason)"
-                logger.error("failed to reload map file; keeping the previous entries", metadata: metadata)
+            file.reloadInBackground { result in
+                var metadata: Logger.Metadata = ["file": "\(file.table.path ?? "")"]
+                switch result {
+                case .none: break
+                case .reloaded: logger.notice("map reloaded", metadata: metadata)
+                case .rejected(let reason):
+                    metadata["reason"] = "\(reason)"
+                    logger.error("failed to reload map file; keeping the previous entries", metadata: metadata)
+                }
             }
         }
     }

@@ -6,7 +6,6 @@ import Glibc
 import Logging
 import NIOConcurrencyHelpers
 import NIOCore
-import NIOPosix
 import TLS
 
 /// Reloads the certificate files of listeners and pools, and warns before they expire.
@@ -23,7 +22,7 @@ final class CertificateFileMonitor: Sendable {
     /// Active exchanges are unaffected. Backend connections made with the old files are not reused, and client
     /// connections close after their next response if the trusted CAs changed. An unchanged file costs a few system
     /// calls and is not read.
-    func reloadChangedCertificates(listeners: [OpenListener], pools: [SharedPoolState]) async {
+    func reloadChangedCertificates(listeners: [OpenListener], pools: [SharedPoolState]) {
         var watched: [(label: String, name: String, files: any CertificateExpirySource)] = []
         for listener in listeners {
             // Add each listener's TLS settings only once, since all its sockets share them.
@@ -31,34 +30,22 @@ final class CertificateFileMonitor: Sendable {
             watched.append(("listener", listener.name, tls))
         }
         for pool in pools { if let tls = pool.tls { watched.append(("pool", pool.settings.name, tls)) } }
-        guard !watched.isEmpty else { return }
-        let looked = watched
-        let (logger, expiries) = (self.logger, self.expiryWarningThrottle)
-        // File I/O blocks, so use the thread pool.
-        let taken = try? await NIOThreadPool.singleton.runIfActive {
-            defer { Self.logExpiryWarnings(of: looked.map(\.files), expiries, logger) }
-            return looked.compactMap { label, name, files in
-                let before = (files as? BackendTLS)?.context
-                let change = files.reloadIfChanged()
+        for (label, name, files) in watched {
+            let backendTLS: BackendTLS? = files as? BackendTLS
+            let before = backendTLS?.context
+            files.reloadInBackground { [workers, logger] change in
                 Self.logReloadResult(change, ownerKind: label, ownerName: name, logger)
                 for reason in (files as? ListenerTLS)?.crlProblemsToLog(at: Int(time(nil))) ?? [] {
                     let metadata: Logger.Metadata = [label: "\(name)", "reason": "\(reason)"]
                     logger.warning("rejecting client certificates: no valid CRL", metadata: metadata)
                 }
-                guard change == .reloaded, before == nil || (files as? BackendTLS)?.context !== before else {
-                    return nil
+                guard change == .reloaded, before == nil || backendTLS?.context !== before else { return }
+                for worker in workers {
+                    worker.eventLoop.execute { worker.certificatesChanged(of: backendTLS.map { [$0] } ?? []) }
                 }
-                return files
-            } as [any ReloadableFromFiles]
+            }
         }
-        if let taken, !taken.isEmpty { await self.certificatesChanged(of: taken.compactMap { $0 as? BackendTLS }) }
-    }
-
-    /// Notifies the event loops that the certificates of these pools, and possibly of listeners, have changed.
-    private func certificatesChanged(of backendTLSContexts: [BackendTLS]) async {
-        for worker in self.workers {
-            try? await worker.eventLoop.submit { worker.certificatesChanged(of: backendTLSContexts) }.get()
-        }
+        Self.logExpiryWarnings(of: watched.map(\.files), self.expiryWarningThrottle, self.logger)
     }
 
     /// Warns once a day about certificates and CRLs that expire soon.

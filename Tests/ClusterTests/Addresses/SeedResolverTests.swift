@@ -67,10 +67,9 @@ struct SeedResolverTests {
             return .init(addresses: [], hostAddresses: [])
         }
         // Enough lookups to occupy all threads of either pool.
-        let count = max(64, NIOSingletons.blockingPoolThreadCountSuggestion)
+        let count = 64
         let hanging = (0..<count).map { _ in lookup.lookUp(self.seeds) }
-        try await persistenceThreads.runIfActive {}
-        try await NIOThreadPool.singleton.runIfActive {}
+        try await BlockingQueue.stateDirectory.run {}
         for _ in hanging { latch.signal() }
         for found in hanging { _ = try await found.get() }
         try await loop.submit { lookup.close() }.get()

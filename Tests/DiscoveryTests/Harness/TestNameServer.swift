@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import Glibc
 import Synchronization
 
@@ -17,7 +18,7 @@ final class TestNameServer: Sendable {
     /// The script also receives the number of earlier identical queries.
     init(_ script: @escaping @Sendable (_ question: ReceivedDNSQuery, _ before: Int) -> ScriptedDNSResponse) throws {
         work = try Work(script)
-        guard BlockingWorkThread.tryStart({ [work] in work.run() }) else { throw TestFailure("no thread") }
+        guard DetachedThread.start({ [work] in work.run() }) == 0 else { throw TestFailure("no thread") }
     }
 
     deinit {

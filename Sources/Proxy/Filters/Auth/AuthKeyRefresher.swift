@@ -1,23 +1,19 @@
 import Base
 import Logging
 import NIOCore
-import NIOPosix
 
 /// Reloads password files, key files and JWKS URLs.
 package struct AuthKeyRefresher: Sendable {
+    /// Reads the system's CA store.
+    private static let queue: BlockingQueue = BlockingQueue(maxThreads: 1)
+
     let authCache: AuthResultCache
     let controlLoop: any EventLoop
     let logger: Logger
 
     /// Reloads the password and key files that have changed.
-    package func reloadAuthFiles() async {
-        let files = self.authCache.watchedAuthFiles
-        guard !files.isEmpty else { return }
-        let logger = self.logger
-        // File I/O blocks, so use the thread pool.
-        try? await NIOThreadPool.singleton.runIfActive {
-            for file in files { Self.logChange(file.reloadIfChanged(), logger) }
-        }
+    package func reloadAuthFiles() {
+        for file in self.authCache.watchedAuthFiles { file.reloadInBackground { Self.logChange($0, self.logger) } }
     }
 
     /// Fetches the JWKS URLs that are due for a refresh.
@@ -25,7 +21,7 @@ package struct AuthKeyRefresher: Sendable {
         let keys = self.authCache.remoteKeySets
         guard !keys.isEmpty else { return }
         let (authCache, controlLoop, logger) = (self.authCache, self.controlLoop, self.logger)
-        let client = try? await NIOThreadPool.singleton.runIfActive { try authCache.httpClient(on: controlLoop) }
+        let client = try? await Self.queue.run { try authCache.httpClient(on: controlLoop) }
         guard let client else { return }
         await withTaskGroup(of: Void.self) { group in
             for keys in keys { group.addTask { Self.logChange(await keys.refresh(using: client), logger) } }

@@ -5,7 +5,6 @@ import HTTPClient
 import Logging
 import NIOConcurrencyHelpers
 import NIOCore
-import NIOPosix
 
 /// Sends requests to the OpenID provider on behalf of one OIDC client.
 final class OIDCProviderClient: Sendable {
@@ -262,7 +261,7 @@ final class OIDCProviderClient: Sendable {
 
     private func sharedHTTPClient() async throws -> HTTPClient {
         if let known = self.state.withLockedValue({ $0.httpClient }) { return known }
-        let newClient = try await NIOThreadPool.singleton.runIfActive {
+        let newClient = try await BlockingQueue.shared(for: self.clientSettings.caFile ?? "").run {
             try HTTPClient(trusting: self.clientSettings.caFile, eventLoop: self.eventLoop)
         }
         self.state.withLockedValue { $0.httpClient = newClient }

@@ -1,7 +1,7 @@
-import Files
+import Base
 import NIOCore
 
-extension DiskIOQueue {
+extension BlockingQueue {
     /// Runs `work` on one of the threads, then passes its result to `then` on the event loop.
     func run<Value: Sendable>(
         on eventLoop: any EventLoop,

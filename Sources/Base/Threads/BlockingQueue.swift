@@ -1,0 +1,139 @@
+import Glibc
+import Synchronization
+
+/// Runs the blocking work for one resource, such as a disk, so that a slow resource cannot occupy the threads of another.
+///
+/// Threads start on demand and exit when idle. The semaphore is thread-safe, which makes the unchecked conformance sound.
+package final class BlockingQueue: @unchecked Sendable {
+    /// The queue is full, or has no thread and cannot start one.
+    package struct Unavailable: Error, CustomStringConvertible {
+        package var description: String { "no thread is available" }
+    }
+
+    private struct State {
+        var jobs: ArraySlice<@Sendable () -> Void> = []
+        /// The number of jobs that are queued or running.
+        var unfinishedJobCount = 0
+        var threadCount = 0
+    }
+
+    private struct WeakReference {
+        weak var queue: BlockingQueue?
+    }
+
+    /// The queue for files in `node.state_directory`.
+    package static let stateDirectory: BlockingQueue = BlockingQueue(maxThreads: 16)
+    /// The queue for long computations that wait for nothing, such as parsing a download.
+    package static let computation: BlockingQueue = BlockingQueue(maxThreads: 4)
+
+    package static let maxUnfinishedJobs = 16_384
+    private static let threadIdleTimeoutSeconds = 10
+    private static let queuesByResource = Mutex<[String: WeakReference]>([:])
+
+    private let resource: String?
+    private let maxThreads: Int
+    private let state = Mutex(State())
+    /// A semaphore that counts the queued jobs.
+    private let semaphore = UnsafeMutablePointer<sem_t>.allocate(capacity: 1)
+
+    /// Returns the queue that all users of a resource share, even across reloads. `resource` is a path or a host name.
+    package static func shared(for resource: String, maxThreads: Int = 16) -> BlockingQueue {
+        self.queuesByResource.withLock { queues in
+            let queue = queues[resource]?.queue ?? BlockingQueue(resource: resource, maxThreads: maxThreads)
+            queues[resource] = WeakReference(queue: queue)
+            return queue
+        }
+    }
+
+    /// Creates a queue. With one thread, jobs run in order.
+    package convenience init(maxThreads: Int) { self.init(resource: nil, maxThreads: maxThreads) }
+
+    private init(resource: String?, maxThreads: Int) {
+        (self.resource, self.maxThreads) = (resource, maxThreads)
+        sem_init(self.semaphore, 0, 0)
+    }
+
+    deinit {
+        sem_destroy(self.semaphore)
+        self.semaphore.deallocate()
+        guard let resource else { return }
+        // Unregister the resource unless a newer queue has replaced this one. Return the newer queue from the closure,
+        // because releasing it there could run its deinit, which takes the same lock.
+        _ = Self.queuesByResource.withLock { queues in
+            let successor = queues[resource]?.queue
+            if successor == nil { queues[resource] = nil }
+            return successor
+        }
+    }
+
+    package var isFull: Bool { self.state.withLock { $0.unfinishedJobCount >= Self.maxUnfinishedJobs } }
+
+    /// Runs a job and returns its result.
+    ///
+    /// - Throws: The job's error, ``Unavailable``, or `CancellationError` if the task is already canceled.
+    package func run<Value: Sendable>(_ job: @escaping @Sendable () throws -> Value) async throws -> Value {
+        try Task.checkCancellation()
+        return try await withCheckedThrowingContinuation { continuation in
+            self.run(job) { continuation.resume(with: $0) }
+        }
+    }
+
+    /// Runs a job and passes its result, or ``Unavailable``, to `completion` on any thread.
+    package func run<Value>(
+        _ job: @escaping @Sendable () throws -> Value,
+        completion: @escaping @Sendable (Result<Value, any Error>) -> Void
+    ) {
+        if !self.enqueue(mayReject: true, { completion(Result(catching: job)) }) { completion(.failure(Unavailable())) }
+    }
+
+    /// Queues a job even if the queue is full, so the caller must limit its jobs.
+    ///
+    /// If no thread can be started, the job waits until a later submission starts one.
+    package func submit(_ job: @escaping @Sendable () -> Void) { _ = self.enqueue(mayReject: false, job) }
+
+    private func enqueue(mayReject: Bool, _ job: @escaping @Sendable () -> Void) -> Bool {
+        let isQueued: Bool = self.state.withLock { state in
+            if state.threadCount < min(state.unfinishedJobCount + 1, self.maxThreads),
+                DetachedThread.start({ self.runJobs() }) == 0
+            {
+                state.threadCount += 1
+            }
+            if mayReject, state.threadCount == 0 || state.unfinishedJobCount >= Self.maxUnfinishedJobs { return false }
+            state.jobs.append(job)
+            state.unfinishedJobCount += 1
+            return true
+        }
+        if isQueued { sem_post(self.semaphore) }
+        return isQueued
+    }
+
+    private func runJobs() {
+        while true {
+            var deadline = timespec(tv_sec: time(nil) + Self.threadIdleTimeoutSeconds, tv_nsec: 0)
+            if sem_timedwait(self.semaphore, &deadline) == 0 {
+                self.takeJob()()
+                self.state.withLock { $0.unfinishedJobCount -= 1 }
+            } else if self.retireThreadIfIdle() {
+                return
+            }
+        }
+    }
+
+    private func takeJob() -> @Sendable () -> Void {
+        self.state.withLock { state in
+            let job = state.jobs[state.jobs.startIndex]
+            // Overwrite the dequeued job, because an ArraySlice retains removed elements and the job may hold a file
+            // open.
+            state.jobs[state.jobs.startIndex] = {}
+            state.jobs = state.jobs.dropFirst()
+            return job
+        }
+    }
+
+    private func retireThreadIfIdle() -> Bool {
+        self.state.withLock { state in
+            if state.jobs.isEmpty { state.threadCount -= 1 }
+            return state.jobs.isEmpty
+        }
+    }
+}
