@@ -65,7 +65,7 @@ let package = Package(
             }
         ),
         .target(name: "Base"),
-        .target(name: "Systemd", dependencies: ["CLinux", "CSystemd"]),
+        .target(name: "Systemd", dependencies: ["Base", "CLinux", "CSystemd"]),
         .target(name: "Logs", dependencies: modules(["Base", "CLinux"], and: logging)),
         .target(name: "HTTPWire", dependencies: ["Base"]),
         .target(name: "Balancing", dependencies: ["Base"]),

@@ -326,6 +326,7 @@ bears_a_lack_of_descriptors() {
     before=$(cpu_ticks "$LIMITED" | awk '{ print $1 + $2 }')
     sleep 2
     expect "the node is still running" is_alive "$LIMITED"
+    expect "the node keeps descriptors in reserve" test "$(find "/proc/$LIMITED/fd" -mindepth 1 | wc -l)" -le 88
     before=$(($(cpu_ticks "$LIMITED" | awk '{ print $1 + $2 }') - before))
     expect "the node does not busy-loop ($before ticks in 2 s, at most 60)" test "$before" -le 60
     kill_group "$holder"

@@ -1,3 +1,4 @@
+import Base
 import CLinux
 import Glibc
 
@@ -77,6 +78,10 @@ struct DirectoryHandle: ~Copyable {
                         UInt(MemoryLayout<clinux_opening>.size)
                     )
                 }
+            }
+            guard descriptor < DescriptorBudget.ceiling(for: .traffic) else {
+                close(CInt(descriptor))
+                throw .tooManyOpen
             }
             guard descriptor < 0 else { return CInt(descriptor) }
             switch errno {

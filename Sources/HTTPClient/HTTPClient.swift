@@ -1,5 +1,6 @@
 package import ApusConfiguration
 import Base
+import EventLoops
 import Glibc
 import Logging
 import NIOConcurrencyHelpers
@@ -247,6 +248,7 @@ package final class HTTPClient: @unchecked Sendable {
             .connectTimeout(TimeAmount(min(exchange.request.timeout, .seconds(10))))
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
+                    try DescriptorBudget.requireRoom(for: .background)
                     if let tls { try channel.pipeline.syncOperations.addHandler(tls.makeTLSHandler(for: endpoint)) }
                     try channel.pipeline.syncOperations.addHandler(bound.value)
                 }

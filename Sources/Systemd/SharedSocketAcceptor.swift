@@ -1,3 +1,4 @@
+package import Base
 // Import both CLinux and CSystemd: each includes the C header for `timeval`, and the compiler assigns that type to
 // whichever it reads first.
 import CLinux
@@ -19,6 +20,7 @@ import Synchronization
 package final class SharedSocketAcceptor: Sendable {
     /// The acceptor's callbacks; all are called on its thread, and must not block.
     package struct Hooks: Sendable {
+        package var descriptorUse: DescriptorBudget.Use = .traffic
         /// Whether this process should accept new connections.
         ///
         /// If not, it accepts only those that other processes leave in the accept queue for a while.
@@ -231,7 +233,7 @@ package final class SharedSocketAcceptor: Sendable {
     ///
     /// - Returns: The `errno` of a failure, unless only a single connection is affected.
     private func accept() -> CInt? {
-        let connection = Glibc.accept(self.socket, nil, nil)
+        let connection = DescriptorBudget.open(for: self.hooks.descriptorUse) { Glibc.accept(self.socket, nil, nil) }
         guard connection < 0 else {
             _ = fcntl(connection, F_SETFD, FD_CLOEXEC)
             self.hooks.onAccept(connection)

@@ -1,3 +1,4 @@
+import Base
 import EventLoops
 import Glibc
 import NIOCore
@@ -36,7 +37,7 @@ final class HealthCheckSockets: @unchecked Sendable {
     ) -> Connection? {
         guard let loop = self.socketPollingLoop ?? (try? EpollEventLoop.embedded()) else { return nil }
         self.socketPollingLoop = loop
-        let connection = SocketConnection(to: address, on: loop)
+        let connection = SocketConnection(to: address, for: .background, on: loop)
         connection.delegate = HealthCheckSocketDelegate(connection, handler, onConnectResult: completion) {
             self.openConnectionCount -= 1
         }

@@ -46,6 +46,7 @@ extension HealthChecker {
             .channelInitializer { channel in
                 if self.currentCheckID == check { self.pendingConnection = .channel(channel) }
                 return channel.eventLoop.makeCompletedFuture {
+                    try DescriptorBudget.requireRoom(for: .background)
                     let pipeline = channel.pipeline.syncOperations
                     if tls != nil, let version { try pipeline.addHandler(ProxyProtocolHeaderSender(local: version)) }
                     if let tls {

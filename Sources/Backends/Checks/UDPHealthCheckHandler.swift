@@ -1,3 +1,5 @@
+import Base
+import EventLoops
 import NIOCore
 import NIOPosix
 
@@ -31,7 +33,10 @@ final class UDPHealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
         return DatagramBootstrap(group: eventLoop)
             .channelOption(.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: Self.maxResponseSize))
             .channelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(handler) }
+                channel.eventLoop.makeCompletedFuture {
+                    try DescriptorBudget.requireRoom(for: .background)
+                    try channel.pipeline.syncOperations.addHandler(handler)
+                }
             }
             .connect(to: address)
     }

@@ -1,3 +1,5 @@
+import Base
+import Glibc
 import Gossip
 import NIOCore
 import NIOPosix
@@ -63,6 +65,9 @@ final class GossipTCPClient {
             .connectTimeout(timeout)
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
+                    guard DescriptorBudget.hasRoom(for: .control) else {
+                        throw IOError(errnoCode: EMFILE, reason: "socket")
+                    }
                     try channel.pipeline.syncOperations.addHandler(bound.value)
                 }
             }

@@ -1,3 +1,5 @@
+import Base
+import Glibc
 import Gossip
 import NIOCore
 import NIOPosix
@@ -47,6 +49,7 @@ final class GossipTCPServer: @unchecked Sendable {
     func listen(on address: SocketAddress) -> EventLoopFuture<Void> {
         var bootstrap = ServerBootstrap(group: self.eventLoop)
             .serverChannelOption(.backlog, value: Self.backlog)
+            .serverChannelOption(.maxMessagesPerRead, value: 1)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
         if address.protocol == .inet6 {
             bootstrap = bootstrap.serverChannelOption(
@@ -58,6 +61,9 @@ final class GossipTCPServer: @unchecked Sendable {
             bootstrap
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
+                    guard DescriptorBudget.hasRoom(for: .control) else {
+                        throw IOError(errnoCode: EMFILE, reason: "socket")
+                    }
                     try channel.pipeline.syncOperations.addHandler(InboundGossipHandler(server: self))
                 }
             }

@@ -33,6 +33,7 @@ final class ControlServer: Sendable {
     /// Inherited listening sockets, which are used instead of binding `endpoint`.
     private let inheritedSockets: InheritedSockets
     private let connectionTracker: ControlConnectionTracker
+    private let descriptorUse: DescriptorBudget.Use
     private let logger: Logger
     /// Logs warnings aimed at operators at the configured log level, whereas `logger` logs only errors.
     private let warningLogger: Logger
@@ -46,6 +47,7 @@ final class ControlServer: Sendable {
         routes: [ControlServerRouter.Entry],
         accessPolicy: AdminAccessPolicy? = nil,
         skipsProxyHeader: Bool = false,
+        servesProbes: Bool = false,
         maxConnections: Int = ControlServerLimits.maxConnections,
         idle: TimeAmount = ControlServerLimits.idleTimeout,
         group: any EventLoopGroup,
@@ -57,6 +59,7 @@ final class ControlServer: Sendable {
             endpoint: endpoint,
             inheritedSockets: inheritedSockets,
             skipsProxyHeader: skipsProxyHeader,
+            servesProbes: servesProbes,
             maxConnections: maxConnections,
             idle: idle,
             group: group,
@@ -70,6 +73,7 @@ final class ControlServer: Sendable {
         endpoint: Endpoint,
         inheritedSockets: InheritedSockets = InheritedSockets(),
         skipsProxyHeader: Bool = false,
+        servesProbes: Bool = false,
         maxConnections: Int = ControlServerLimits.maxConnections,
         idle: TimeAmount = ControlServerLimits.idleTimeout,
         group: any EventLoopGroup,
@@ -79,13 +83,15 @@ final class ControlServer: Sendable {
         self.name = name
         self.endpoint = endpoint
         self.inheritedSockets = inheritedSockets
+        self.descriptorUse = servesProbes ? .background : .control
         warningLogger = logger
         // The service group's own messages are for developers, so only its errors are logged.
         var logger = logger
         logger.logLevel = max(logger.logLevel, .error)
         self.logger = logger
         self.connectionTracker = ControlConnectionTracker(
-            maxConnections: maxConnections,
+            // Under a low open file limit, idle clients must not take the descriptors that traffic needs.
+            maxConnections: min(maxConnections, max(8, DescriptorBudget.ceiling(for: .traffic) / 4)),
             limits: .init(
                 idleTimeout: idle,
                 transferTimeout: min(idle, ControlServerLimits.bodyTimeout),
@@ -192,6 +198,7 @@ final class ControlServer: Sendable {
         let duplicate = fcntl(socket, F_DUPFD_CLOEXEC, 0)
         guard duplicate >= 0 else { throw IOError(errnoCode: errno, reason: "fcntl") }
         var hooks = SharedSocketAcceptor.Hooks { [connectionTracker] in connectionTracker.serveAcceptedSocket($0) }
+        hooks.descriptorUse = descriptorUse
         hooks.shouldAccept = inheritedSockets.shouldAccept
         hooks.hasCapacity = { [connectionTracker] in connectionTracker.hasCapacity }
         hooks.onSocketFailure = { [logger] code in

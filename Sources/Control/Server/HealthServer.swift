@@ -42,6 +42,7 @@ package final class HealthServer: Service {
             ),
             routes: ControlRoutes.healthRoutes(sources, isSharedSocket: !inherited.isEmpty, onProbe: onProbe),
             skipsProxyHeader: true,
+            servesProbes: true,
             maxConnections: ControlServerLimits.maxHealthConnections,
             idle: ControlServerLimits.healthIdleTimeout,
             group: group,

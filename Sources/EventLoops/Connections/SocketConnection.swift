@@ -1,3 +1,4 @@
+package import Base
 import CLinux
 package import Files
 import Glibc
@@ -58,14 +59,14 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     /// Starts connecting to an address.
     ///
     /// The delegate is notified of the result.
-    package init(to address: SocketAddress, on loop: EpollEventLoop) {
+    package init(to address: SocketAddress, for use: DescriptorBudget.Use = .traffic, on loop: EpollEventLoop) {
         self.socket = -1
         self.clientAddress = nil
         self.remotePort = UInt16(clamping: address.port ?? 0)
         self.loop = loop
         super.init()
         do throws(IOError) {
-            self.socket = try StreamSocket.connect(to: address)
+            self.socket = try StreamSocket.connect(to: address, for: use)
         } catch {
             self.failure = error
             self.loop.retainUntilIterationEnds(self)

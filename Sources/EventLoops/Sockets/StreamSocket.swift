@@ -1,3 +1,4 @@
+package import Base
 import CLinux
 import Glibc
 package import HTTPWire
@@ -6,9 +7,9 @@ package import NIOCore
 /// System calls for TCP and Unix stream sockets.
 package enum StreamSocket {
     /// Starts connecting and returns a non-blocking socket, which becomes writable once connected.
-    static func connect(to address: SocketAddress) throws(IOError) -> CInt {
+    static func connect(to address: SocketAddress, for use: DescriptorBudget.Use = .traffic) throws(IOError) -> CInt {
         let type = CInt(SOCK_STREAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue) | CInt(SOCK_NONBLOCK.rawValue)
-        let socket = Glibc.socket(CInt(address.protocol.rawValue), type, 0)
+        let socket = DescriptorBudget.open(for: use) { Glibc.socket(CInt(address.protocol.rawValue), type, 0) }
         guard socket >= 0 else { throw IOError(errnoCode: errno, reason: "socket") }
         self.enableNoDelay(socket)
         self.enableKeepAlive(socket)
@@ -39,7 +40,9 @@ package enum StreamSocket {
         var client: ProxyProtocolHeader.AddressAndPort?
         let connection = withUnsafeTemporaryAllocation(byteCount: RawSocketAddress.size, alignment: 8) { name in
             var length = UInt32(name.count)
-            let connection = clinux_accept(socket, name.baseAddress, &length, flags)
+            let connection = DescriptorBudget.open(for: .traffic) {
+                clinux_accept(socket, name.baseAddress, &length, flags)
+            }
             if connection >= 0, let start = name.baseAddress {
                 client = RawSocketAddress(start, count: Int(length)).endpoint
             }
@@ -156,4 +159,11 @@ package struct AcceptedSocket: Sendable {
 extension IOError {
     /// The errno values which mean that this process or the system has run out of a resource.
     package static let resourceExhaustionCodes = [EMFILE, ENFILE, ENOBUFS, ENOMEM, EADDRNOTAVAIL]
+}
+
+extension DescriptorBudget {
+    /// Throws `EMFILE` if a use has no descriptor left. A channel initializer calls this to give back its socket.
+    package static func requireRoom(for use: Use) throws(IOError) {
+        guard self.hasRoom(for: use) else { throw IOError(errnoCode: EMFILE, reason: "socket") }
+    }
 }

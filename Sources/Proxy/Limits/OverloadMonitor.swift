@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Backends
+import Base
 import Logging
 import Multiplexing
 import NIOConcurrencyHelpers
@@ -8,8 +9,8 @@ import Routing
 
 /// Load shedding: rejects new connections before file descriptors or memory run out.
 package final class OverloadMonitor: Sendable {
-    /// The descriptors reserved for event loops, listeners, logs, the cluster and the admin API.
-    private static let reservedDescriptors = 32
+    /// The descriptors that event loops, listeners and logs keep open.
+    private static let reservedDescriptors = 16
     private static let reservedDescriptorsPerLoop = 4
     /// The idle timeout in nanoseconds for client connections while the node is at its connection limit.
     private static let idleTimeoutAtConnectionLimit: UInt64 = 5_000_000_000
@@ -53,8 +54,10 @@ package final class OverloadMonitor: Sendable {
 
     /// Returns the initial capacity: half the descriptors, since each client may also need a backend connection.
     private static func initialCapacity(_ node: Configuration.NodeSettings, eventLoopCount: Int) -> Capacity {
+        ProcessLimits.raiseOpenFileLimit()
+        DescriptorBudget.update(limit: ProcessLimits.openFileLimit, threads: eventLoopCount)
         let files =
-            ProcessLimits.raiseOpenFileLimit() - self.reservedDescriptors - self.reservedDescriptorsPerLoop
+            DescriptorBudget.ceiling(for: .traffic) - self.reservedDescriptors - self.reservedDescriptorsPerLoop
             * eventLoopCount
         let limit = node.maxConnections ?? max(eventLoopCount, files / 2)
         let connectionLimit = AdaptiveConnectionLimit(minimum: eventLoopCount, maximum: limit)
@@ -95,7 +98,11 @@ package final class OverloadMonitor: Sendable {
             return (capacity.connectionLimit.currentLimit, all > capacity.rejectedCountAtLastCheck)
         }
         self.connectionSemaphore.setLimit(limit)
-        guard isFull else { return }
+        let lacksDescriptors: Bool = DescriptorBudget.update(
+            limit: ProcessLimits.openFileLimit,
+            threads: self.workers.count
+        )
+        guard isFull || lacksDescriptors else { return }
         for worker in self.workers {
             worker.eventLoop.execute {
                 worker.clients.closeIdleClients(
@@ -104,7 +111,7 @@ package final class OverloadMonitor: Sendable {
                 )
             }
         }
-        self.logOverload(connectionLimit: limit)
+        if isFull { self.logOverload(connectionLimit: limit) }
     }
 
     /// Merges in an event loop's rejections and logs those that are due.

@@ -6,18 +6,15 @@ package enum ProcessLimits {
     /// Raises the soft open file limit to the hard limit.
     ///
     /// It is usually kept low for programs that use select(2).
-    ///
-    /// - Returns: The resulting limit.
-    static func raiseOpenFileLimit() -> Int {
+    static func raiseOpenFileLimit() {
         var limit = rlimit()
-        guard getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else { return 1_024 }
-        if limit.rlim_cur < limit.rlim_max {
-            var raised = limit
-            raised.rlim_cur = limit.rlim_max
-            if setrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &raised) == 0 { limit = raised }
-        }
-        return Int(clamping: limit.rlim_cur)
+        guard getrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit) == 0 else { return }
+        limit.rlim_cur = limit.rlim_max
+        setrlimit(__rlimit_resource_t(RLIMIT_NOFILE.rawValue), &limit)
     }
+
+    /// The current open file limit, which prlimit(1) can change.
+    static var openFileLimit: Int { sysconf(CInt(_SC_OPEN_MAX)) }
 
     /// The resident set size in bytes.
     static var residentMemoryBytes: Int? { self.memoryBytes?.resident }

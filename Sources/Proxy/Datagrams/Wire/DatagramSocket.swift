@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import CLinux
 import EventLoops
 import Glibc
@@ -153,7 +154,7 @@ enum DatagramSocket {
 
     /// Opens a connected socket on an ephemeral port for one session.
     static func connect(to address: SocketAddress) throws(Failure) -> CInt {
-        let socket = self.makeSocket(address)
+        let socket = DescriptorBudget.open(for: .traffic) { self.makeSocket(address) }
         guard socket >= 0 else { throw Failure(errno: errno) }
         self.enableErrorQueue(socket, isIPv6: address.protocol == .inet6)
         guard address.withSockAddr({ Glibc.connect(socket, $0, socklen_t($1)) }) == 0 else {
