@@ -19,10 +19,8 @@ package final class OverloadMonitor: Sendable {
     /// The node's client connection limit, and the memory limit that it depends on.
     private struct Capacity {
         var connectionLimit: AdaptiveConnectionLimit
-        /// The memory limit in bytes.
-        let memoryLimitBytes: Int
-        /// Whether the memory limit is shared by all instances on this host.
-        let isMemoryShared: Bool
+        /// `max_memory` in bytes, or nil to follow the cgroup.
+        let configuredMemoryLimit: Int?
         let windowBudget: ReceiveWindowBudget
         /// The total number of rejected clients at the last check.
         var rejectedCountAtLastCheck: UInt64 = 0
@@ -61,12 +59,10 @@ package final class OverloadMonitor: Sendable {
             * eventLoopCount
         let limit = node.maxConnections ?? max(eventLoopCount, files / 2)
         let connectionLimit = AdaptiveConnectionLimit(minimum: eventLoopCount, maximum: limit)
-        let memory = node.maxMemoryBytes.map { (bytes: $0, isExclusive: true) } ?? ProcessLimits.memoryLimit
         return Capacity(
             connectionLimit: connectionLimit,
-            memoryLimitBytes: memory.bytes,
-            isMemoryShared: !memory.isExclusive,
-            windowBudget: ReceiveWindowBudget(memoryLimit: memory.bytes)
+            configuredMemoryLimit: node.maxMemoryBytes,
+            windowBudget: ReceiveWindowBudget(memoryLimit: node.maxMemoryBytes ?? ProcessLimits.memoryLimit.bytes)
         )
     }
 
@@ -88,9 +84,11 @@ package final class OverloadMonitor: Sendable {
         // The Apus instances on this host share connections evenly, so assume that each uses as much memory as this
         // one.
         let instances = self.clusterBridge.sameHostInstances.count(where: \.isAlive) + 1
+        let available: (bytes: Int, isExclusive: Bool) = ProcessLimits.memoryLimit
         let (count, all) = (self.connectionSemaphore.count, rejectedCountAtLastCheck)
         let (limit, isFull) = self.connectionCapacity.withLockedValue { capacity in
-            let memoryLimit = capacity.memoryLimitBytes / (capacity.isMemoryShared ? instances : 1)
+            let memoryLimit =
+                capacity.configuredMemoryLimit ?? max(1, available.bytes / (available.isExclusive ? 1 : instances))
             let part = memory / Double(memoryLimit)
             capacity.windowBudget.update(memoryLimit: memoryLimit, usedFraction: part)
             capacity.connectionLimit.update(memoryUsageFraction: part, connectionCount: count)
