@@ -155,4 +155,13 @@ struct SharedHealthSocketTests {
 
         func wait() async { for await _ in stream.stream {} }
     }
+
+    @Test("a probe's connection is not offered for reuse")
+    func noKeepAlive() async throws {
+        let listener = try Listener()
+        let response = try await ServerHarness.with(listener.server(Fixtures.sources(readiness: Fixtures.ready))) {
+            try await ServerHarness.exchange("GET /readyz HTTP/1.1\r\nHost: x\r\n\r\n", with: $0)
+        }
+        #expect(response.lowercased().contains("\r\nconnection: close\r\n"))
+    }
 }

@@ -18,6 +18,8 @@ final class ControlConnectionHandler: ChannelInboundHandler {
         var transferTimeout: TimeAmount
         /// The maximum request body size in bytes.
         var maxBodySize: Int
+        /// Whether a connection may carry more than one request.
+        var keepsAlive: Bool = true
     }
 
     /// Tells an idle connection to close to make room for a new client.
@@ -117,7 +119,7 @@ final class ControlConnectionHandler: ChannelInboundHandler {
     }
 
     private func beginRequest(_ head: HTTPRequestHead, _ context: ChannelHandlerContext) {
-        closeModeAfterResponse = head.isKeepAlive ? nil : .output
+        closeModeAfterResponse = head.isKeepAlive && limits.keepsAlive ? nil : .output
         // SwiftNIO would buffer all input after an upgrade request, so close after the response.
         if head.method == .CONNECT || head.headers.contains(name: "Upgrade") { closeModeAfterResponse = .all }
         if let length = head.headers.first(name: "Content-Length").flatMap({ Int($0) }), length > limits.maxBodySize {
@@ -182,6 +184,7 @@ final class ControlConnectionHandler: ChannelInboundHandler {
     private func write(_ response: ControlResponse, withBody: Bool, _ context: ChannelHandlerContext) {
         restartCloseTimer(limits.transferTimeout, context)
         var head = HTTPResponseHead(version: .http1_1, status: response.status, headers: response.headers)
+        if !limits.keepsAlive { head.headers.replaceOrAdd(name: "Connection", value: "close") }
         head.headers.add(name: "Date", value: WallClock.now.httpDate)
         context.write(wrapOutboundOut(.head(head)), promise: nil)
         let body = withBody ? response.body : ByteBuffer()

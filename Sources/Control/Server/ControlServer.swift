@@ -95,7 +95,9 @@ final class ControlServer: Sendable {
             limits: .init(
                 idleTimeout: idle,
                 transferTimeout: min(idle, ControlServerLimits.bodyTimeout),
-                maxBodySize: ControlServerLimits.maxBodySize
+                maxBodySize: ControlServerLimits.maxBodySize,
+                // A probe on a reused connection fails if it meets the idle timeout or a restart.
+                keepsAlive: !servesProbes
             ),
             skipsProxyHeader: skipsProxyHeader,
             group: group,

@@ -18,9 +18,7 @@ enum ControlServerLimits {
     ///
     /// It exceeds the usual Prometheus scrape interval of up to 60 s, so Prometheus can reuse its connection.
     static let idleTimeout = TimeAmount.seconds(75)
-    /// The idle timeout of the health listener.
-    ///
-    /// Load balancers open one connection per probe, at most every few seconds.
+    /// How long the health listener waits for the one request of a connection.
     static let healthIdleTimeout = TimeAmount.seconds(5)
     /// How long shutdown waits for health probes that have connected to the host's shared socket but not yet sent a request.
     static let healthProbeDrainTimeout = Duration.seconds(1)
