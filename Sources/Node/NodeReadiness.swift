@@ -163,6 +163,9 @@ final class NodeReadiness: Sendable {
     /// The other instances of this host as the cluster knows them.
     var sameHostInstances: [SameHostInstance] { self.proxy.clusterBridge.sameHostInstances }
 
+    /// Whether the node still waits for health results or cluster state before it opens its listeners.
+    var isWaitingToServe: Bool { self.state.withLockedValue { !$0.areListenersOpen && !$0.isDraining } }
+
     var isShuttingDown: Bool { self.state.withLockedValue { $0.isDraining } }
 
     /// Whether every event loop has responded recently.

@@ -14,6 +14,7 @@ struct ProxyService: Service {
     private static let heartbeatInterval = Duration.seconds(1)
     /// The interval between status updates for `systemctl status`.
     private static let systemdStatusInterval = Duration.seconds(5)
+    private static let systemdStartTimeoutExtension: Duration = .seconds(30)
     /// The extra time to stop that the node requests from systemd during shutdown; the request is repeated after half this time.
     private static let systemdStopTimeoutExtension = Duration.seconds(10)
     /// The maximum time an access log line stays buffered.
@@ -50,6 +51,7 @@ struct ProxyService: Service {
         let memory = HeapTrimmer()
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await self.serve() }
+            group.addTask { await self.extendStartTimeout() }
             group.addTask {
                 await self.runPeriodically(Self.effectiveHeartbeatInterval) {
                     await self.recordHeartbeatIfLoopsRespond()
@@ -129,6 +131,13 @@ struct ProxyService: Service {
         guard await self.proxy.pingAllEventLoops() else { return }
         self.readiness.recordHeartbeat()
         SystemdNotifier.pingWatchdog()
+    }
+
+    /// Keeps systemd waiting, since `cluster.join_timeout` may exceed `TimeoutStartSec=`. Each wait has its own deadline.
+    private func extendStartTimeout() async {
+        await self.runPeriodically(Self.systemdStartTimeoutExtension / 4) {
+            if self.readiness.isWaitingToServe { SystemdNotifier.extendTimeout(by: Self.systemdStartTimeoutExtension) }
+        }
     }
 
     private func reportStatusToSystemd() async {
