@@ -2,6 +2,7 @@ import Backends
 import EventLoops
 import NIOConcurrencyHelpers
 import NIOCore
+package import Systemd
 
 /// Graceful shutdown of listeners and client connections.
 extension ProxyServer {
@@ -29,6 +30,13 @@ extension ProxyServer {
                 state.areAllListenersAccepting && state.listeners.contains(where: \.isSocketInherited)
                     && state.listeners.allSatisfy { $0.acceptor?.hasSocketFailed == false }
             }
+    }
+
+    /// Whether one of the node's listeners uses an inherited socket.
+    package func hasListener(on socket: InheritedSocket) -> Bool {
+        self.state.withLockedValue {
+            $0.listeners.contains { $0.isSocketInherited && socket.matches($0.configuration) }
+        }
     }
 
     /// Returns the number of open client connections and UDP sessions, and the number of connections ever accepted.

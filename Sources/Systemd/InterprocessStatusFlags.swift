@@ -51,6 +51,11 @@ package struct InterprocessStatusFlags: Sendable {
         return nil
     }
 
+    /// Whether another process has set `flag` on a socket.
+    package static func isSetByOther(_ flag: Flag, on descriptor: CInt) -> Bool {
+        self.lockHolderPID(of: flag, on: descriptor) != nil
+    }
+
     /// Whether each shared listening socket has at least one other process that has set `flag`.
     package func isSetByOthersOnAllSockets(_ flag: Flag) -> Bool {
         !self.socketDescriptors.isEmpty

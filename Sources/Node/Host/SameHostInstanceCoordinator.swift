@@ -1,3 +1,4 @@
+import ApusConfiguration
 import Backends
 import Control
 import NIOConcurrencyHelpers
@@ -25,6 +26,9 @@ final class SameHostInstanceCoordinator: Sendable {
     private let nodeName: String
     private let proxy: ProxyServer
     private let readiness: NodeReadiness
+    /// The inherited sockets other than the health socket, which listeners may or may not use.
+    private let trafficSockets: [InheritedSocket]
+    private let healthSockets: [InheritedSocket]
     private let instanceFlags: InterprocessStatusFlags
     private let clientActivity = NIOLockedValueBox(Activity())
     private let probeRateTracker = NIOLockedValueBox(ReadinessProbeRateTracker())
@@ -32,6 +36,9 @@ final class SameHostInstanceCoordinator: Sendable {
     init(_ part: Node.ClusterContext, proxy: ProxyServer, readiness: NodeReadiness, sockets: [InheritedSocket]) {
         (self.nodeName, self.proxy, self.readiness) = (part.name, proxy, readiness)
         self.drainController = NodeDrainController(part, readiness: readiness)
+        let healthName: String? = part.configuration.healthEndpoint?.systemdSocketName
+        self.trafficSockets = sockets.filter { $0.name != healthName }
+        self.healthSockets = sockets.filter { $0.name == healthName }
         self.instanceFlags = InterprocessStatusFlags(on: sockets)
         self.instanceFlags.set(.inUse, to: true)
     }
@@ -69,12 +76,17 @@ final class SameHostInstanceCoordinator: Sendable {
         self.clientActivity.withLockedValue { activity in
             let isHostDrained = self.drainController.hostDrainedAt != nil
             let isReady = self.readiness.report.ready
+            let used: [InheritedSocket] = self.trafficSockets.filter(self.proxy.hasListener)
             self.proxy.sharedSocketPolicy.recordOtherInstanceStatus(
-                isAccepting: self.instanceFlags.isSetByOthersOnAllSockets(.accepting),
+                isAccepting: InterprocessStatusFlags(on: used).isSetByOthersOnAllSockets(.accepting),
                 isPreferred: !isReady && self.instanceFlags.isSetByOthersOnAllSockets(.ready)
             )
             self.instanceFlags.set(.ready, to: isReady)
-            self.instanceFlags.set(.accepting, to: self.proxy.isAcceptingOnSharedSockets)
+            // Release ca20b52c expects this flag on the health socket too. On a socket that lost its listener, it expires.
+            InterprocessStatusFlags(on: used + self.healthSockets).set(
+                .accepting,
+                to: self.proxy.isAcceptingOnSharedSockets
+            )
             self.instanceFlags.set(.inUse, to: !activity.busyReasons.isEmpty)
             self.instanceFlags.set(.hostDrained, to: isHostDrained)
         }

@@ -43,7 +43,7 @@ final class InheritedSocketAcceptor: ConnectionAcceptor {
         /// Whether one more connection may be accepted.
         var canAccept: Bool {
             self.pendingCount.load(ordering: .relaxed) < InheritedSocketAcceptor.maxUndispatchedConnections
-                && self.connectionLimiter.remainingConnections > 0 && self.policy.mayAccept
+                && self.connectionLimiter.remainingConnections > 0
         }
 
         /// Hands a connection to the next event loop in turn.
@@ -100,7 +100,9 @@ final class InheritedSocketAcceptor: ConnectionAcceptor {
         let acceptor = InheritedSocketAcceptor(distributor: distributor, acceptState: acceptState)
         var hooks = SharedSocketAcceptor.Hooks { distributor.dispatch($0) }
         hooks.shouldAccept = { acceptState.shouldAccept(at: NIODeadline.now().uptimeNanoseconds) }
-        hooks.hasCapacity = { distributor.canAccept }
+        hooks.hasCapacity = { [descriptor = socket.descriptor] in
+            distributor.canAccept && policy.mayAccept(on: descriptor)
+        }
         let first = dispatchers.first
         hooks.onResourceExhaustion = { code in
             errorLogger.logFailure(IOError(errnoCode: code, reason: "accept"))

@@ -1,5 +1,6 @@
 import Backends
 import NIOConcurrencyHelpers
+import Systemd
 
 /// Decides when a node leaves new connections on shared sockets to the host's other instances.
 ///
@@ -56,10 +57,12 @@ package final class SharedSocketAcceptPolicy: Sendable {
         self.state.withLockedValue { self.acceptsRegardlessOfOtherInstances($0) }
     }
 
-    /// Whether the node may accept another connection.
-    var mayAccept: Bool {
+    /// Whether the node may accept another connection on a socket.
+    func mayAccept(on socket: CInt) -> Bool {
         self.state.withLockedValue {
-            $0.phase != .paused && (!$0.isOtherInstanceAccepting || self.acceptsRegardlessOfOtherInstances($0))
+            $0.phase != .paused
+                && (self.acceptsRegardlessOfOtherInstances($0)
+                    || !InterprocessStatusFlags.isSetByOther(.accepting, on: socket))
         }
     }
 
