@@ -199,6 +199,8 @@ struct CertificateIssuanceStateMachine: Sendable {
     var claimTimeByJob: [ACMEOrderOrAccountJob: Duration] = [:]
     /// The running jobs and the settings hash that each started with.
     var settingsHashByRunningJob: [ACMEOrderOrAccountJob: String] = [:]
+    /// The generation of each certificate's record when this node last began to order it.
+    var generationAtOrderStart: [ACMEOrderOrAccountJob: UInt64] = [:]
     /// When each job started replicating its challenge responses.
     var challengeReplicationStartByJob: [ACMEOrderOrAccountJob: Duration] = [:]
     /// When each certificate job's replicated state last changed.

@@ -252,6 +252,26 @@ import Testing
         cluster.run(.milliseconds(200))
         #expect(cluster.nodes.allSatisfy { $0.published.keyAuthorizations == ["token a.test": "answer"] })
     }
+
+    @Test(arguments: [true, false])
+    func failure_of_an_order_that_another_member_finished_is_withdrawn(failsBeforeSync: Bool) throws {
+        var cluster = SimulatedCluster(count: 2, seed: 5)
+        cluster.usesDNS = true
+        cluster.propagation = ["a.test": .seconds(100_000)]
+        for node in 0..<2 { cluster.start(node, names: ["a.test"]) }
+        cluster.run(.seconds(60))
+        let job = ACMEOrderOrAccountJob(acmeDirectoryURL: SimulatedCluster.authority, name: "a.test")
+        let paused = try #require(cluster.nodes.firstIndex { $0.machine.settingsHashByRunningJob[job] != nil })
+        cluster.propagation = [:]
+        cluster.partition([0, 1])
+        cluster.run(.seconds(120))
+        try #require(cluster.nodes[1 - paused].published.certificates["a.test"] != nil)
+        cluster.partition([0, 0])
+        if !failsBeforeSync { cluster.run(.seconds(60)) }
+        cluster.deliver(paused, .ended(job, .failed(.init(text: "the order is already valid"))))
+        cluster.run(.seconds(50))
+        #expect(cluster.nodes.allSatisfy { $0.machine.domainsWithFailedOrder.isEmpty })
+    }
 }
 
 @Suite struct RecordTests {
