@@ -125,7 +125,7 @@ struct CanaryAnalysis {
         if !found.isEmpty, !reasons.isEmpty {
             found.append("by reason: " + reasons.map { "\($0.key) \($0.value)" }.joined(separator: ", "))
         }
-        if !allowsChange { found += describeResponseCategorySpikes(over: [before.own, now.others]) }
+        if !allowsChange { found += describeResponseCategorySpikes(over: [before.own, now.others]) + lostListeners }
         // Requests that never arrive appear in no failure count, so check for a drop in traffic.
         let expected =
             before.others.requests < 100
@@ -138,6 +138,18 @@ struct CanaryAnalysis {
         return (
             found, currentHealthProblem != nil || deviations.contains { $0 > Self.zScoreThresholds.inconclusive }
         )
+    }
+
+    /// Describes the busy listeners that the new revision has closed.
+    private var lostListeners: [String] {
+        lastStatusesByNode.filter { canaryNodeNames.contains($0.key) }.sorted { $0.key < $1.key }.flatMap {
+            name,
+            node in
+            ListenerUsage.lost(from: node.baselineMetrics.listeners, to: node.currentMetrics.listeners).map {
+                "\(name) no longer listens on \($0.address), where listener \($0.name) had clients; "
+                    + "if this is intended, use --allow-response-change"
+            }
+        }
     }
 
     /// Describes each response category, such as redirects, whose share on the canaries is far higher than in all

@@ -71,6 +71,7 @@ package struct CanaryHealthMetrics: BinaryPackable, Sendable, Equatable {
     package var backendsDown = 0
     /// Whether the node is ready or deliberately draining.
     package var isHealthy = true
+    package var listeners: [ListenerUsage] = []
 
     package init() {}
 
@@ -84,6 +85,7 @@ package struct CanaryHealthMetrics: BinaryPackable, Sendable, Equatable {
         packer.packInteger(&outcomes.redirects)
         packer.packInteger(&outcomes.localResponses)
         packer.packInteger(&outcomes.responsesToBannedClients)
+        packer.packList(&listeners)
     }
 }
 

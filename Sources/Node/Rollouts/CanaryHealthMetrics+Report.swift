@@ -15,6 +15,7 @@ extension CanaryHealthMetrics {
     init(_ report: NodeReport, isHealthy: Bool) {
         self.init()
         self.isHealthy = isHealthy
+        self.listeners = report.listeners.map { ListenerUsage($0) }
         for pool in report.pools {
             self.backendsDown += pool.backends.count { $0.state == .down }
             var counted = Self.outcomes(byStatus: pool.responsesByStatus)
@@ -61,5 +62,16 @@ extension CanaryHealthMetrics {
             if status >= "4" { outcomes.errorCountsByReason["status \(status)"] = count }
         }
         return outcomes
+    }
+}
+
+extension ListenerUsage {
+    fileprivate init(_ report: ListenerReport) {
+        self.init()
+        (self.name, self.address, self.isUDP) = (report.name, report.address, report.protocolName == "udp")
+        self.count =
+            report.protocolName == "http"
+            ? (report.requestsByHTTPVersion ?? []).reduce(0) { $0 + $1.requests } : report.acceptedConnections
+        self.openConnections = report.protocolName == "http" ? report.openTunnels : report.openConnections
     }
 }

@@ -154,6 +154,10 @@ final class RolloutAgent: Sendable {
             state.counts = state.counts.suffix(Self.canaryBaselineSampling.count - 1) + [now]
             state.status.baselineMetrics = now
             state.status.baselineMetrics.outcomes = now.outcomes - state.counts[0].outcomes
+            state.status.baselineMetrics.listeners = ListenerUsage.difference(
+                from: state.counts[0].listeners,
+                to: now.listeners
+            )
         }
     }
 
