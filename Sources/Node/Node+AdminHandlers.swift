@@ -25,7 +25,12 @@ extension Node {
         let cluster = context.configuration.cluster == nil ? nil : clusterService
         let (name, instance, started) = (context.name, context.instance, ContinuousClock.now)
         let listed = AddRemoveBackendCommandHandler(cluster: clusterService, discovery: discovery, reloader: reload)
-        let overrideAdmin = BackendOverrideAdmin(cluster: clusterService, discovery: discovery)
+        let overrideAdmin = BackendOverrideAdmin(
+            cluster: clusterService,
+            discovery: discovery,
+            proxy: proxy,
+            logger: context.logger
+        )
         let localNode = StatisticsSampler.LocalNode(name: name, cluster: cluster) { inFlight in
             .standalone(name: name, instanceNumber: instance, readiness: readiness, inFlightCount: inFlight)
         }
@@ -50,9 +55,7 @@ extension Node {
             },
             clusterOverview: { await sampler.overview($0, at: localNode) },
             timeSeries: { await sampler.timeSeries($0, at: localNode) },
-            applyBackendOverride: {
-                await Self.applyBackendOverride($0, proxy: proxy, discovery: discovery, cluster: clusterService)
-            },
+            applyBackendOverride: { await overrideAdmin.apply($0) },
             forgetMember: { await Self.forgetMember($0, cluster: cluster) },
             checkConnectivity: { await cluster?.surveyConnectivity().map { ConnectivityReport($0) } },
             backendListOverrides: { await listed.report() },
@@ -97,35 +100,6 @@ extension Node {
         return report
     }
 
-    /// Executes an admin command that sets or clears a backend's weight or drain override.
-    private static func applyBackendOverride(
-        _ command: BackendOverrideCommand,
-        proxy: ProxyServer,
-        discovery: Discovery,
-        cluster: ClusterService
-    ) async -> AdminCommandOutcome {
-        let (subject, value) = (command.overrideSubject, command.weightOrDrainFlag)
-        // An override of a configured backend that resolves to several addresses applies to all of them.
-        let backends = await proxy.report(ofBackend: command.backend, inPool: command.pool)
-        var isKnown = backends?.isEmpty == false
-        // An override can be cleared even if its backend no longer exists.
-        if !isKnown, value == nil {
-            isKnown = await cluster.overrides().contains { $0.subject == subject }
-        }
-        guard isKnown else {
-            return .notFound(
-                backends == nil
-                    ? "no pool is named \(command.pool)"
-                    : "pool \(command.pool) has no backend named \(command.backend)"
-            )
-        }
-        let origin = discovery.origin(ofBackend: command.backend, inPool: command.pool)
-        let expiry = command.overrideExpiry(now: WallClock.unixMilliseconds, origin: origin)
-        guard await cluster.setOverride(subject, value: value, expiry: expiry) else {
-            return .unavailable("the node is starting or shutting down, or has too many overrides")
-        }
-        return await cluster.waitUntilOverridesSaved(.override).map { .notPersisted($0) } ?? .done
-    }
 }
 
 extension StatusReport {

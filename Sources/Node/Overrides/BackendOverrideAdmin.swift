@@ -3,11 +3,68 @@ import Cluster
 import Control
 import Discovery
 import Gossip
+import Logging
+import Proxy
+import Statistics
 
-/// Lists and removes operators' backend overrides, such as weights and drains, for the admin API.
+/// Sets, lists and removes operators' backend overrides, such as weights and drains, for the admin API.
 struct BackendOverrideAdmin: Sendable {
     let cluster: ClusterService
     let discovery: Discovery
+    let proxy: ProxyServer
+    let logger: Logger
+
+    /// Executes an admin command that sets or clears a backend's weight or drain override.
+    func apply(_ command: BackendOverrideCommand) async -> AdminCommandOutcome {
+        let (subject, value) = (command.overrideSubject, command.weightOrDrainFlag)
+        // An override of a configured backend that resolves to several addresses applies to all of them.
+        let backends = await self.proxy.report(ofBackend: command.backend, inPool: command.pool)
+        var isKnown = backends?.isEmpty == false
+        // An override can be cleared even if its backend no longer exists.
+        if !isKnown, value == nil {
+            isKnown = await self.cluster.overrides().contains { $0.subject == subject }
+        }
+        guard isKnown else {
+            return .notFound(
+                backends == nil
+                    ? "no pool is named \(command.pool)"
+                    : "pool \(command.pool) has no backend named \(command.backend)"
+            )
+        }
+        let origin = self.discovery.origin(ofBackend: command.backend, inPool: command.pool)
+        let expiry = command.overrideExpiry(now: WallClock.unixMilliseconds, origin: origin)
+        if value != nil { await self.makeRoom() }
+        guard await self.cluster.setOverride(subject, value: value, expiry: expiry) else {
+            return .unavailable("the node is starting or shutting down, or has too many overrides")
+        }
+        return await self.cluster.waitUntilOverridesSaved(.override).map { .notPersisted($0) } ?? .done
+    }
+
+    /// Clears the oldest drains and weights of backends that no longer exist, if the table is nearly full.
+    ///
+    /// It clears several, so that a member that misses some of these changes has room too.
+    private func makeRoom() async {
+        let batchSize: Int = 8
+        let active: [BackendOverride] = await self.cluster.overrides().filter { $0.kind == .override }
+        guard active.count + batchSize > GossipSettings().maxOverrides else { return }
+        let present: Set<[String]> = Set(
+            await self.proxy.report().pools.flatMap { pool in pool.backends.map { [pool.name, $0.name] } }
+        )
+        let candidates: [BackendOverride] = active.filter { !present.contains([$0.subject.pool, $0.subject.backend]) }
+            .sorted { $0.isPermanent == $1.isPermanent ? $0.time < $1.time : $1.isPermanent }
+        var cleared: Int = 0
+        for subject in candidates.map(\.subject) where cleared < batchSize {
+            // An override may also name a backend by its address, or by a host name with several addresses.
+            guard await self.proxy.report(ofBackend: subject.backend, inPool: subject.pool)?.isEmpty != false,
+                await self.cluster.setOverride(subject, value: nil)
+            else { continue }
+            cleared += 1
+            self.logger.notice(
+                "override removed to make room: the backend no longer exists",
+                metadata: ["pool": "\(subject.pool)", "backend": "\(subject.backend)"]
+            )
+        }
+    }
 
     func report() async -> [BackendOverrideReport] {
         let now = WallClock.unixMilliseconds
