@@ -180,6 +180,21 @@ package final class ClusterService: Service {
         return (try? await runner.eventLoop.flatSubmit { runner.overridePersister.whenSaved(kind) }.get()) ?? nil
     }
 
+    /// Reports whether a backend's overrides are on disk.
+    package func receipt(pool: String, backend: String) async -> OverrideReceipt {
+        (try? await self.eventLoop.submit { self.receiptOnEventLoop(pool: pool, backend: backend) }.get())
+            ?? OverrideReceipt()
+    }
+
+    /// The same as ``receipt(pool:backend:)``, for callers on the gossip event loop.
+    package func receiptOnEventLoop(pool: String, backend: String) -> OverrideReceipt {
+        self.eventLoop.assertInEventLoop()
+        let active: [BackendOverride] = self.gossipDriver.view?.overrides ?? []
+        return self.gossipDriver.overridePersister.receipt(
+            for: active.filter { $0.subject.backend == backend && $0.subject.pool == pool }
+        )
+    }
+
     /// Rereads the key file without applying its keys.
     ///
     /// Returns nil in an insecure cluster.

@@ -63,6 +63,11 @@ package struct AdminHandlers: Sendable {
     /// Drains (true) or undrains (false) all instances on this node's host.
     package var setHostDrain: @Sendable (Bool) async -> AdminCommandOutcome = { _ in .unsupported }
 
+    /// Returns why members have not stored a backend's overrides, by member, or nil if all have.
+    package var unconfirmedMembers: @Sendable (_ pool: String, _ backend: String) async -> [String: String]? = { _, _ in
+        nil
+    }
+
     /// The handler for the `/v1/bans` endpoints, or nil to disable them.
     package var banCommandHandler: (any BanCommandHandler)?
     package var requestInspector: (any LiveTrafficInspector)?

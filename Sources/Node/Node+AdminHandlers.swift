@@ -23,18 +23,18 @@ extension Node {
     ) -> AdminHandlers {
         let (proxy, reload, readiness) = (components.proxy, components.reloader, components.readiness)
         let cluster = context.configuration.cluster == nil ? nil : clusterService
-        let (name, instance, started) = (context.name, context.instance, ContinuousClock.now)
+        let (name, instance, started, log) = (context.name, context.instance, ContinuousClock.now, context.logger)
         let listed = AddRemoveBackendCommandHandler(cluster: clusterService, discovery: discovery, reloader: reload)
         let overrideAdmin = BackendOverrideAdmin(
             cluster: clusterService,
             discovery: discovery,
             proxy: proxy,
-            logger: context.logger
+            logger: log
         )
         let localNode = StatisticsSampler.LocalNode(name: name, cluster: cluster) { inFlight in
             .standalone(name: name, instanceNumber: instance, readiness: readiness, inFlightCount: inFlight)
         }
-        return AdminHandlers(
+        var handlers = AdminHandlers(
             status: {
                 StatusReport(
                     name: name,
@@ -80,6 +80,8 @@ extension Node {
             hostReadiness: { hostCoordinator.readinessReport },
             isLive: { readiness.isLive }
         )
+        handlers.unconfirmedMembers = OverrideReceipts(cluster: clusterService, rpc: context.rpc).unconfirmedMembers
+        return handlers
     }
 }
 

@@ -157,6 +157,15 @@ final class BackendOverridePersister: @unchecked Sendable {
         return promise.futureResult
     }
 
+    /// Reports whether active overrides are on disk, without waiting.
+    func receipt(for overrides: [BackendOverride]) -> OverrideReceipt {
+        var receipt = OverrideReceipt()
+        receipt.digest = overrides.reduce(0) { $0 &+ $1.time.milliseconds &+ UInt64($1.value ?? 0) }
+        receipt.isWriting = self.isWriting
+        receipt.error = self.fileStates.isEmpty ? "no state directory" : self.fileStates.compactMap(\.writeError).first
+        return receipt
+    }
+
     /// Waits until pending writes finish, fail or time out, then releases the state directory lock.
     func close() -> EventLoopFuture<Void> {
         let pendingSaves = BackendOverride.Kind.allCases.map { self.whenSaved($0) }

@@ -84,9 +84,13 @@ package struct AdminClient: Sendable {
     }
 
     /// Removes all overrides of a backend.
-    package func removeOverrides(pool: String, backend: String) throws(AdminClientError) {
+    @discardableResult
+    package func removeOverrides(pool: String, backend: String) throws(AdminClientError) -> BackendOverridesDocument {
         let body = BackendOverrideAdminRoutes.encodeRequestBody(pool: pool, backend: backend)
-        _ = try self.successBody(of: sendRequest(method: "DELETE", path: "/v1/decisions", json: body))
+        return try decode(
+            BackendOverridesDocument.self,
+            from: self.successBody(of: sendRequest(method: "DELETE", path: "/v1/decisions", json: body))
+        )
     }
 
     package func certificates() throws(AdminClientError) -> [CertificateReport] {

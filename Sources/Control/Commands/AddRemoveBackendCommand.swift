@@ -47,6 +47,8 @@ package struct AddRemoveBackendResponse: Codable, Sendable, Equatable {
     package var backendOverride: BackendListOverrideReport?
     /// The reason the change could not be saved to disk, in which case a restart may undo it.
     package var persistenceError: String?
+    /// Why other members have not stored the change, by member.
+    package var unconfirmedMembers: [String: String]?
     /// Members whose release is too old to support the command, and which ignore it.
     package var outdatedMembers: [String]
 
@@ -67,6 +69,7 @@ package struct AddRemoveBackendResponse: Codable, Sendable, Equatable {
     private enum CodingKeys: String, CodingKey {
         case pool, address, backendOverride = "addition"
         case persistenceError = "not_kept"
+        case unconfirmedMembers = "not_confirmed"
         case outdatedMembers = "earlier_releases"
     }
 }

@@ -7,6 +7,8 @@ package struct BackendOverrideResponse: Codable, Sendable, Equatable {
     package var backend: BackendReport?
     /// The reason the override could not be saved to disk, in which case a restart may undo it.
     package var persistenceError: String?
+    /// Why other members have not stored the change, by member.
+    package var unconfirmedMembers: [String: String]?
     /// Whether the override ends when the backend's address leaves the pool.
     ///
     /// Nil in responses from older releases.
@@ -15,6 +17,7 @@ package struct BackendOverrideResponse: Codable, Sendable, Equatable {
     private enum CodingKeys: String, CodingKey {
         case pool, backend
         case persistenceError = "not_kept"
+        case unconfirmedMembers = "not_confirmed"
         case expiresWhenBackendLeavesPool = "ends_with_address"
     }
 }

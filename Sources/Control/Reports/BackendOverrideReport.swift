@@ -39,8 +39,16 @@ package struct BackendOverrideReport: Sendable, Equatable, JSONFieldCodable {
 }
 
 /// The body of `/v1/decisions`.
-struct BackendOverridesDocument: Codable {
+package struct BackendOverridesDocument: Codable {
     var overrides: [BackendOverrideReport]
+    /// Why a removal could not be saved to disk.
+    package var persistenceError: String?
+    /// Why other members have not stored the change, by member.
+    package var unconfirmedMembers: [String: String]?
 
-    private enum CodingKeys: String, CodingKey { case overrides = "decisions" }
+    private enum CodingKeys: String, CodingKey {
+        case overrides = "decisions"
+        case persistenceError = "not_kept"
+        case unconfirmedMembers = "not_confirmed"
+    }
 }

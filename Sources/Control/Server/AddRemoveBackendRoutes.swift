@@ -31,7 +31,9 @@ enum AddRemoveBackendRoutes {
         _ handlers: AdminHandlers
     ) async throws -> ControlResponse {
         switch await handlers.changeBackendList(command) {
-        case .done(let response): return try .json(response)
+        case .done(var response):
+            response.unconfirmedMembers = await handlers.unconfirmedMembers(response.pool, response.address)
+            return try .json(response)
         case .invalid(let message): throw ControlServerRouter.Rejection(.badRequest, message)
         case .notFound(let message): throw ControlServerRouter.Rejection(.notFound, message)
         case .conflict(let message): throw ControlServerRouter.Rejection(.conflict, message)

@@ -14,8 +14,15 @@ enum BackendOverrideAdminRoutes {
             },
             MutatingAdminRoutes.commandRoute(.DELETE, path) { request in
                 let (pool, backend) = try parsePoolAndBackend(request.body)
-                try MutatingAdminRoutes.throwIfFailed(await handlers.removeOverrides(pool, backend))
-                return try .json(BackendOverridesDocument(overrides: await handlers.backendOverrides()))
+                let outcome: AdminCommandOutcome = await handlers.removeOverrides(pool, backend)
+                try MutatingAdminRoutes.throwIfFailed(outcome)
+                return try .json(
+                    BackendOverridesDocument(
+                        overrides: await handlers.backendOverrides(),
+                        persistenceError: outcome.persistenceError,
+                        unconfirmedMembers: await handlers.unconfirmedMembers(pool, backend)
+                    )
+                )
             },
         ]
     }

@@ -83,6 +83,7 @@ enum MutatingAdminRoutes {
                 pool: target.pool,
                 backend: backend,
                 persistenceError: outcome.persistenceError,
+                unconfirmedMembers: await handlers.unconfirmedMembers(target.pool, target.backend),
                 expiresWhenBackendLeavesPool: backendOverride?.expiresWhenBackendLeavesPool
             )
         )

@@ -1,9 +1,10 @@
+import Base
 import Control
 import Terminal
 
 extension BackendOverrideResponse {
     /// Warns on stderr if a backend override, such as a drain or weight change, took effect but was not saved to disk.
-    func warnIfNotPersisted() { Console.warnIfNotPersisted(self.persistenceError) }
+    func warnIfNotPersisted() { Console.warnIfNotPersisted(self.persistenceError, members: self.unconfirmedMembers) }
 
     /// Prints a note if the drain or weight override will expire once service discovery no longer lists the backend.
     func printOverrideExpiryNote() {
@@ -15,7 +16,7 @@ extension BackendOverrideResponse {
 extension AddRemoveBackendResponse {
     /// Warns if the change was not saved to disk, or if some cluster members run a release too old to apply it.
     func printWarnings() {
-        Console.warnIfNotPersisted(self.persistenceError)
+        Console.warnIfNotPersisted(self.persistenceError, members: self.unconfirmedMembers)
         guard !self.outdatedMembers.isEmpty else { return }
         let names = self.outdatedMembers.joined(separator: ", ")
         Console.printError("apus: members on an earlier release ignore this change until upgraded: \(names)")
@@ -23,7 +24,10 @@ extension AddRemoveBackendResponse {
 }
 
 extension Console {
-    fileprivate static func warnIfNotPersisted(_ reason: String?) {
+    static func warnIfNotPersisted(_ reason: String?, members: [String: String]?) {
+        for (member, reason) in (members ?? [:]).sorted(by: <) {
+            self.printError(TextSanitizer.sanitize("apus: \(member) has not confirmed storing the change: \(reason)"))
+        }
         guard let reason else { return }
         self.printError("apus: the change is applied but not saved to disk, so a restart may undo it: \(reason)")
     }

@@ -52,8 +52,11 @@ struct OverridesCommand: ParsableCommand {
 
         func run() throws {
             for target in targets {
-                try admin.withClient { try $0.removeOverrides(pool: target.pool, backend: target.backend) }
+                let response: BackendOverridesDocument = try admin.withClient {
+                    try $0.removeOverrides(pool: target.pool, backend: target.backend)
+                }
                 Console.print("\(target): overrides removed")
+                Console.warnIfNotPersisted(response.persistenceError, members: response.unconfirmedMembers)
             }
             admin.warnOfUnreachableMembers()
         }
