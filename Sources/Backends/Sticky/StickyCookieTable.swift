@@ -255,7 +255,7 @@ package final class StickyCookieTable: Sendable {
         let attributes = isSecure ? self.cookieAttributes.secure : self.cookieAttributes.plain
         return Array("Set-Cookie: ".utf8) + self.cookieName + [UInt8(ascii: "=")] + Base64.encode(sealed, as: .url)
             + domain
-            + attributes + Array("Cache-Control: private\r\n".utf8)
+            + attributes
     }
 
     /// Returns the prefix added to the application's cookie value when this backend sets it.

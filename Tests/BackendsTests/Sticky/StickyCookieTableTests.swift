@@ -205,7 +205,7 @@ import Testing
             )
             return String(text[(text.firstIndex(of: ";") ?? text.startIndex)...])
         }
-        let rest = "\r\nCache-Control: private\r\n"
+        let rest = "\r\n"
         #expect(try line(Self.own(), isSecure: false) == "; Path=/; Max-Age=3600; HttpOnly; SameSite=Lax\(rest)")
         #expect(try line(Self.own(nil), isSecure: true) == "; Path=/; HttpOnly; SameSite=Lax; Secure\(rest)")
         let always = Self.own(nil) {

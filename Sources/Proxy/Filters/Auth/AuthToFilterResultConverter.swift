@@ -23,9 +23,7 @@ struct AuthToFilterResultConverter: Sendable {
             )
             if !cookies.isEmpty {
                 context.changeResponseHeaders(ResponseHeaderChanges(addedHeaders: cookies))
-                if cookies.contains(where: { $0.name == "Cache-Control" }) {
-                    _ = context.state(CacheControlPrivateEnforcer.self)
-                }
+                context.forbidSharedCaching()
             }
             return .next
         case .rejected(let cause, let challenge):
@@ -59,14 +57,5 @@ struct AuthToFilterResultConverter: Sendable {
     /// Callable from any thread.
     func resume(_ suspended: SuspendedRequest, with verdict: Authentication.Verdict) {
         suspended.eventLoop.execute { suspended.resume { self.filterResult(of: verdict, $0, $1) } }
-    }
-}
-
-/// Keeps a response that sets a session cookie out of shared caches, whatever the backend or the route allows.
-private final class CacheControlPrivateEnforcer: FilterState {
-    override func onResponse(_ head: UnsafeRawBufferPointer, body: ResponseBodyStream?, _ context: FilterContext)
-        -> [UInt8]?
-    {
-        CachingHeaderRewriter.forbiddingSharedCaches(head)
     }
 }

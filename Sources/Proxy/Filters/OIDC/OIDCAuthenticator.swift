@@ -156,7 +156,7 @@ final class OIDCAuthenticator: Sendable {
             return .admitted(client)
         }
         let cookie = self.loginFlow.sessionCookieHeader(for: session, host: latestSession.host)
-        return .admitted(client, cookies: [cookie, ("Cache-Control", Array("private".utf8))])
+        return .admitted(client, cookies: [cookie])
     }
 
     /// Returns the latest revision of a session, or nil if it has ended or is no longer stored.

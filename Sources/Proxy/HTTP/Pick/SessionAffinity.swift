@@ -110,12 +110,8 @@ final class SessionAffinity {
     }
 
     /// Adds the sticky cookie to the response head at `headStart`, unless the client already has it.
-    func addStickyCookie(
-        for backend: PerLoopBackendState?,
-        to output: inout ByteBuffer,
-        headStart: Int,
-        pool: PerLoopPoolState
-    ) {
+    func addStickyCookie(for exchange: Exchange, to output: inout ByteBuffer, headStart: Int, pool: PerLoopPoolState) {
+        let backend: PerLoopBackendState? = exchange.backend
         // Do not issue a sticky cookie for a backend that was removed from the pool.
         guard let table = pool.backendList.stickyTable, let index = backend?.indexInPool else { return }
         let isStickyBackend = self.stickyBackend === backend
@@ -130,6 +126,7 @@ final class SessionAffinity {
                 isSecure: self.isSecure,
                 domain: self.cookieDomain
             )
+            FilterContext(exchange).forbidSharedCaching()
             // The cookie is inserted before the empty line at the head's end.
             output.moveWriterIndex(to: output.writerIndex - 2)
             output.writeBytes(lines)

@@ -26,7 +26,7 @@ enum ResponseHeadWriter {
         if !exchange.parser.hasDate { self.addDate(of: exchange, to: &output) }
         if exchange.altSvcPort != 0 { AltSvcHeader.add(port: exchange.altSvcPort, to: &output) }
         exchange.pickContext.stickySession?.addStickyCookie(
-            for: exchange.backend,
+            for: exchange,
             to: &output,
             headStart: start,
             pool: pool
@@ -80,7 +80,7 @@ enum ResponseHeadWriter {
         self.writeHead(exchange, rawHead, .noBody, .none, to: &output)
         Tunnel.writeUpgradeHeaders(protocolName, to: &output)
         exchange.pickContext.stickySession?.addStickyCookie(
-            for: exchange.backend,
+            for: exchange,
             to: &output,
             headStart: start,
             pool: pool

@@ -77,6 +77,7 @@ struct MatchedRoute {
         exchange.ensureRarelyUsedState().responseHeaderChanges.prepend(
             ResponseHeaderChanges(addedHeaders: TrafficSplitCookie.setCookieHeaders(number, for: request))
         )
+        FilterContext(exchange).forbidSharedCaching()
         return (number, cookie != nil)
     }
 }

@@ -25,12 +25,12 @@ enum TrafficSplitCookie {
         UnsafeRawBufferPointer(self.name)
     }
 
-    /// Returns the response headers that set the traffic split cookie and keep the response out of shared caches.
+    /// Returns the response headers that set the traffic split cookie.
     static func setCookieHeaders(_ splitValue: UInt64, for request: RequestView) -> [RawHeader] {
         let digits = String(splitValue, radix: 16)
         let value = String(repeating: "0", count: 16 - digits.count) + digits
         let security = request.client.isSecure ? "; Secure" : ""
         let cookie = "\(self.name)=\(value); Path=/; Max-Age=\(self.maxAgeSeconds); HttpOnly; SameSite=Lax\(security)"
-        return [("Set-Cookie", Array(cookie.utf8)), ("Cache-Control", Array("private".utf8))]
+        return [("Set-Cookie", Array(cookie.utf8))]
     }
 }
