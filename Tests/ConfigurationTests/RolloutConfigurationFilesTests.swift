@@ -35,6 +35,20 @@ import Testing
         )
     }
 
+    @Test func patternCannotMatchTheParentDirectory() {
+        let files = RolloutConfigurationFiles(
+            mainFileName: "a",
+            localPathsByRelativePath: [:],
+            includedFilesByPattern: [:],
+            allowedDirectory: "/shared"
+        )
+        let sandbox = SandboxedRolloutEnvironment(
+            rolloutFiles: files,
+            hostEnvironment: FakeHost(files: ["/shared/..": "", "/shared/.a": ""])
+        )
+        #expect(sandbox.paths(matching: "/shared/.*") == ["/shared/.a"])
+    }
+
     private func failure(_ files: [String: String]) -> String {
         do {
             _ = try load(files)

@@ -87,7 +87,9 @@ struct SandboxedRolloutEnvironment: ConfigurationEnvironment {
             return RolloutConfigurationFiles.normalizedPath(pattern).flatMap { rolloutFiles.includedFilesByPattern[$0] }
                 ?? []
         }
-        return rolloutFiles.pathInAllowedDirectory(pattern).map(hostEnvironment.paths) ?? []
+        // Check the matches too, because patterns such as `.[.]` and `.*` match `..`.
+        let matches: [String] = rolloutFiles.pathInAllowedDirectory(pattern).map(hostEnvironment.paths) ?? []
+        return matches.filter { rolloutFiles.pathInAllowedDirectory($0) != nil }
     }
 
     func canonicalPath(of path: String) -> String { rolloutFiles.localPath(of: path) ?? path }
