@@ -1,3 +1,5 @@
+import Base
+
 extension Configuration {
     /// The maximum configuration size in bytes, with includes; it fits about ten thousand backends and bounds parsing
     /// work.
@@ -61,7 +63,8 @@ extension Configuration {
         let report = ValidationReport(file: file, host: host)
         var inclusion = IncludeResolver(report: report, environment: environment)
         let configuration = inclusion.mergedTree(of: bytes, atPath: file, rollout: shared).flatMap { root in
-            Configuration.read(
+            report.trackSecrets(in: root)
+            return Configuration.read(
                 ConfigurationValue(value: root.value, location: root.location, keyPath: "", report: report)
             )
         }
@@ -70,9 +73,10 @@ extension Configuration {
         var reported: Set<String> = []
         for warning in report.warnings where reported.insert(warning.description).inserted { warn(warning) }
         if let errors { throw errors }
-        guard let configuration else {
+        guard var configuration else {
             preconditionFailure("configuration parsing failed without reporting an error")
         }
+        configuration.secrets = report.secretTracker.secrets
         return configuration
     }
 }

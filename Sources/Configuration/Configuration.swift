@@ -1,3 +1,5 @@
+package import Base
+
 /// The complete, validated configuration of one node.
 ///
 /// Callers can rely on every rule of `apus.yaml` (ranges, references between sections, unique names) without checking
@@ -40,6 +42,8 @@ package struct Configuration: Sendable, Equatable {
     package var maps: [VariableMapDefinition] = []
     /// Settings for receiving configuration from cluster-wide rollouts; nil, the default, disables them on this host.
     package var rollouts: Rollouts?
+    /// The values from environment variables and files that diagnostics must hide.
+    package var secrets: Secrets = Secrets()
 
     /// The pools of the configuration file; only these may reference files and URLs or serve TCP and UDP listeners.
     package var staticPools: [Pool] { Array(pools.prefix { $0.origin == nil }) }

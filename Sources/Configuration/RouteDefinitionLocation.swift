@@ -6,7 +6,7 @@ package struct RouteDefinitionLocation: Sendable, Equatable {
     private var origin = ""
     /// The line in the file; 0 if the origin is not a file.
     private var line = 0
-    /// The route's lowercase keys, such as header names, whose values come from `${file:PATH}` and must not be displayed.
+    /// The route's lowercase keys, such as header names, whose values contain a secret.
     package private(set) var secretKeys: [String] = []
 
     init() {}
@@ -14,7 +14,12 @@ package struct RouteDefinitionLocation: Sendable, Equatable {
     init(_ field: ConfigurationValue) {
         origin = field.report.sourceName(of: field.location)
         line = field.report.isForDynamicSource ? 0 : field.location.line
-        addSecretKeys(in: field.value, under: "")
+        guard !field.report.isForDynamicSource else { return }
+        ConfigurationTree(value: field.value, location: field.location).forEachScalar { _, location, keys in
+            if let key = keys.last, field.report.secretTracker.containsSecret(at: location) {
+                secretKeys.append(key.lowercased())
+            }
+        }
     }
 
     /// A description such as `apus.yaml:12` or `ingress shop/web`; nil for a built-in route.
@@ -26,14 +31,6 @@ package struct RouteDefinitionLocation: Sendable, Equatable {
         line == other.line && origin == other.origin && secretKeys == other.secretKeys
     }
 
-    private mutating func addSecretKeys(in value: ConfigurationTree.Value, under key: String) {
-        switch value {
-        case .secret: secretKeys.append(key.lowercased())
-        case .list(let items): for item in items { addSecretKeys(in: item.value, under: key) }
-        case .mapping(let entries): for entry in entries { addSecretKeys(in: entry.tree.value, under: entry.key) }
-        case .plain, .quoted, .invalid: break
-        }
-    }
 }
 
 extension Route {

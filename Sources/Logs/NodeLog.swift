@@ -1,4 +1,4 @@
-import Base
+package import Base
 import Glibc
 package import Logging
 import Synchronization
@@ -18,6 +18,7 @@ package final class NodeLog: Sendable {
     private let format: NodeLogMessage.Format
     private let standardError: LogOutput
     private let mainOutput: LogOutput
+    private let secrets: Mutex<Secrets> = Mutex(Secrets())
     private let minimumLevel = Mutex(Logger.Level.info)
     /// The maximum line length in bytes for the main log output.
     private let maxLineLength: Int
@@ -70,6 +71,9 @@ package final class NodeLog: Sendable {
         get { self.minimumLevel.withLock { $0 } }
         set { self.minimumLevel.withLock { $0 = newValue } }
     }
+
+    /// Hides the configuration's secrets in the fields that may quote a URL or an error.
+    package func hide(_ secrets: Secrets) { self.secrets.withLock { $0 = secrets } }
 
     /// Also sends messages to a syslog server.
     ///
@@ -174,6 +178,11 @@ package final class NodeLog: Sendable {
 extension NodeLog {
     /// Receives the messages of one logger.
     private struct Handler: LogHandler {
+        /// The fields that hold only a name or an address.
+        private static let nameKeys: Set<String> = [
+            "address", "backend", "client", "host", "listener", "member", "name", "node", "pool", "zone",
+        ]
+
         let nodeLog: NodeLog
         let label: String
         var metadata: Logger.Metadata = [:]
@@ -200,6 +209,10 @@ extension NodeLog {
             if let error = event.error {
                 metadata["error.message"] = "\(error)"
                 metadata["error.type"] = "\(String(reflecting: type(of: error)))"
+            }
+            let secrets: Secrets = self.nodeLog.secrets.withLock { $0 }
+            for (key, value) in metadata where !Self.nameKeys.contains(key) {
+                if case .string(let text) = value { metadata[key] = .string(secrets.redact(text)) }
             }
             let message = NodeLogMessage(
                 level: event.level,

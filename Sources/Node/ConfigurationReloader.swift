@@ -168,7 +168,7 @@ final class ConfigurationReloader: Sendable {
         let failure = try await self.activateReturningListenerError(next, cause: .file)
         useKeys()
         await useAccessLog()
-        Node.applyLogSettings(configuration.log)
+        Node.applyLogSettings(of: configuration)
         return failure
     }
 

@@ -11,7 +11,9 @@ extension Node {
     package static func logHandler(label: String) -> any LogHandler { NodeLog.shared.makeLogHandler(label: label) }
 
     /// Applies the configured log level and destination to all loggers of the process.
-    package static func applyLogSettings(_ log: Configuration.Log) {
+    package static func applyLogSettings(of configuration: Configuration) {
+        let log: Configuration.Log = configuration.log
+        NodeLog.shared.hide(configuration.secrets)
         NodeLog.shared.level = Logger.Level(rawValue: log.level.rawValue) ?? .info
         NodeLog.shared.setSyslogServer(log.syslog.map(SyslogServer.init), maxMessageBytes: log.maxMessageSize)
     }

@@ -114,7 +114,9 @@ package final class ProxyServer: Sendable {
         mutating func describeListeners() -> [ListenerReport] {
             if let all = self.cachedListenerReports { return all }
             let pools = self.configuration.pools.map(\.name)
-            let all = self.configuration.listeners.map { ListenerReport($0, poolNames: pools) }
+            let all = self.configuration.listeners.map {
+                ListenerReport($0, poolNames: pools, secrets: self.configuration.secrets)
+            }
             self.cachedListenerReports = all
             return all
         }

@@ -140,4 +140,21 @@ import Testing
     func wholeDirectory() {
         #expect(failure(Self.site("files: /etc/apus/shared")) == "none")
     }
+
+    @Test(
+        arguments: ["respond: {body: '${map:NAME}'}", "match: {maps: {NAME: a}}, pool: own"],
+        ["secret", "derived", "shared", "plain"]
+    )
+    func localMapWithSecretIsUnavailable(route: String, map: String) {
+        let own =
+            Self.own + """
+                maps:
+                  secret: {key: '${host}', exact: {a: '${env:HOME}', b: a}}
+                  derived: {key: '${host}', exact: {a: a}, default: '${map:secret}'}
+                  shared: {key: '${host}', exact: {a: '${env:APUS_SHARED_WORD}', b: a}}
+                  plain: {key: '${host}', exact: {a: a}}
+                """
+        let site = "listeners: {web: {address: '0.0.0.0:80', routes: [{\(route.replacing("NAME", with: map))}]}}"
+        #expect(((try? load(["site.yaml": site], own: own)) != nil) == ["shared", "plain"].contains(map))
+    }
 }

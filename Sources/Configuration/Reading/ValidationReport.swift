@@ -36,6 +36,7 @@ final class ValidationReport {
     /// to it.
     private(set) var rollout: (part: RolloutConfigurationFiles, firstSource: Int)?
     private var spellingHintCount = 0
+    var secretTracker: SecretTracker = SecretTracker()
 
     /// Creates an empty validation report; `file` is the name of the main configuration file.
     init(file: String, host: LocalMachineInfo = LocalMachineInfo()) {
@@ -80,7 +81,14 @@ final class ValidationReport {
         at location: SourceLocation = SourceLocation(line: 1, column: 1)
     ) {
         let file = sourceFiles[location.fileIndex].name
-        errors.append(ConfigurationError(file: file, location: location, keyPath: path, message: message))
+        errors.append(
+            ConfigurationError(
+                file: file,
+                location: location,
+                keyPath: path,
+                message: secretTracker.redact(message, at: location)
+            )
+        )
     }
 
     func warn(_ message: String, path: String, at location: SourceLocation) {
@@ -94,7 +102,13 @@ final class ValidationReport {
 
     private func makeWarning(_ message: String, path: String, at location: SourceLocation) -> ConfigurationError {
         let file = sourceFiles[location.fileIndex].name
-        return ConfigurationError(file: file, location: location, keyPath: path, message: message, isWarning: true)
+        return ConfigurationError(
+            file: file,
+            location: location,
+            keyPath: path,
+            message: secretTracker.redact(message, at: location),
+            isWarning: true
+        )
     }
 
     /// Returns an error message suffix that suggests the most similar name, such as `; did you mean "x"?`.

@@ -29,7 +29,11 @@ struct VariableExpander {
             return isPlainScalar ? .plain(text) : .quoted(text)
         }
         do throws(ExpansionError) {
-            let (text, isSecret) = try expandVariables(in: text) { report.warn($0, path: path, at: location) }
+            var insertions: [SecretTracker.Insertion] = []
+            let (text, isSecret) = try expandVariables(in: text, insertions: &insertions) {
+                report.warn($0, path: path, at: location)
+            }
+            for insertion in insertions { report.secretTracker.record(insertion, at: location) }
             return isSecret ? .secret(text) : isPlainScalar ? .plain(text) : .quoted(text)
         } catch {
             report.addError(error.message, path: path, at: location)
@@ -37,9 +41,11 @@ struct VariableExpander {
         }
     }
 
-    private func expandVariables(in text: String, warn: (String) -> Void) throws(ExpansionError) -> (
-        text: String, isSecret: Bool
-    ) {
+    private func expandVariables(in text: String, insertions: inout [SecretTracker.Insertion], warn: (String) -> Void)
+        throws(ExpansionError) -> (
+            text: String, isSecret: Bool
+        )
+    {
         var rest = text[...]
         var result = ""
         var isSecret = false
@@ -48,8 +54,20 @@ struct VariableExpander {
             result += rest[..<start.lowerBound]
             if name.hasPrefix("env:"), let found = try environmentValue(name.dropFirst(4)) {
                 result += found
+                // A default is written in the configuration, like a literal value.
+                let variable: String = String(name.dropFirst(4).prefix { $0 != "|" })
+                if !found.isEmpty, environment.environmentVariable(variable) != nil {
+                    insertions.append(
+                        .init(
+                            value: found,
+                            isShared: variable.hasPrefix(RolloutConfigurationFiles.environmentVariablePrefix)
+                        )
+                    )
+                }
             } else if name.hasPrefix("file:"), name.utf8.count > 5 {
-                result += try contents(ofFile: String(name.dropFirst(5)), warn: warn)
+                let found: String = try contents(ofFile: String(name.dropFirst(5)), warn: warn)
+                result += found
+                insertions.append(.init(value: found, isShared: false))
                 isSecret = true
             } else {
                 result += rest[start.lowerBound...end]

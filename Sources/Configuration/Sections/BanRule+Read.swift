@@ -1,3 +1,5 @@
+import Base
+
 extension BanRule {
     /// The kind of section that contains `ban`.
     enum ParentSection {
@@ -88,7 +90,7 @@ extension IPBlocklistSource {
         guard case .mapping = field.value else {
             guard field.value.scalar?.contains("://") == true else { return readFile(field) }
             return field.parseHTTPURL(expecting: "the URL of a list of addresses").map {
-                .url(remoteListSettings($0.text))
+                .url(remoteListSettings($0.text, of: field))
             }
         }
         guard let section = ConfigurationSection(field, keys: ["url", "interval", "headers"]),
@@ -96,7 +98,7 @@ extension IPBlocklistSource {
                 expecting: "the URL of a list of addresses"
             )
         else { return nil }
-        var list = remoteListSettings(url.text)
+        var list = remoteListSettings(url.text, of: field)
         list.pollInterval = section.read("interval", default: list.pollInterval) {
             $0.duration(in: .seconds(1) ... .seconds(86_400))
         }
@@ -108,8 +110,9 @@ extension IPBlocklistSource {
     package static let maxListBytes = 64 << 20
 
     /// Returns the settings for fetching a blocklist URL; it is polled hourly, the shortest interval Spamhaus allows.
-    private static func remoteListSettings(_ url: String) -> Pool.RemoteList {
+    private static func remoteListSettings(_ url: String, of field: ConfigurationValue) -> Pool.RemoteList {
         var list = Pool.RemoteList(url: url)
+        list.displayName = field.report.secretTracker.secrets.redact(list.displayName)
         // Set `startup=true` so that CrowdSec returns its full blocklist. Otherwise it returns only the changes since
         // the API key's last request, and nodes that share a key would miss some.
         let parts = url.split(separator: "?", maxSplits: 1)

@@ -1,3 +1,5 @@
+import Base
+
 extension Pool.RemoteList {
     /// The configuration keys that apply only to lists fetched from a URL.
     static let configurationKeys = ["url", "interval", "timeout", "max_size", "headers", "tls"]
@@ -14,6 +16,7 @@ extension Pool.RemoteList {
         let expected = "the URL of a list of backends, such as https://a.example/web"
         let url = section.field("url")?.parseHTTPURL(expecting: expected)
         var list = Self(url: url?.text ?? "")
+        list.displayName = section.field.report.secretTracker.secrets.redact(list.displayName)
         list.pollInterval = section.read("interval", default: list.pollInterval) { $0.duration(in: pollIntervalRange) }
         list.timeout = section.read("timeout", default: list.timeout) { $0.duration(in: .validTimeouts) }
         list.maxResponseBytes = section.read("max_size", default: list.maxResponseBytes) {

@@ -10,6 +10,7 @@ struct YAMLReader {
     private let expander: VariableExpander
     /// Anchored values by name.
     private var valuesByAnchorName: [String: AnchoredValue] = [:]
+    private var anchorLocations: [String: SourceLocation] = [:]
     /// The number of nodes that aliases have expanded to so far.
     private var expandedNodeCount = 0
 
@@ -60,10 +61,14 @@ struct YAMLReader {
         let value: ConfigurationTree.Value
         if case .alias(let name) = node.content {
             value = self.resolveAlias(named: name, path: path, at: sourceLocation(of: node), depth: depth)
+            if let origin = anchorLocations[name] {
+                report.secretTracker.copy(from: origin, to: sourceLocation(of: node))
+            }
         } else {
             value = self.makeValue(from: node, path: path, depth: depth)
         }
         if let anchor = node.anchor {
+            anchorLocations[anchor] = sourceLocation(of: node)
             valuesByAnchorName[anchor] = AnchoredValue(
                 value: value,
                 nodeCount: value.nodeCount,

@@ -186,7 +186,7 @@ final class HTTPRequestDryRun {
         let lines = String(buffer: message).split(omittingEmptySubsequences: false) { $0 == "\r\n" }
         return lines.prefix { !$0.isEmpty }.map { line in
             let name = line.prefix { $0 != ":" }
-            return self.secretHeaders.contains(name.lowercased()) ? "\(name): (hidden)" : String(line)
+            return self.secretHeaders.contains(name.lowercased()) ? "\(name): \(Secrets.placeholder)" : String(line)
         }
     }
 }

@@ -1,4 +1,5 @@
 package import ApusConfiguration
+import Base
 import Certificates
 import NIOConcurrencyHelpers
 import NIOCore
@@ -54,7 +55,7 @@ extension ProxyServer {
         async throws -> RequestDryRunReport
     {
         let worker = self.workers[0]
-        return try await worker.eventLoop.submit {
+        var report: RequestDryRunReport = try await worker.eventLoop.submit {
             // Use a temporary copy of the listener, so that the simulated request does not affect its metrics.
             let listener = PerLoopListenerState(worker.snapshot(of: try settings()))
             listener.writesAccessLog = false
@@ -64,5 +65,7 @@ extension ProxyServer {
             }
             return HTTPRequestDryRun(request, at: listener, on: worker, extending: connection.explanation).start()
         }.get().get()
+        report.redact(self.state.withLockedValue { $0.configuration.secrets }, requestHead: request.head)
+        return report
     }
 }

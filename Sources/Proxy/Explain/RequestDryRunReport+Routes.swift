@@ -1,8 +1,24 @@
 import ApusConfiguration
+import Base
 import Statistics
 
 extension RequestDryRunReport {
     static let randomSplitNote = "the route splits traffic by weight, so this result is one random sample"
+
+    /// Hides the configuration's secrets, except in the lines that the simulated request itself contains.
+    mutating func redact(_ secrets: Secrets, requestHead: [UInt8]) {
+        let sent: Set<Substring> = Set(String(decoding: requestHead, as: UTF8.self).split { $0 == "\r\n" })
+        func redacted(_ route: Route) -> Route {
+            var route: Route = route
+            (route.match, route.reason) = (secrets.redactPath(in: route.match), route.reason.map(secrets.redact))
+            return route
+        }
+        self.request = self.request?.map { sent.contains($0[...]) ? $0 : secrets.redact($0) }
+        (self.route, self.skippedRoutes) = (self.route.map(redacted), self.skippedRoutes.map(redacted))
+        (self.location, self.reason) = (self.location.map(secrets.redact), self.reason.map(secrets.redact))
+        self.notes = self.notes.map(secrets.redact)
+        for index in self.filters.indices { self.filters[index].result = secrets.redact(self.filters[index].result) }
+    }
 }
 
 extension RequestDryRunReport.Route {
@@ -23,7 +39,7 @@ extension Route {
         "auth", "cookie", "credential", "key", "passw", "secret", "signature", "token",
     ]
 
-    /// The lowercase names of the route's headers that use `${file:PATH}` or are named like credentials.
+    /// The lowercase names of the route's headers that contain a secret or are named like credentials.
     var secretHeaderNames: [String] {
         let added = (self.requestHeaders.set + self.requestHeaders.add).map { $0.name.lowercased() }
         let credentials = added.filter { name in Self.credentialHeaderSubstrings.contains { name.contains($0) } }

@@ -1,9 +1,10 @@
 import ApusConfiguration
+import Base
 import Statistics
 
 extension ListenerReport {
     /// Describes a listener's configuration for operators.
-    init(_ listener: Listener, poolNames: [String]) {
+    init(_ listener: Listener, poolNames: [String], secrets: Secrets) {
         self.init()
         self.name = listener.name
         self.protocolName = listener.udpSessionLimits != nil ? "udp" : listener.tcpRoutes != nil ? "tcp" : "http"
@@ -15,16 +16,19 @@ extension ListenerReport {
                     RouteReport(match: route.summary, target: route.targetSummary(poolNames: poolNames), limit: nil)
                 }
             }
-            ?? Self.httpRouteReports(of: listener, poolNames: poolNames)
+            ?? Self.httpRouteReports(of: listener, poolNames: poolNames, secrets: secrets)
     }
 
-    private static func httpRouteReports(of listener: Listener, poolNames: [String]) -> [RouteReport] {
+    private static func httpRouteReports(of listener: Listener, poolNames: [String], secrets: Secrets) -> [RouteReport]
+    {
         var reports: [RouteReport] = []
         reports.reserveCapacity(listener.routeGroups.reduce(0) { $0 + $1.count })
         for route in listener.routeGroups.joined() {
             let target = route.targetSummary(poolNames: poolNames)
             let limit = Self.limitSummary(route.rateLimit, route.clientLimit)
-            reports.append(RouteReport(match: route.match.summary, target: target, limit: limit))
+            reports.append(
+                RouteReport(match: secrets.redactPath(in: route.match.summary), target: target, limit: limit)
+            )
         }
         return reports
     }
@@ -131,5 +135,13 @@ extension TCPListenerRoute {
         var words = self.sniPatterns.map(\.summary) + self.alpnProtocols
         if self.clientAddress != nil { words.append("by client") }
         return words.isEmpty ? "all" : words.joined(separator: ", ")
+    }
+}
+
+extension Secrets {
+    /// Redacts the summary of a route's conditions, except the methods and hosts that precede its path.
+    func redactPath(in summary: String) -> String {
+        let start: String.Index = summary.firstIndex { $0 == "/" || $0 == "~" } ?? summary.endIndex
+        return summary[..<start] + self.redact(String(summary[start...]))
     }
 }

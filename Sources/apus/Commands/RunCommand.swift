@@ -60,7 +60,7 @@ struct RunCommand: AsyncParsableCommand {
         onStarted: @escaping @Sendable () -> Void = {}
     ) async throws {
         LoggingSystem.bootstrap { Node.logHandler(label: $0) }
-        Node.applyLogSettings(configuration.log)
+        Node.applyLogSettings(of: configuration)
         let logger = Logger(label: "apus")
         let shared = RolloutConfigurationLoader(configuration, instance: instance) {
             [path = file.path, logger] part, host throws(InvalidConfigurationError) in
