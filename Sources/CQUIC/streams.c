@@ -69,8 +69,10 @@ static int bytes_came(
     if (used == NGHTTP3_ERR_MALFORMED_HTTP_MESSAGING || used == NGHTTP3_ERR_MALFORMED_HTTP_HEADER) {
         return reject_request(connection, stream, NGHTTP3_H3_MESSAGE_ERROR);
     }
-    // The stream has ended before its headers.
-    if (used == NGHTTP3_ERR_H3_FRAME_UNEXPECTED && count == 0) {
+    // The stream has ended before its headers, possibly after reserved frames. A forbidden frame causes the same error,
+    // but leaves the parser inside that frame, where reading the end of the stream again gives a different error.
+    if (used == NGHTTP3_ERR_H3_FRAME_UNEXPECTED && is_last
+        && (count == 0 || nghttp3_conn_read_stream(connection->http, stream, NULL, 0, true) == used)) {
         return reject_request(connection, stream, NGHTTP3_H3_REQUEST_INCOMPLETE);
     }
     return checked(connection, used);

@@ -64,12 +64,25 @@ struct HTTP3SessionTests {
         #expect(self.peer.streams.map { $0.events.contains(.inboundMessageComplete) } == [false, true])
     }
 
-    @Test("a stream that ends before its headers fails alone")
-    func emptyStream() {
+    @Test(
+        "a stream that ends before its headers fails alone",
+        arguments: [[], [0x21, 0], [0x21, 1, 97]] as [[UInt8]]
+    )
+    func emptyStream(frames: [UInt8]) {
         let stream = self.peer.open()
-        self.peer.send([], on: stream, isLast: true)
+        self.peer.send(frames, on: stream, isLast: true)
         self.peer.exchange()
         #expect(self.peer.responses[stream]?.reset == 0x10D && self.peer.closeCode == nil)
+    }
+
+    @Test(
+        "a forbidden last frame still closes the connection",
+        arguments: [[0, 1, 97], [0x21, 0, 4, 0]] as [[UInt8]]
+    )
+    func forbiddenFrame(frames: [UInt8]) {
+        self.peer.send(frames, on: self.peer.open(), isLast: true)
+        self.peer.exchange()
+        #expect(self.peer.closeCode == 0x105)
     }
 
     @Test("a body without a length becomes chunks, with its trailers")
