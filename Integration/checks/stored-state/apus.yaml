@@ -8,7 +8,10 @@ listeners:
   plain:
     address: "127.0.0.1:0"
     trusted_proxies: 127.0.0.1
-    ban: [{paths: [/trap], for: 1h}, {paths: [/key-trap], for: 1h, key: {header: x-api-key}}]
+    ban:
+      - {paths: [/trap], for: 1h}
+      - {paths: [/key-trap], for: 1h, key: {header: x-api-key}}
+      - lists: ["$blocklist"]
     routes:
       # With this route, the node responds only to the challenges of its own orders.
       - {match: {path_prefix: /.well-known/acme-challenge}, respond: {status: 404}}

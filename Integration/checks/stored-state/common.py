@@ -90,6 +90,7 @@ def observe(program, node, cookies):
     has_rollout = any(listener["name"] == "shared" for listener in node.tell("/v1/status")["listeners"])
     seen = {
         "list of certificates": rows("certificates", ignored=["ordered_by", "next_seconds"]),
+        "host drain": node.tell("/v1/status")["host"]["drained"],
         "served certificate": fingerprint,
         "list of additions": rows("additions"),
         "backends of the pool": sorted([row["address"], row["weight"]] for row in node.tell("/v1/pools")["pools"][0]["backends"]),
@@ -99,7 +100,7 @@ def observe(program, node, cookies):
         "files of rollouts": [[show(number), show(number, "--file", "listeners.yaml")] for number in "12"],
         "served rollout": has_rollout and get(node, "shared", "/")[1],
     }
-    for client in ["192.0.2.1", "192.0.2.7", "192.0.2.9", "198.51.100.5", "2001:db8::1"]:
+    for client in ["192.0.2.1", "192.0.2.7", "192.0.2.9", "198.51.100.5", "2001:db8::1", "203.0.113.5", "203.0.113.200", "2001:db8:1::1"]:
         seen[f"status for {client}"] = get(node, "plain", "/", {"X-Forwarded-For": client})[0]
     for user, cookie in cookies.items():
         status, body, _ = get(node, "secure", "/", {"Cookie": cookie})

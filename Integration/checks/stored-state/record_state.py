@@ -1,12 +1,14 @@
 """Has a released program write its state files, and saves them: record_state.py PROGRAM DIRECTORY WORK ACME-URL"""
 
+import http.server
 import json
 import shutil
 import sys
+import threading
 import time
 from pathlib import Path
 
-from common import HOST, acme_record, configure, get, observe
+from common import HOST, JSONHandler, acme_record, configure, get, observe
 from oidc import log_in, start_provider
 from program import Node, Program, until
 
@@ -21,6 +23,18 @@ COMMANDS = [
     "ban 192.0.2.1",
     "unban 192.0.2.1",
 ]
+
+
+class Blocklist(JSONHandler):
+    def do_GET(self):
+        self.respond(["203.0.113.0/25", "2001:db8:1::1"])
+
+
+def start_blocklist():
+    """Returns the URL of a blocklist. Its server ends with the recording, so that later nodes have only the snapshot."""
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Blocklist)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    return f"http://127.0.0.1:{server.server_port}/list"
 
 
 def command(node, *arguments):
@@ -49,11 +63,13 @@ def fill(node, values):
         configure(TEMPLATE, WORK, values)
         command(node, "reload")
         until(f"the order for {name}", lambda name=name, key=key: acme_record(STATE, "course", name).get(key))
+    until("the blocklist snapshot", lambda: list(STATE.glob("blocklist-*.bin")))
+    command(node, "node", "drain", "--host")
     return cookies
 
 
 def main():
-    values = {"acme": sys.argv[4], "issuer": start_provider(KEY), "names": HOST}
+    values = {"acme": sys.argv[4], "issuer": start_provider(KEY), "names": HOST, "blocklist": start_blocklist()}
     STATE.mkdir()
     node = Node(PROGRAM, configure(TEMPLATE, WORK, values), str(WORK / "admin.sock"))
     try:

@@ -49,6 +49,8 @@ def of_cluster(routes: Routes) -> None:
     routes.responses[f"GET {path} pools[] troubled[]"].discard('state "up"')
     routes.request("POST", "/v1/members/check")
     routes.request("DELETE", "/v1/members/lb-2")
+    routes.request("POST", "/v1/explain", {"url": "http://a/web", "listener": "web"})
+    routes.command("explain http://a/old --listener web --json")
     routes.request("GET", "/v1/certificates")
     routes.request("POST", "/v1/certificates/ordered.example/renew")
     routes.command("certificates list --json")

@@ -56,10 +56,15 @@ class Node:
             self.process = subprocess.Popen(words, stdout=log, stderr=log, pass_fds=descriptors)
         # Also covers a node that never becomes ready.
         atexit.register(self.kill)
-        until("a node to begin", lambda: self.process.poll() is not None or self.ask("GET", "/readyz")[0] == 200)
+        until("a node to begin", lambda: self.process.poll() is not None or self.has_started())
         if self.process.poll() is not None:
             with open(log.name, encoding="utf-8") as said:
                 sys.exit(f"a node has ended: {said.read()}")
+
+    def has_started(self):
+        """Returns whether the node is ready, or would be if its host were not drained."""
+        status, _, body = self.ask("GET", "/readyz")
+        return status == 200 or all(check["ok"] for name, check in json.loads(body)["checks"].items() if "drain" not in name)
 
     def ask(self, method, path, body=None, kind="application/json"):
         """Sends a request to the admin API; returns status, fields and body."""

@@ -14,82 +14,103 @@ struct PacketSample: Equatable {
     var kind: SealedMessageKind
     var payload: [UInt8]
 
-    static let all: [PacketSample] = [
-        sample("ping") {
-            $0.writePing(Ping(sequence: 1 << 40, target: target, wantsMemberRecord: true))
-            $0.writeMember(record(.alive))
-            $0.pad(to: 160)
-        },
-        sample("ping-request") {
-            $0.writePingRequest(PingRequest(sequence: 9, target: target, waitMilliseconds: 250))
-        },
-        sample("answers") {
-            $0.writeProbeResponse(.ack, sequence: 7)
-            $0.writeProbeResponse(.nack, sequence: 8)
-            $0.writeDigest(GossipStateDigest(membersHash: 0x0102_0304_0506_0708, overridesHash: .max), isResponse: true)
-        },
-        sample("news") {
-            for state in [MemberState.suspect, .dead, .left] { $0.writeMember(record(state)) }
-            for backendOverride in overrides { $0.override(backendOverride) }
-        },
-        sample("load") { $0.writeLoadReport(load) },
-        sample("idle-load") { $0.writeLoadReport(LoadReportMessage(sequence: 1)) },
-        sample("relayed-load") {
-            $0.writeRelayedLoadReport(origin: request.sender, body: body { $0.writeLoadReport(load) })
-        },
-        sample("state-request", .request) { state(.stateRequest, &$0) },
-        sample("state-answer", .response) { state(.stateResponse, &$0) },
-        sample("stream-ping", .request) { $0.writeTCPPing(target) },
-        sample("stream-answer", .response) {
-            let mark = $0.beginMessage(.streamAck)
-            $0.endMessage(startingAt: mark)
-            $0.writeMember(record(.alive))
-        },
-        sample("additions") {
-            $0.writeBackendOverride(
-                backendOverride(.presence, 3, expiry: 1_800_000_000_000),
-                wallMilliseconds: 1_700_000_000_000
-            )
-            $0.writeBackendOverride(backendOverride(.presence, BackendOverride.removedFromPoolValue))
-            $0.writeBackendOverride(backendOverride(.presence, nil))
-            $0.writeDigest(GossipStateDigest(membersHash: 1, overridesHash: 2, additionsHash: 3), isResponse: false)
-        },
-        sample("second-address") {
-            var member = record(.left)
-            member.alternateAddresses = [GossipTestNetwork.address(4)]
-            member.isTCPBlocked = true
-            $0.writeMember(member)
-        },
-        sample("client-counts") {
-            var part = LoadReportMessage(sequence: 2)
-            part.report.clientCounts = [
-                LoadReport.ClientCount(key: ConnectionLimitClientID(rawValue: 5), count: 300, wantsPeerCounts: true)
-            ]
-            $0.writeLoadReport(part)
-        },
-        sample("path-request", .request) {
-            $0.writeConnectivityRequest(ConnectivityRequest(surveyID: 11, memberNameHashes: [12, 13]))
-        },
-        sample("path-response", .response) {
-            $0.writeConnectivityResponse(ConnectivityResponse(isFinished: true, entries: paths))
-        },
-        sample("name-request", .request) {
-            for kind in PeerServiceDiscoveryResult.Query.Kind.allCases {
-                $0.writeServiceDiscoveryRequest(PeerServiceDiscoveryResult.Query(kind, of: "app.example"))
-            }
-        },
-        sample("name-response", .response) {
-            $0.writeServiceDiscoveryResponse(
-                names,
-                to: PeerServiceDiscoveryResult.Query(.services, of: "app.example")
-            )
-        },
-        opaque("certificate-digest", .packet, .certificateDigest),
-        opaque("certificate-request", .request, .certificateRequest),
-        opaque("certificate-response", .response, .certificateResponse),
-        opaque("inquiry", .request, .peerQuery),
-        opaque("inquiry-response", .response, .peerQueryResponse),
+    static let all: [PacketSample] =
+        [
+            sample("ping") {
+                $0.writePing(Ping(sequence: 1 << 40, target: target, wantsMemberRecord: true))
+                $0.writeMember(record(.alive))
+                $0.pad(to: 160)
+            },
+            sample("ping-request") {
+                $0.writePingRequest(PingRequest(sequence: 9, target: target, waitMilliseconds: 250))
+            },
+            sample("answers") {
+                $0.writeProbeResponse(.ack, sequence: 7)
+                $0.writeProbeResponse(.nack, sequence: 8)
+                $0.writeDigest(
+                    GossipStateDigest(membersHash: 0x0102_0304_0506_0708, overridesHash: .max),
+                    isResponse: true
+                )
+            },
+            sample("news") {
+                for state in [MemberState.suspect, .dead, .left] { $0.writeMember(record(state)) }
+                for backendOverride in overrides { $0.override(backendOverride) }
+            },
+            sample("load") { $0.writeLoadReport(load) },
+            sample("idle-load") { $0.writeLoadReport(LoadReportMessage(sequence: 1)) },
+            sample("relayed-load") {
+                $0.writeRelayedLoadReport(origin: request.sender, body: body { $0.writeLoadReport(load) })
+            },
+            sample("state-request", .request) { state(.stateRequest, &$0) },
+            sample("state-answer", .response) { state(.stateResponse, &$0) },
+            sample("stream-ping", .request) { $0.writeTCPPing(target) },
+            sample("stream-answer", .response) {
+                let mark = $0.beginMessage(.streamAck)
+                $0.endMessage(startingAt: mark)
+                $0.writeMember(record(.alive))
+            },
+            sample("additions") {
+                $0.writeBackendOverride(
+                    backendOverride(.presence, 3, expiry: 1_800_000_000_000),
+                    wallMilliseconds: 1_700_000_000_000
+                )
+                $0.writeBackendOverride(backendOverride(.presence, BackendOverride.removedFromPoolValue))
+                $0.writeBackendOverride(backendOverride(.presence, nil))
+                $0.writeDigest(GossipStateDigest(membersHash: 1, overridesHash: 2, additionsHash: 3), isResponse: false)
+            },
+            sample("second-address") {
+                var member = record(.left)
+                member.alternateAddresses = [GossipTestNetwork.address(4)]
+                member.isTCPBlocked = true
+                $0.writeMember(member)
+            },
+            sample("client-counts") {
+                var part = LoadReportMessage(sequence: 2)
+                part.report.clientCounts = [
+                    LoadReport.ClientCount(key: ConnectionLimitClientID(rawValue: 5), count: 300, wantsPeerCounts: true)
+                ]
+                $0.writeLoadReport(part)
+            },
+            sample("path-request", .request) {
+                $0.writeConnectivityRequest(ConnectivityRequest(surveyID: 11, memberNameHashes: [12, 13]))
+            },
+            sample("path-response", .response) {
+                $0.writeConnectivityResponse(ConnectivityResponse(isFinished: true, entries: paths))
+            },
+            sample("name-request", .request) {
+                for kind in PeerServiceDiscoveryResult.Query.Kind.allCases {
+                    $0.writeServiceDiscoveryRequest(PeerServiceDiscoveryResult.Query(kind, of: "app.example"))
+                }
+            },
+            sample("name-response", .response) {
+                $0.writeServiceDiscoveryResponse(
+                    names,
+                    to: PeerServiceDiscoveryResult.Query(.services, of: "app.example")
+                )
+            },
+            opaque("certificate-digest", .packet, .certificateDigest),
+            opaque("certificate-request", .request, .certificateRequest),
+            opaque("certificate-response", .response, .certificateResponse),
+            opaque("inquiry", .request, .peerQuery),
+            opaque("inquiry-response", .response, .peerQueryResponse),
+        ] + dataPlane.map { PacketSample(name: $0.key, kind: .packet, payload: $0.value.payload) }
+
+    private static let dataPlane: KeyValuePairs<String, DataPlanePeerMessage> = [
+        "slot-claims": .claims(slots(ConnectionSlotClaim(fields: [21, 300, 23, 24, 25, 26, 1 << 40, 1]))),
+        "slot-grants": .grants(slots(ConnectionSlotGrant(fields: [31, 32, 300, 1, 35, 1 << 40, 0]))),
+        "count-update": .countUpdate(sequence: 78, [.init(key: BackendKey(rawValue: 1 << 63), inFlight: 300)]),
+        "outcomes": .outcomes([.init(key: BackendKey(rawValue: 8), successes: 300, failures: 2)]),
     ]
+
+    private static func slots<Record>(_ record: Record) -> ConnectionSlotMessage<Record> {
+        var message = ConnectionSlotMessage<Record>()
+        (message.memberSessionID, message.coordinatorSessionID) = (1, 2)
+        (message.sentAtMicroseconds, message.echoedSentAtMicroseconds, message.echoDelayMicroseconds) = (1 << 40, 4, 5)
+        (message.acknowledgedClaimOrGrantSequence, message.prerequisiteClaimOrGrantSequence) = (6, 7)
+        (message.senderLatestClaimOrGrantSequence, message.membershipHash, message.unreachableMemberCount) = (9, 10, 11)
+        message.entries = [.init(version: 8, limitKey: .max, record: record)]
+        return message
+    }
 
     /// A message whose body gossip passes to another module without interpreting it.
     private static func opaque(_ name: String, _ kind: SealedMessageKind, _ message: MessageKind) -> PacketSample {

@@ -9,7 +9,13 @@ struct ReleasedPacketTests {
     @Test("recorded packets and transfers decrypt with the same meaning", arguments: Release.allCases, [true, false])
     func reading(release: Release, isSealed: Bool) throws {
         let samples = try RecordedPackets(of: release, isSealed: isSealed).opened()
-        let lines = samples.flatMap { ValueSnapshot.lines(of: DecodedGossipMessage.all($0.payload), at: $0.name) }
+        let lines = samples.flatMap { sample in
+            guard let message = DataPlanePeerMessage(payload: sample.payload) else {
+                return ValueSnapshot.lines(of: DecodedGossipMessage.all(sample.payload), at: sample.name)
+            }
+            #expect(message.payload == sample.payload)
+            return ValueSnapshot.lines(of: message, at: sample.name)
+        }
         #expect(try release.missing(in: "packets/meaning.txt", from: lines) == [])
     }
 

@@ -8,6 +8,8 @@ package enum Release: String, Sendable, CaseIterable {
     case a74541a
     /// The first recorded release with ACME certificates, bans, OIDC and rollouts.
     case r52edda9d = "52edda9d"
+    /// The first release with exact connection limits, blocklist snapshots and host drains.
+    case ca20b52c
 
     /// The release that is being recorded: tests write its files before they read them.
     private static let recorded = ProcessInfo.processInfo.environment["APUS_RECORD"]
