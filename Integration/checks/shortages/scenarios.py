@@ -4,6 +4,7 @@ import http.client
 import json
 import os
 import socket
+import ssl
 import subprocess
 import sys
 import time
@@ -144,6 +145,38 @@ def shared_socket():
     web, api = (listener.getsockname() for listener in sockets.values())
     check("a drained instance leaves a socket to its sibling", until("the sibling", lambda: {get(web) for _ in range(20)} == {202}))
     check("it keeps the socket on which the sibling has no listener", {get(api) for _ in range(5)}, {201})
+
+
+def lost_access():
+    for name in ["old", "new"]:
+        options = f"req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN={name} -addext subjectAltName=DNS:a"
+        subprocess.run(["openssl", *options.split(), "-keyout", WORK / f"{name}.key", "-out", WORK / name], check=True, capture_output=True)
+    (WORK / "both").write_text((WORK / "old").read_text() + (WORK / "new").read_text())
+    tls = {"certificates": [{"certificate": f"{WORK}/old", "key": f"{WORK}/old.key"}]}
+    listener = {"address": ANY, "protocol": "tcp", "tls": tls, "pool": "echo"}
+    node = start("a", listeners={"db": listener}, pools={"echo": {"backends": [backends.start("echo", backends.Stream)]}})
+
+    def echoes(client):
+        try:
+            client.sendall(b"a")
+            return client.recv(1) == b"a"
+        except (ConnectionError, ssl.SSLError):
+            return False
+
+    for change, certificate, ca, keys, stays in [
+        ("a certificate becomes required", "old", "old", {}, False),
+        ("a CA is added", "old", "both", {}, True),
+        ("the client's CA is removed", "old", "new", {}, False),
+        ("the listener moves and excludes the client", "new", "new", {"address": "127.0.0.2:0", "accept_from": "127.0.0.3"}, False),
+    ]:
+        context = ssl.create_default_context(cafile=WORK / "old")
+        context.load_cert_chain(WORK / certificate, WORK / f"{certificate}.key")
+        client = context.wrap_socket(socket.create_connection(node.address("db"), PATIENCE), server_hostname="a")
+        was_served = echoes(client)
+        tls["client_certificates"] = {"ca": f"{WORK}/{ca}"}
+        (WORK / "a.yaml").write_text(json.dumps(json.loads((WORK / "a.yaml").read_text()) | {"listeners": {"db": listener | keys}}))
+        status = node.ask("POST", "/v1/reload", "{}")[0]
+        check(f"a connection {'stays' if stays else 'closes'} when {change}", (was_served, status, echoes(client)), (True, 200, stays))
 
 
 globals()[sys.argv[3]]()

@@ -352,7 +352,7 @@ extension Listener.ClientCertificates {
 
 /// A listener's requirements for client certificates.
 package struct ClientCertificateTrust: Sendable, Equatable {
-    let caCertificates: [NIOSSLCertificate]
+    package let caCertificates: [NIOSSLCertificate]
     /// A digest of the revoked certificates; empty without CRLs.
     let crlDigest: [UInt8]
     package let requiresCertificate: Bool

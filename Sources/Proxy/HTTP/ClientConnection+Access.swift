@@ -1,5 +1,7 @@
 import Certificates
+import EventLoops
 import HTTPWire
+import NIOSSL
 import Routing
 
 /// Applies changed connection rules to clients that are already connected.
@@ -7,11 +9,22 @@ extension ClientConnection {
     private var socketPeer: EffectiveClientInfo { self.proxiedClient?.socketPeer ?? self.client }
 
     /// Whether `accept_from` and `accept_proxy` still allow this connection.
-    var isAccepted: Bool {
+    private var isAccepted: Bool {
         self.listener.current.settings.peerPolicy.accepts(
             self.socketPeer.address,
             withProxyHeader: self.proxiedClient?.proxyHeader != nil
         )
+    }
+
+    /// Whether the client may keep a tunnel, which sends no further request that could be rejected.
+    var mayKeepTunnel: Bool {
+        guard self.isAccepted else { return false }
+        let tls: DownstreamTLSState? = self.clientTLS as? DownstreamTLSState
+        // An HTTP/3 connection does not keep its certificate, so its client must reconnect after any change.
+        if tls == nil, self.clientTLS?.certificate.isEmpty == false {
+            return self.clientCAGeneration == self.listener.clientCAGeneration
+        }
+        return self.listener.stillTrusts(tls?.handler.peerCertificate, since: self.clientCAGeneration)
     }
 
     /// Checks the connection before a request, and returns why the request must be rejected, if it must.

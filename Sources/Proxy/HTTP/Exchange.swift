@@ -220,7 +220,7 @@ final class Exchange {
         case .inProgress:
             // The client may have lost its access while it waited for the upgrade.
             if self.pinnedSnapshot != nil, self.stateMachine.isTunnel, self.connection.listener.rechecksClients,
-                !self.connection.isAccepted
+                !self.connection.mayKeepTunnel
             {
                 return self.abort(.notAccepted, now: now)
             }

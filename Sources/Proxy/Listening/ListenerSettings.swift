@@ -20,7 +20,7 @@ struct ListenerSettings: Sendable {
     var strippedIdentityHeaders: HeaderNameSet?
     /// The router of a TCP listener; nil for other protocols.
     let tcpRouter: TCPRouter?
-    let peerPolicy: ListenerAcceptAndTrustPolicy
+    var peerPolicy: ListenerAcceptAndTrustPolicy
     let limitsAndTimeouts: ListenerLimitsAndTimeouts
     let hostForRequestsWithoutHost: [UInt8]
     /// The prefix of the `CDN-Loop` header entry, which names this node and listener in order to detect forwarding loops.

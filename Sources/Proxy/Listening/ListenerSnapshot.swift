@@ -32,6 +32,12 @@ final class ListenerSnapshot {
     /// Returns the pool that a route refers to, with its current backends and their health.
     func pool(at index: Int) -> PerLoopPoolState { self.pools[index].replacementOrSelf }
 
+    func with(_ policy: ListenerAcceptAndTrustPolicy) -> ListenerSnapshot {
+        var settings: ListenerSettings = self.settings
+        settings.peerPolicy = policy
+        return ListenerSnapshot(settings, pools: self.pools, budget: self.mapEvaluator?.budget)
+    }
+
     /// Returns a listener for subrequests with the given router and no filters, error pages or access log.
     func makeSubrequestListener(with router: Router) -> PerLoopListenerState {
         var settings: ListenerSettings = self.settings

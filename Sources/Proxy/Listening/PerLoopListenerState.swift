@@ -1,7 +1,9 @@
 import Base
 import Certificates
 import ClientLimits
+import Glibc
 import HTTPWire
+import NIOSSL
 import Routing
 
 /// A listener's settings and metrics on one event loop.
@@ -27,6 +29,12 @@ final class PerLoopListenerState: @unchecked Sendable {
     var clientCAGeneration: UInt32 = 0
     /// Whether the rules for connecting have ever changed, after which each request checks its connection again.
     private(set) var rechecksClients: Bool = false
+    /// Whether those rules have changed since open tunnels and TCP streams were last checked.
+    var needsTunnelCheck: Bool = false {
+        didSet { if self.needsTunnelCheck { self.rechecksClients = true } }
+    }
+    /// The ``clientCAGeneration`` in which a CA last lost its trust.
+    private var caRemovalGeneration: UInt32 = 0
 
     init(_ snapshot: ListenerSnapshot) {
         self.current = snapshot
@@ -40,7 +48,7 @@ final class PerLoopListenerState: @unchecked Sendable {
         self.routeRequestCounts.resetCountsOfChangedGroups(from: previous.settings.routes, to: next.settings.routes)
         // If the protocol changed between HTTP and TCP, close HTTP connections after their next response.
         if (previous.settings.tcpRouter == nil) != (next.settings.tcpRouter == nil) { self.clientCAGeneration &+= 1 }
-        if previous.settings.peerPolicy != next.settings.peerPolicy { self.rechecksClients = true }
+        if previous.settings.peerPolicy != next.settings.peerPolicy { self.needsTunnelCheck = true }
         self.updateTrustedClientCAs()
     }
 
@@ -74,8 +82,22 @@ extension PerLoopListenerState {
     func updateTrustedClientCAs() {
         let current = self.current.settings.tls?.clientTrust
         guard current != self.clientTrust else { return }
-        self.clientTrust = current
-        self.rechecksClients = true
-        if current != nil { self.clientCAGeneration &+= 1 }
+        let previous: ClientCertificateTrust? = exchange(&self.clientTrust, with: current)
+        guard let current else { return }
+        self.needsTunnelCheck = true
+        self.clientCAGeneration &+= 1
+        if previous?.caCertificates.allSatisfy(current.caCertificates.contains) == false {
+            self.caRemovalGeneration = self.clientCAGeneration
+        }
+    }
+
+    /// Whether a client that connected in a ``clientCAGeneration`` may keep a tunnel or TCP stream with its certificate.
+    ///
+    /// The chain is no longer available, so all clients with a certificate must reconnect when a CA is removed.
+    func stillTrusts(_ certificate: @autoclosure () -> NIOSSLCertificate?, since generation: UInt32) -> Bool {
+        guard generation != self.clientCAGeneration, let trust = self.clientTrust else { return true }
+        guard let certificate = certificate() else { return !trust.requiresCertificate }
+        return generation >= self.caRemovalGeneration
+            && self.current.settings.tls?.acceptsClientCertificate(certificate, at: Int(time(nil))) != false
     }
 }

@@ -117,13 +117,12 @@ final class ClientConnectionRegistry {
         }
     }
 
-    /// Closes the tunnels of peers that have lost their access, since a tunnel sends no further request to reject.
+    /// Closes the tunnels of peers that have lost their access.
     func closeDeniedTunnels() {
         guard let first = self.firstConnection else { return }
         for connection in Array(sequence(first: first, next: \.nextConnection))
-        where connection.listener.rechecksClients {
-            guard let exchange = connection.exchange, !connection.isAccepted else { continue }
-            if exchange.stateMachine.isTunnel { connection.abort(.notAccepted) }
+        where connection.listener.needsTunnelCheck && connection.exchange?.stateMachine.isTunnel == true {
+            if !connection.mayKeepTunnel { connection.abort(.notAccepted) }
         }
     }
 

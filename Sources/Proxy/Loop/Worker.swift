@@ -162,20 +162,28 @@ final class Worker: @unchecked Sendable {
     ///
     /// A listener with no entry keeps its routes and pools until its last connection closes.
     private func applyListenerSettings(_ settingsByName: [String: ListenerSettings]) {
-        var hasNewPeerPolicy: Bool = false
         for listener in self.listeners {
             guard !listener.isRemoved, let new = settingsByName[listener.name] else {
                 listener.isRemoved = true
                 continue
             }
-            if listener.current.settings.peerPolicy != new.peerPolicy { hasNewPeerPolicy = true }
             listener.apply(self.snapshot(of: new))
         }
-        if hasNewPeerPolicy {
-            self.clients.closeDeniedTunnels()
-            self.tcpStreams.endDeniedStreams()
-        }
         self.listeners.removeAll { $0.isRemoved && $0.metrics.openConnections == 0 }
+    }
+
+    /// Applies `accept_from` and the other peer rules of listeners that moved to the clients of their old sockets.
+    func applyPeerPolicies(_ policies: [String: ListenerAcceptAndTrustPolicy]) {
+        for listener in self.listeners where listener.isRemoved {
+            if let policy = policies[listener.name] { listener.apply(listener.current.with(policy)) }
+        }
+    }
+
+    private func closeDeniedTunnels() {
+        guard self.listeners.contains(where: \.needsTunnelCheck) else { return }
+        self.clients.closeDeniedTunnels()
+        self.tcpStreams.endDeniedStreams()
+        for listener in self.listeners { listener.needsTunnelCheck = false }
     }
 
     /// Switches to another access log.
@@ -190,9 +198,12 @@ final class Worker: @unchecked Sendable {
         self.clients.keepLoggingActiveExchanges(to: previous)
     }
 
-    /// Updates client CA trust and retires the given pools' connections after certificate files change.
+    /// Disconnects clients that have lost their access, and retires the given pools' connections.
+    ///
+    /// Call this after a reload and after certificate files change.
     func certificatesChanged(of backendTLSContexts: [BackendTLS]) {
         for listener in self.listeners { listener.updateTrustedClientCAs() }
+        self.closeDeniedTunnels()
         guard !backendTLSContexts.isEmpty else { return }
         for pool in self.pools where backendTLSContexts.contains(where: { $0 === pool.shared.tls }) {
             pool.invalidateConnections()

@@ -205,6 +205,7 @@ extension TCPProxyStream {
     /// Whether the client's certificate, if it was asked for one, is neither expired nor revoked.
     private func acceptsClientCertificate(of tls: TLSConnectionState) -> Bool {
         let listener = self.listener
+        guard listener.stillTrusts(tls.handler.peerCertificate, since: self.clientCAGeneration) else { return false }
         guard listener.current.settings.requestsClientCertificates, let certificate = tls.handler.peerCertificate else {
             return true
         }

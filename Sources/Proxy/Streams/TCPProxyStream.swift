@@ -35,6 +35,8 @@ final class TCPProxyStream: TimerWheelEntry, PoolWaiter {
     let listener: PerLoopListenerState
     /// The address of the socket's peer, which a PROXY header does not change.
     var peerAddress: IPAddress?
+    /// The version of the listener's client CAs when the connection was accepted.
+    let clientCAGeneration: UInt32
     /// The configuration that the stream began with, until the stream is routed.
     var pinnedSnapshot: ListenerSnapshot?
     var snapshot: ListenerSnapshot { self.pinnedSnapshot ?? self.listener.current }
@@ -91,6 +93,7 @@ final class TCPProxyStream: TimerWheelEntry, PoolWaiter {
     init(worker: Worker, listener: PerLoopListenerState) {
         self.worker = worker
         self.listener = listener
+        self.clientCAGeneration = listener.clientCAGeneration
         self.pinnedSnapshot = listener.current
     }
 

@@ -1,5 +1,7 @@
 import Backends
 import Balancing
+import EventLoops
+import NIOSSL
 import Routing
 
 /// An intrusive list of one event loop's TCP streams, newest first.
@@ -44,9 +46,11 @@ final class TCPStreamList {
         for stream in self.streams() { stream.end(.shutdown) }
     }
 
-    /// Ends the streams that `accept_from` or `accept_proxy` no longer allows.
+    /// Ends the streams whose clients have lost their access.
     func endDeniedStreams() {
-        for stream in self.streams(where: { !$0.isAccepted }) { stream.end(.notAccepted) }
+        for stream in self.streams(where: { $0.listener.needsTunnelCheck && !($0.isAccepted && $0.isTrusted) }) {
+            stream.end(.notAccepted)
+        }
     }
 
     /// Ends the streams to a backend that is down or has finished draining.
@@ -61,6 +65,13 @@ final class TCPStreamList {
 }
 
 extension TCPProxyStream {
+    /// Whether the client's certificate, or its lack of one, is still acceptable. A handshake is checked when it ends.
+    fileprivate var isTrusted: Bool {
+        let isPassthrough: Bool = self.listener.current.settings.tcpRouter == nil && self.clientTLS == nil
+        return isPassthrough || self.clientTLS?.isEstablished == false
+            || self.listener.stillTrusts(self.clientTLS?.handler.peerCertificate, since: self.clientCAGeneration)
+    }
+
     fileprivate var isAccepted: Bool {
         self.listener.current.settings.peerPolicy.accepts(
             self.peerAddress,
