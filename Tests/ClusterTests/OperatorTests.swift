@@ -50,7 +50,7 @@ struct OperatorTests {
             }
             let long = [UInt8](repeating: 65, count: 1_000_000)
             #expect(
-                await one.service.queryPeers(long) == [
+                await one.service.queryPeers(long, usesLongTimeout: true) == [
                     PeerQueryReply(memberName: "three", outcome: .responded(long + Array("three".utf8))),
                     PeerQueryReply(memberName: "two", outcome: .responded(long + Array("two".utf8))),
                 ]
