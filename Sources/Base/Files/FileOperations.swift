@@ -71,11 +71,6 @@ package enum FileOperations {
         return names
     }
 
-    /// Renames a file, replacing an earlier one of the new name.
-    package static func move(_ path: String, to destination: String) {
-        rename(path, destination)
-    }
-
     private static func write(_ bytes: [UInt8], to descriptor: CInt) throws(Failure) {
         var written = 0
         while written < bytes.count {

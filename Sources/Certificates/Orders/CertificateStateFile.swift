@@ -14,7 +14,7 @@ struct CertificateStateFile: Sendable {
         var isWriteProtected = false
     }
 
-    private static let fileNamePrefix = "certificates-"
+    private static let kind: String = "certificates"
     private static let fileNameSuffix = ".txt"
     /// The maximum number of other nodes' files that are read.
     private static let maxOtherNodeFiles = 100
@@ -24,7 +24,11 @@ struct CertificateStateFile: Sendable {
 
     init(in directory: String, nodeName: String) {
         self.directory = directory
-        self.path = "\(directory)/\(Self.fileNamePrefix)\(PercentEncoding.encode(nodeName))\(Self.fileNameSuffix)"
+        self.path = StateFile.path(Self.kind, node: nodeName, suffix: Self.fileNameSuffix, in: directory)
+    }
+
+    private static func file(at path: String) -> StateFile {
+        StateFile(path: path, maxSize: CertificateStateFileContents.maxSize, ifUnreadable: .protect)
     }
 
     /// Reads the certificate state files of this node and of other nodes in the same directory.
@@ -32,65 +36,37 @@ struct CertificateStateFile: Sendable {
     /// A recreated container gets a new node name, so its certificates are in the file saved under the old name.
     func read() -> LoadResult {
         var found = LoadResult()
-        if let bytes = self.readFile(at: self.path, recordingErrorsIn: &found) {
-            do throws(CertificateStateFileContents.ParseError) {
-                found.contents = try CertificateStateFileContents(bytes)
-            } catch {
-                switch error {
-                case .newerFormat:
-                    found.isWriteProtected = true
-                    found.errorMessage = "\(self.path): written in a newer release's format"
-                case .damaged:
-                    // Move the corrupt file aside for inspection, since the next save would overwrite it.
-                    FileOperations.move(self.path, to: self.path + ".damaged")
-                    found.errorMessage = "\(self.path): damaged, and moved to \(self.path).damaged"
-                }
-            }
+        let file: StateFile = Self.file(at: self.path)
+        switch file.load({ try CertificateStateFileContents($0) }) {
+        case .loaded(let contents): found.contents = contents
+        case .missing: break
+        case .invalid(.damaged): found.errorMessage = "\(self.path): damaged, and moved to \(file.damagedPath)"
+        case .invalid(.newerFormat):
+            (found.isWriteProtected, found.errorMessage) = (true, "\(self.path): written in a newer release's format")
+        case .unreadable(let reason):
+            (found.isWriteProtected, found.errorMessage) = (true, "\(self.path): cannot be read: \(reason)")
         }
         let others = FileOperations.entryNames(in: self.directory).filter {
-            $0.hasPrefix(Self.fileNamePrefix) && $0.hasSuffix(Self.fileNameSuffix)
+            $0.hasPrefix(Self.kind + "-") && $0.hasSuffix(Self.fileNameSuffix)
         }
         for path in others.sorted().map({ "\(self.directory)/\($0)" }).filter({ $0 != self.path }).prefix(
             Self.maxOtherNodeFiles
         ) {
-            var other = LoadResult()
-            if let text = self.readFile(at: path, recordingErrorsIn: &other).flatMap({
-                try? CertificateStateFileContents($0)
-            }) {
+            if case .loaded(let text) = Self.file(at: path).load(
+                isReadOnly: true,
+                { try CertificateStateFileContents($0) }
+            ) {
                 found.contents.records += text.records
             }
         }
         return found
     }
 
-    /// Reads a state file, or returns nil if it is missing or unreadable.
-    private func readFile(at path: String, recordingErrorsIn result: inout LoadResult) -> [UInt8]? {
-        do throws(FileReadError) {
-            return try FileContents(
-                path: path,
-                maxSize: CertificateStateFileContents.maxSize,
-                requiresRegularFile: true
-            )
-            .bytes
-        } catch {
-            if !error.isMissing {
-                result.isWriteProtected = true
-                result.errorMessage = "\(path): cannot be read: \(error.reason)"
-            }
-            return nil
-        }
-    }
-
     /// Replaces the file's contents.
     ///
     /// - Returns: An error message, or nil on success.
     func write(_ contents: CertificateStateFileContents) -> String? {
-        do throws(FileOperations.Failure) {
-            try FileOperations.replaceAtomically(self.path, with: contents.serializedBytes, isPrivate: true)
-            return nil
-        } catch {
-            return "\(self.path): \(error.message)"
-        }
+        Self.file(at: self.path).replace(with: contents.serializedBytes)
     }
 }
 
@@ -98,13 +74,8 @@ struct CertificateStateFile: Sendable {
 struct CertificateStateFileContents: Sendable, Equatable {
     /// The maximum file size in bytes.
     static let maxSize = 256 << 20
-    private static let headerLine = Array("apus certificates 1".utf8)
-
-    /// Why a file cannot be used.
-    enum ParseError: Error, Equatable {
-        case damaged
-        /// The file is intact, and its format is one that only later releases know.
-        case newerFormat
+    private static let framing: LineFraming = LineFraming(header: "apus certificates 1") { body in
+        SHA256.hash(body).prefix(8).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
     }
 
     var records: [ReplicatedACMERecord]
@@ -113,35 +84,15 @@ struct CertificateStateFileContents: Sendable, Equatable {
 
     /// The serialized state file, including its header and checksum lines.
     var serializedBytes: [UInt8] {
-        var text = Self.headerLine + [UInt8(ascii: "\n")]
-        let lines = records.sorted { $0.subject < $1.subject }.map { CanonicalJSON.encode($0) } + unknownLines
-        for line in lines { text += line + [UInt8(ascii: "\n")] }
-        return text + Self.checksumLine(of: text[...], lineCount: lines.count) + [UInt8(ascii: "\n")]
-    }
-
-    private static func checksumLine(of text: ArraySlice<UInt8>, lineCount: Int) -> [UInt8] {
-        let hash = SHA256.hash(Array(text)).prefix(8).map { byte in
-            let digits = String(byte, radix: 16)
-            return digits.count == 1 ? "0\(digits)" : digits
-        }
-        return Array("end \(lineCount) \(hash.joined())".utf8)
+        Self.framing.encode(records.sorted { $0.subject < $1.subject }.map { CanonicalJSON.encode($0) } + unknownLines)
     }
 }
 
 extension CertificateStateFileContents {
     /// Parses the certificate state file.
-    ///
-    /// - Throws: ``ParseError`` if it is corrupt or in a newer format.
-    init(_ bytes: [UInt8]) throws(ParseError) {
-        let lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
-        guard lines.count >= 3, lines[lines.count - 1].isEmpty else { throw .damaged }
-        let last = lines.count - 2
-        guard Array(lines[last]) == Self.checksumLine(of: bytes[..<lines[last].startIndex], lineCount: last - 1) else {
-            throw .damaged
-        }
-        guard Array(lines[0]) == Self.headerLine else { throw .newerFormat }
+    init(_ bytes: [UInt8]) throws(StateFile.FormatError) {
         records = []
-        for line in lines[1..<last] {
+        for line in try Self.framing.decode(bytes) {
             if let record = CanonicalJSON.decode(ReplicatedACMERecord.self, from: Array(line)) {
                 records.append(record)
             } else {

@@ -37,24 +37,29 @@ struct BackendOverrideFile: Sendable {
     init(_ kind: BackendOverride.Kind, in directory: String, nodeName: String) {
         self.kind = kind
         self.directory = directory
-        self.path = "\(directory)/\(kind.rawValue)-\(PercentEncoding.encode(nodeName))\(Self.fileNameSuffix)"
+        self.path = StateFile.path(kind.rawValue, node: nodeName, suffix: Self.fileNameSuffix, in: directory)
+    }
+
+    private static func file(at path: String) -> StateFile {
+        StateFile(
+            path: path,
+            maxSize: BackendOverrideFileContents.maxFileBytes,
+            ifUnreadable: .protect,
+            requiresRegularFile: false
+        )
     }
 
     /// Reads the saved overrides.
     ///
     /// If the file is missing and `adoptsOtherNodesFiles` is set, reads other nodes' files instead.
     func read(adoptsOtherNodesFiles: Bool) -> LoadResult {
-        do throws(FileReadError) {
-            let bytes = try FileContents(path: self.path, maxSize: BackendOverrideFileContents.maxFileBytes).bytes
-            guard bytes.count <= BackendOverrideFileContents.maxFileBytes else {
-                return LoadResult(
-                    status: .unreadable("file exceeds \(BackendOverrideFileContents.maxFileBytes >> 20) MiB")
-                )
-            }
-            return self.parse(bytes)
-        } catch {
-            guard error.isMissing else { return LoadResult(status: .unreadable(error.reason)) }
-            return adoptsOtherNodesFiles ? self.readOtherNodesFiles() : LoadResult()
+        let file: StateFile = Self.file(at: self.path)
+        return switch file.load({ try BackendOverrideFileContents($0, self.kind) }) {
+        case .loaded(let contents): LoadResult(contents: contents, status: .read)
+        case .missing: adoptsOtherNodesFiles ? self.readOtherNodesFiles() : LoadResult()
+        case .invalid(.damaged): LoadResult(status: .damaged(movedTo: file.damagedPath))
+        case .invalid(.newerFormat): LoadResult(status: .unreadable("written by a newer release"))
+        case .unreadable(let reason): LoadResult(status: .unreadable(reason))
         }
     }
 
@@ -66,27 +71,7 @@ struct BackendOverrideFile: Sendable {
         if isWriteProtected, access(self.path, F_OK) == 0 || errno != ENOENT {
             return "\(self.path): not overwriting an unreadable file; fix or remove it and restart the node"
         }
-        do throws(FileOperations.Failure) {
-            try FileOperations.replaceAtomically(self.path, with: contents.serialized(as: self.kind))
-            return nil
-        } catch {
-            return "\(self.path): \(error.message)"
-        }
-    }
-
-    private func parse(_ bytes: [UInt8]) -> LoadResult {
-        do throws(BackendOverrideFileContents.ParseError) {
-            return LoadResult(contents: try BackendOverrideFileContents(bytes, self.kind), status: .read)
-        } catch {
-            switch error {
-            case .newerFormat: return LoadResult(status: .unreadable("written by a newer release"))
-            case .damaged:
-                // Move the corrupt file aside for inspection, since the next save would overwrite it.
-                let path = self.path + ".damaged"
-                FileOperations.move(self.path, to: path)
-                return LoadResult(status: .damaged(movedTo: path))
-            }
-        }
+        return Self.file(at: self.path).replace(with: contents.serialized(as: self.kind), isPrivate: false)
     }
 
     /// Reads other nodes' overrides in this directory without changing their files.
@@ -94,13 +79,12 @@ struct BackendOverrideFile: Sendable {
         var contents = BackendOverrideFileContents()
         var names: [String] = []
         for name in self.otherNodesFileNames() {
+            let file: StateFile = Self.file(at: "\(self.directory)/\(name)")
             guard
-                let bytes = try? FileContents(
-                    path: "\(self.directory)/\(name)",
-                    maxSize: BackendOverrideFileContents.maxFileBytes
+                case .loaded(let other) = file.load(
+                    isReadOnly: true,
+                    { try BackendOverrideFileContents($0, self.kind) }
                 )
-                .bytes,
-                let other = try? BackendOverrideFileContents(bytes, self.kind)
             else { continue }
             // If several files override the same backend property, the gossip state machine keeps the newest value.
             contents.overrides += other.overrides

@@ -14,13 +14,6 @@ struct BackendOverrideFileContents: Equatable, Sendable {
     static let maxFileBytes = 32 << 20
     private static let nilPlaceholder = "-"
 
-    enum ParseError: Error, Equatable {
-        /// The checksum does not match.
-        case damaged
-        /// The file is intact but uses a newer release's format.
-        case newerFormat
-    }
-
     var overrides: [BackendOverride] = []
     /// Lines written by a newer release that this one cannot parse; they are preserved when the file is saved.
     var unknownLines: [[UInt8]] = []
@@ -31,15 +24,8 @@ struct BackendOverrideFileContents: Equatable, Sendable {
     }
 
     /// Parses the contents of a file that stores backend overrides of the given kind.
-    init(_ bytes: [UInt8], _ kind: BackendOverride.Kind) throws(ParseError) {
-        let lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
-        // The last line ends with a line feed too, so the last element is empty.
-        guard lines.count >= 3, lines[lines.count - 1].isEmpty else { throw .damaged }
-        let last = lines.count - 2
-        let body = Array(bytes[..<lines[last].startIndex])
-        guard Array(lines[last]) == Array("end \(last - 1) \(Self.checksum(body))".utf8) else { throw .damaged }
-        guard Array(lines[0]) == Array(Self.headerLine(kind).utf8) else { throw .newerFormat }
-        for line in lines[1..<last] {
+    init(_ bytes: [UInt8], _ kind: BackendOverride.Kind) throws(StateFile.FormatError) {
+        for line in try Self.framing(kind).decode(bytes) {
             if let backendOverride = Self.parseOverride(line, kind) {
                 self.overrides.append(backendOverride)
             } else {
@@ -52,8 +38,7 @@ struct BackendOverrideFileContents: Equatable, Sendable {
     ///
     /// All overrides must be of the given kind.
     func serialized(as kind: BackendOverride.Kind) -> [UInt8] {
-        var text = Array("\(Self.headerLine(kind))\n".utf8)
-        for backendOverride in self.overrides {
+        let lines: [[UInt8]] = self.overrides.map { backendOverride in
             let (subject, code) = (backendOverride.subject, backendOverride.wireValue)
             let fields = [
                 kind.operationNamesByCode[Int(code.opcode)], code.number.map { String($0) } ?? Self.nilPlaceholder,
@@ -62,14 +47,14 @@ struct BackendOverrideFileContents: Equatable, Sendable {
                 PercentEncoding.encode(backendOverride.originNodeName), PercentEncoding.encode(subject.pool),
                 PercentEncoding.encode(subject.backend),
             ]
-            text += Array(fields.joined(separator: " ").utf8) + [UInt8(ascii: "\n")]
+            return Array(fields.joined(separator: " ").utf8)
         }
-        for line in self.unknownLines { text += line + [UInt8(ascii: "\n")] }
-        let count = self.overrides.count + self.unknownLines.count
-        return text + Array("end \(count) \(Self.checksum(text))\n".utf8)
+        return Self.framing(kind).encode(lines + self.unknownLines)
     }
 
-    private static func headerLine(_ kind: BackendOverride.Kind) -> String { "apus \(kind.rawValue) 1" }
+    private static func framing(_ kind: BackendOverride.Kind) -> LineFraming {
+        LineFraming(header: "apus \(kind.rawValue) 1", checksum: Self.checksum)
+    }
 
     private static func parseOverride(_ line: ArraySlice<UInt8>, _ kind: BackendOverride.Kind) -> BackendOverride? {
         let fields = line.split(separator: UInt8(ascii: " "), omittingEmptySubsequences: false)

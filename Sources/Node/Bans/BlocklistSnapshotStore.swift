@@ -34,7 +34,7 @@ final class BlocklistSnapshotStore: Sendable {
     }
 
     private let directory: String
-    private let fileSuffix: String
+    private let nodeName: String
     private let rpc: MemberRPC
     private let logger: Logger
     /// The blocklist snapshots, by blocklist ID.
@@ -44,7 +44,7 @@ final class BlocklistSnapshotStore: Sendable {
 
     init(_ part: Node.ClusterContext) {
         (self.directory, self.rpc, self.logger) = (part.configuration.node.stateDirectory, part.rpc, part.logger)
-        self.fileSuffix = "\(PercentEncoding.encode(part.name)).bin"
+        self.nodeName = part.name
         part.rpc.registerHandler(for: Self.rpcTopic) { [blocklistsByID] (request: PageRequest) in
             var page = blocklistsByID.withLockedValue { $0[request.listID]?.list }?.snapshot ?? BlocklistSnapshot()
             page.ranges = Array(page.ranges.dropFirst(request.offset).prefix(Self.rangesPerPage))
@@ -57,8 +57,9 @@ final class BlocklistSnapshotStore: Sendable {
         String(SHA256.hash(Array(source.location.utf8)).prefix(8).reduce(UInt64(0)) { $0 << 8 | UInt64($1) }, radix: 16)
     }
 
-    private func snapshotPath(blocklistID: String) -> String {
-        "\(self.directory)/blocklist-\(blocklistID)-\(self.fileSuffix)"
+    private func file(id: String) -> StateFile {
+        let path: String = StateFile.path("blocklist-\(id)", node: self.nodeName, suffix: ".bin", in: self.directory)
+        return StateFile(path: path, maxSize: 4 * IPBlocklistSource.maxListBytes, ifUnreadable: .moveAside)
     }
 
     // MARK: Files
@@ -67,31 +68,30 @@ final class BlocklistSnapshotStore: Sendable {
     func restore(_ source: IPBlocklistSource, into list: IPBlocklist) async {
         let id = Self.id(of: source)
         guard self.blocklistsByID.withLockedValue({ $0[id]?.list !== list }) else { return }
-        let stored = try? await BlockingQueue.stateDirectory.run { self.read(self.snapshotPath(blocklistID: id)) }
+        let stored = try? await BlockingQueue.stateDirectory.run { self.read(self.file(id: id)) }
         if let stored { list.replaceIfNewer(stored) }
         self.blocklistsByID.withLockedValue {
             $0[id] = TrackedBlocklist(list: list, savedDownloadTime: stored?.downloadedAtUnixMilliseconds ?? 0)
         }
     }
 
-    private func read(_ path: String) -> BlocklistSnapshot? {
-        var reason = "is corrupt or has an unknown format"
-        do throws(FileReadError) {
-            let bytes = try FileContents(
-                path: path,
-                maxSize: 4 * IPBlocklistSource.maxListBytes,
-                requiresRegularFile: true
-            ).bytes
+    private func read(_ file: StateFile) -> BlocklistSnapshot? {
+        let outcome: StateFile.Outcome<BlocklistSnapshot> = file.load { bytes in
             let body = Array(bytes.dropFirst(Self.fileHeader.count + SHA256.byteCount))
-            if bytes.starts(with: Self.fileHeader + SHA256.hash(body)) {
-                return BinaryPacker.decode(BlocklistSnapshot.self, in: body)
-            }
-        } catch {
-            if error.isMissing { return nil }
-            reason = "cannot be read: \(error.reason)"
+            guard bytes.starts(with: Self.fileHeader + SHA256.hash(body)) else { return nil }
+            return BinaryPacker.decode(BlocklistSnapshot.self, in: body)
         }
-        FileOperations.move(path, to: path + ".damaged")
-        self.logger.warning("damaged state file moved aside", metadata: ["file": "\(path)", "reason": "\(reason)"])
+        let reason: String
+        switch outcome {
+        case .loaded(let snapshot): return snapshot
+        case .missing: return nil
+        case .invalid: reason = "is corrupt or has an unknown format"
+        case .unreadable(let cause): reason = "cannot be read: \(cause)"
+        }
+        self.logger.warning(
+            "damaged state file moved aside",
+            metadata: ["file": "\(file.path)", "reason": "\(reason)"]
+        )
         return nil
     }
 
@@ -113,25 +113,14 @@ final class BlocklistSnapshotStore: Sendable {
     }
 
     private func write(_ snapshot: BlocklistSnapshot, id: String) {
-        let (body, path) = (BinaryPacker.encode(snapshot), self.snapshotPath(blocklistID: id))
-        do throws(FileOperations.Failure) {
-            try FileOperations.replaceAtomically(
-                path,
-                with: Self.fileHeader + SHA256.hash(body) + body,
-                isPrivate: true
-            )
-            self.blocklistsByID.withLockedValue {
-                $0[id]?.savedDownloadTime = snapshot.downloadedAtUnixMilliseconds
-                $0[id]?.lastFailure = nil
-            }
-        } catch {
-            if self.blocklistsByID.withLockedValue({ $0[id]?.lastFailure == nil }) {
-                self.logger.warning(
-                    "cannot save a local copy of an IP blocklist",
-                    metadata: ["reason": "\(path): \(error.message)"]
-                )
-            }
-            self.blocklistsByID.withLockedValue { $0[id]?.lastFailure = .now }
+        let body: [UInt8] = BinaryPacker.encode(snapshot)
+        let error: String? = self.file(id: id).replace(with: Self.fileHeader + SHA256.hash(body) + body)
+        if let error, self.blocklistsByID.withLockedValue({ $0[id]?.lastFailure == nil }) {
+            self.logger.warning("cannot save a local copy of an IP blocklist", metadata: ["reason": "\(error)"])
+        }
+        self.blocklistsByID.withLockedValue {
+            if error == nil { $0[id]?.savedDownloadTime = snapshot.downloadedAtUnixMilliseconds }
+            $0[id]?.lastFailure = error == nil ? nil : .now
         }
     }
 
@@ -145,8 +134,8 @@ final class BlocklistSnapshotStore: Sendable {
             var unused: Set<String> = []
             for name in FileOperations.entryNames(in: self.directory) {
                 let id = String(name.split(separator: "-").dropFirst().first ?? "")
-                if self.snapshotPath(blocklistID: id) == "\(self.directory)/\(name)", !used.contains(id) {
-                    unused.insert(self.snapshotPath(blocklistID: id))
+                if self.file(id: id).path == "\(self.directory)/\(name)", !used.contains(id) {
+                    unused.insert(self.file(id: id).path)
                 }
             }
             let previous = self.filesUnusedAtLastCleanup.withLockedValue { exchange(&$0, with: unused) }

@@ -57,7 +57,12 @@ final class SharedTableReplicator: Sendable {
     /// `name`, such as `bans`, names both the file and the RPC topics.
     init(_ table: SharedTable, name: String, _ context: Node.ClusterContext) {
         (self.environment, self.logger) = (Environment(tableName: name, rpc: context.rpc), context.logger)
-        self.path = "\(context.configuration.node.stateDirectory)/\(name)-\(PercentEncoding.encode(context.name)).bin"
+        self.path = StateFile.path(
+            name,
+            node: context.name,
+            suffix: ".bin",
+            in: context.configuration.node.stateDirectory
+        )
         let store = SharedTablePersister(table, file: SharedTableStateFile(path: self.path))
         self.replica = TableReplica(store, environment: self.environment)
         context.rpc.registerHandler(for: self.environment.topic(.push), self.replica.handlePush)

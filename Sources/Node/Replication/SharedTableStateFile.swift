@@ -4,25 +4,20 @@ import SharedTables
 
 /// A shared table's file in the state directory.
 struct SharedTableStateFile: SharedTableFile {
-    private static let maxFileSize = 512 << 20
-
     let path: String
+    private var file: StateFile { StateFile(path: self.path, maxSize: 512 << 20, ifUnreadable: .moveAside) }
 
     func read() throws(SharedTableFileError) -> [UInt8]? {
-        do throws(FileReadError) {
-            return try FileContents(path: self.path, maxSize: Self.maxFileSize, requiresRegularFile: true).bytes
-        } catch {
-            if error.isMissing || error == .system(ENOTDIR) { return nil }
-            throw SharedTableFileError("cannot be read: \(error.reason)")
+        // The table decides about a damaged file, whose intact entries it keeps.
+        switch self.file.load(isReadOnly: true, { $0 }) {
+        case .loaded(let bytes): return bytes
+        case .missing, .invalid: return nil
+        case .unreadable(let reason): throw SharedTableFileError("cannot be read: \(reason)")
         }
     }
 
     func replace(with bytes: [UInt8]) throws(SharedTableFileError) {
-        do throws(FileOperations.Failure) {
-            try FileOperations.replaceAtomically(self.path, with: bytes, isPrivate: true)
-        } catch {
-            throw SharedTableFileError("\(self.path): \(error.message)")
-        }
+        if let message = self.file.replace(with: bytes) { throw SharedTableFileError(message) }
     }
 
     func append(_ bytes: [UInt8], expectedSize: Int) throws(SharedTableFileError) {
@@ -40,9 +35,8 @@ struct SharedTableStateFile: SharedTableFile {
     }
 
     func quarantineCorruptFile(keepingOriginal: Bool) {
-        let destination = self.path + ".damaged"
-        guard keepingOriginal else { return FileOperations.move(self.path, to: destination) }
-        unlink(destination)
-        _ = link(self.path, destination)
+        guard keepingOriginal else { return self.file.moveAside() }
+        unlink(self.file.damagedPath)
+        _ = link(self.path, self.file.damagedPath)
     }
 }

@@ -20,9 +20,8 @@ struct RolloutStore: Sendable {
     /// Creates the store, or returns nil if the host does not use rollouts.
     init?(of configuration: Configuration, node name: String) {
         guard let settings = configuration.rollouts else { return nil }
-        (self.directoryPath, self.settings) = (
-            "\(configuration.node.stateDirectory)/rollouts-\(PercentEncoding.encode(name))", settings
-        )
+        self.directoryPath = StateFile.path("rollouts", node: name, in: configuration.node.stateDirectory)
+        self.settings = settings
     }
 
     /// Returns the first intact checkpoint file's contents, or an empty checkpoint, along with an error message for
@@ -30,15 +29,13 @@ struct RolloutStore: Sendable {
     func readCheckpoint(movesDamagedFiles: Bool) -> (checkpoint: RolloutCheckpoint, problems: [String]) {
         var problems: [String] = []
         for path in Self.checkpointFileNames.map({ "\(self.directoryPath)/\($0)" }) {
-            do throws(FileReadError) {
-                let bytes = try FileContents(path: path, maxSize: 16 << 20, requiresRegularFile: true).bytes
-                if let checkpoint = RolloutCheckpoint(encodedFile: bytes) { return (checkpoint, problems) }
-                problems.append("the rollout history \(path) is damaged")
-            } catch {
-                if error.isMissing { continue }
-                problems.append("the rollout history \(path) cannot be read: \(error.reason)")
+            let file = StateFile(path: path, maxSize: 16 << 20, ifUnreadable: .moveAside)
+            switch file.load(isReadOnly: !movesDamagedFiles, { RolloutCheckpoint(encodedFile: $0) }) {
+            case .loaded(let checkpoint): return (checkpoint, problems)
+            case .missing: break
+            case .invalid: problems.append("the rollout history \(path) is damaged")
+            case .unreadable(let reason): problems.append("the rollout history \(path) cannot be read: \(reason)")
             }
-            if movesDamagedFiles { FileOperations.move(path, to: "\(path).damaged") }
         }
         return (RolloutCheckpoint(), problems)
     }

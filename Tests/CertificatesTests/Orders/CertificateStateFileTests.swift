@@ -43,7 +43,7 @@ struct CertificateStateFileTests {
             #expect(access(path, F_OK) != 0 && access(path + ".damaged", F_OK) == 0)
             var later = CertificateStateFileContents(records: []).serializedBytes
             later.replaceSubrange(0..<4, with: Array("Apus".utf8))
-            #expect(throws: CertificateStateFileContents.ParseError.damaged) { try CertificateStateFileContents(later) }
+            #expect(throws: StateFile.FormatError.damaged) { try CertificateStateFileContents(later) }
         }
     }
 }

@@ -1,3 +1,4 @@
+import Base
 import Testing
 
 @testable import Certificates
@@ -317,8 +318,8 @@ import Testing
         for index in text.serializedBytes.indices {
             var changed = text.serializedBytes
             changed[index] ^= 1
-            #expect(throws: CertificateStateFileContents.ParseError.self) { try CertificateStateFileContents(changed) }
+            #expect(throws: StateFile.FormatError.self) { try CertificateStateFileContents(changed) }
         }
-        #expect(throws: CertificateStateFileContents.ParseError.damaged) { try CertificateStateFileContents([]) }
+        #expect(throws: StateFile.FormatError.damaged) { try CertificateStateFileContents([]) }
     }
 }

@@ -1,3 +1,4 @@
+import Base
 import Gossip
 import TestSupport
 import Testing
@@ -85,12 +86,12 @@ struct BackendOverrideFileContentsTests {
             as: .override
         )
         for count in whole.indices {
-            #expect(throws: BackendOverrideFileContents.ParseError.damaged) {
+            #expect(throws: StateFile.FormatError.damaged) {
                 try BackendOverrideFileContents(Array(whole[..<count]), .override)
             }
             var changed = whole
             changed[count] ^= 1
-            #expect(throws: BackendOverrideFileContents.ParseError.damaged) {
+            #expect(throws: StateFile.FormatError.damaged) {
                 try BackendOverrideFileContents(changed, .override)
             }
         }
