@@ -255,13 +255,9 @@ package final class BackendTLS: Sendable, CertificateExpirySource {
 extension BackendTLS {
     /// Logs failed backend handshakes, at most once a minute per backend and reason.
     package final class HandshakeFailureLog: Sendable {
-        private static let interval = TimeAmount.minutes(1)
-        /// The maximum number of distinct handshake failures tracked for log throttling.
-        private static let maxTrackedFailures = 1_024
-
         private let poolName: String
         private let logger: Logger
-        private let lastLoggedAtByFailure = NIOLockedValueBox<[String: NIODeadline]>([:])
+        private let throttle = NIOLockedValueBox(LogThrottle<String>(maxKeys: 1_024))
 
         fileprivate init(poolName: String, logger: Logger) {
             self.poolName = poolName
@@ -269,14 +265,10 @@ extension BackendTLS {
         }
 
         fileprivate func log(_ reason: String, backend: String, host: String?) {
-            let (now, key) = (NIODeadline.now(), "\(backend) \(reason)")
-            let shouldLog = self.lastLoggedAtByFailure.withLockedValue { lastLoggedAtByFailure in
-                if let last = lastLoggedAtByFailure[key], now - last < Self.interval { return false }
-                if lastLoggedAtByFailure.count >= Self.maxTrackedFailures { lastLoggedAtByFailure.removeAll() }
-                lastLoggedAtByFailure[key] = now
-                return true
-            }
-            guard shouldLog else { return }
+            let key: String = "\(backend) \(reason)"
+            guard
+                self.throttle.withLockedValue({ $0.allow(key, at: .nanoseconds(NIODeadline.now().uptimeNanoseconds)) })
+            else { return }
             var metadata: Logger.Metadata = [
                 "pool": "\(self.poolName)", "backend": "\(backend)", "reason": "\(reason)",
             ]

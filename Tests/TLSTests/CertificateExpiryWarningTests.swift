@@ -20,15 +20,4 @@ import Testing
         #expect(text(3, of: 10) == nil && text(1, of: 10) != nil)
         #expect(text(0, of: 90) != nil && text(-1, of: 90) == nil)
     }
-
-    @Test func an_ongoing_problem_is_logged_once_per_interval() {
-        var throttle = RepeatedLogThrottle(intervalSeconds: 60)
-        #expect(throttle.reasonsToLog(["a"], at: 0) == ["a"])
-        #expect(throttle.reasonsToLog(["a", "b"], at: 30) == ["b"])
-        #expect(throttle.reasonsToLog(["a", "b"], at: 60) == ["a"])
-        #expect(throttle.reasonsToLog([], at: 61) == [])
-        #expect(throttle.reasonsToLog(["a"], at: 62) == ["a"])
-        // The clock was set back.
-        #expect(throttle.reasonsToLog(["a"], at: 10) == ["a"])
-    }
 }

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import Gossip
 import Health
 import Logging
@@ -171,9 +172,6 @@ extension PoolSupervisor {
 // MARK: Passive health checks
 
 extension PoolSupervisor {
-    /// The minimum interval between log messages about a failing backend that the pool's ejection limit keeps in service.
-    private static let ejectionLimitLogInterval = Duration.seconds(60)
-
     /// Handles a backend that has reached the threshold of consecutive failures.
     package func failureThresholdReached(backend backendState: SharedBackendState, lastFailure: BackendFailure) {
         guard let backend = self.backendList.index(of: backendState) else { return }
@@ -205,10 +203,7 @@ extension PoolSupervisor {
             )
             self.scheduleSnapshotUpdate(isUrgent: true)
         case .limitReached:
-            if let logged = self.backends[backend].ejectionLimitLoggedAt, now - logged < Self.ejectionLimitLogInterval {
-                break
-            }
-            self.backends[backend].ejectionLimitLoggedAt = now
+            guard self.ejectionLimitLog.allow(self.backendList.gossipIDs[backend], at: now) else { break }
             self.log(
                 backendIndex: backend,
                 "failing backend not ejected: ejection limit reached",

@@ -2,6 +2,7 @@ import ApusConfiguration
 import Balancing
 import Base
 import EventLoops
+import Gossip
 import Health
 package import Logging
 import NIOConcurrencyHelpers
@@ -15,6 +16,8 @@ package import NIOCore
 /// Confined to the control event loop.
 package final class PoolSupervisor: @unchecked Sendable {
     package let sharedPool: SharedPoolState
+    /// Throttles the messages about failing backends that the ejection limit keeps in service.
+    var ejectionLimitLog: LogThrottle<BackendKey> = LogThrottle()
     /// The current backend list, which all indices refer to.
     package private(set) var backendList: PoolBackendList
     /// The state of each backend.

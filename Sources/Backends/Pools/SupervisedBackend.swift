@@ -25,8 +25,6 @@ package struct SupervisedBackend: Sendable {
     package var overrides = BackendOverrides()
     /// The passive health check's ejection state; nil until the backend first reaches the failure threshold.
     @Boxed var ejection: PassiveEjection?
-    /// When it was last logged that this backend could not be ejected because the pool's ejection limit was reached.
-    @Boxed var ejectionLimitLoggedAt: Duration?
     /// The request totals at the last success rate update.
     var lastRequestTotals: BackendLoad.Totals
     var successRateFactor = SuccessRateWeightFactor()

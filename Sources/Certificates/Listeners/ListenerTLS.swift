@@ -13,7 +13,7 @@ package final class ListenerTLS: Sendable, CertificateExpirySource {
     private let currentSnapshot: NIOLockedValueBox<Snapshot>
     /// The ACME certificates and challenge responses.
     package let issuedCertificates: IssuedCertificates
-    private let logThrottle: NIOLockedValueBox<RepeatedLogThrottle>
+    private let logThrottle: NIOLockedValueBox<LogThrottle<String>>
 
     /// The listener's TLS state loaded from one version of the certificate, key, CA and CRL files.
     package struct Snapshot: Sendable {
@@ -80,7 +80,7 @@ package final class ListenerTLS: Sendable, CertificateExpirySource {
         self.changeTracker = FileChangeTracker(configured.referencedFilePaths)
         // Keep the log throttle across reloads. A reload logs problems with TLS files itself, and a new throttle would
         // log them a second time.
-        self.logThrottle = previous?.logThrottle ?? NIOLockedValueBox(RepeatedLogThrottle(intervalSeconds: 3_600))
+        self.logThrottle = previous?.logThrottle ?? NIOLockedValueBox(LogThrottle(interval: .seconds(3_600)))
         let before = previous?.snapshot
         let isSame = previous?.settings == configured
         self.currentSnapshot = NIOLockedValueBox(
@@ -160,7 +160,9 @@ package final class ListenerTLS: Sendable, CertificateExpirySource {
     package func crlProblemsToLog(at now: Int) -> [String] {
         guard let path = self.settings.clientCertificates?.crlFile else { return [] }
         let reasons = self.currentSnapshot.withLockedValue { $0.revocations }?.clientRejectionReasons(at: now) ?? []
-        return self.logThrottle.withLockedValue { $0.reasonsToLog(reasons.map { "\(path): \($0)" }, at: now) }
+        return self.logThrottle.withLockedValue {
+            $0.allow(ongoing: reasons.map { "\(path): \($0)" }, at: .seconds(now))
+        }
     }
 
     /// Returns expiry warnings, except for ACME certificates, which renew automatically.

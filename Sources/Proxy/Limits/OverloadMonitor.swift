@@ -14,7 +14,6 @@ package final class OverloadMonitor: Sendable {
     private static let reservedDescriptorsPerLoop = 4
     /// The idle timeout in nanoseconds for client connections while the node is at its connection limit.
     private static let idleTimeoutAtConnectionLimit: UInt64 = 5_000_000_000
-    private static let overloadLogInterval = Duration.seconds(60)
 
     /// The node's client connection limit, and the memory limit that it depends on.
     private struct Capacity {
@@ -24,7 +23,7 @@ package final class OverloadMonitor: Sendable {
         let windowBudget: ReceiveWindowBudget
         /// The total number of rejected clients at the last check.
         var rejectedCountAtLastCheck: UInt64 = 0
-        var lastLogged: Duration?
+        var throttle: LogThrottle<String> = LogThrottle()
     }
 
     /// The limit on all client connections.
@@ -146,9 +145,10 @@ package final class OverloadMonitor: Sendable {
     private func logOverload(connectionLimit limit: Int) {
         let now = PoolSupervisor.now
         let (isDue, isMemoryShort) = self.connectionCapacity.withLockedValue { capacity in
-            let isDue = capacity.lastLogged.map { now - $0 >= Self.overloadLogInterval } ?? true
-            if isDue { capacity.lastLogged = now }
-            return (isDue, capacity.connectionLimit.currentLimit < capacity.connectionLimit.maximum)
+            (
+                capacity.throttle.allow("overload", at: now),
+                capacity.connectionLimit.currentLimit < capacity.connectionLimit.maximum
+            )
         }
         guard isDue else { return }
         self.logger.error(

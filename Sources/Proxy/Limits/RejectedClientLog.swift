@@ -19,11 +19,8 @@ struct RejectedClientLog: Sendable {
         var count = 1
     }
 
-    /// The minimum interval between log messages about clients rejected by the same limit.
-    private static let minLogInterval = Duration.seconds(60)
-
     private var rejectionsByLimit: [LimitID: Rejections] = [:]
-    private var lastLogTimeByLimit: [LimitID: Duration] = [:]
+    private var throttle: LogThrottle<LimitID> = LogThrottle()
 
     /// Records that a TCP or UDP listener's limit rejected a client.
     mutating func addRejection(_ reason: LocalResponseReason, from client: IPAddress?, onListener listener: String) {
@@ -55,12 +52,8 @@ struct RejectedClientLog: Sendable {
 
     /// Removes and returns the entries due for logging: the first rejection immediately, then a total per minute.
     mutating func takeEntriesDueForLogging(now: Duration) -> [(limit: LimitID, rejections: Rejections)] {
-        self.lastLogTimeByLimit = self.lastLogTimeByLimit.filter { now - $0.value < Self.minLogInterval }
-        let due = self.rejectionsByLimit.filter { self.lastLogTimeByLimit[$0.key] == nil }
-        for limit in due.keys {
-            self.lastLogTimeByLimit[limit] = now
-            self.rejectionsByLimit[limit] = nil
-        }
+        let due = self.rejectionsByLimit.filter { self.throttle.allow($0.key, at: now) }
+        for limit in due.keys { self.rejectionsByLimit[limit] = nil }
         return due.map { ($0.key, $0.value) }.sorted { $0.limit.listener < $1.limit.listener }
     }
 }

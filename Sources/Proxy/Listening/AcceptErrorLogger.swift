@@ -1,15 +1,14 @@
+import Backends
+import Base
 import Logging
 import NIOConcurrencyHelpers
 import NIOCore
 
 /// Logs a listener's accept errors, at most once a minute.
 final class AcceptErrorLogger: Sendable {
-    /// The minimum interval between accept error log messages, in nanoseconds.
-    private static let minLogInterval: UInt64 = 60_000_000_000
-
     private let listenerName: String
     private let logger: Logger
-    private let lastLoggedAt = NIOLockedValueBox<UInt64?>(nil)
+    private let throttle = NIOLockedValueBox(LogThrottle<String>())
 
     init(listenerName: String, logger: Logger) {
         self.listenerName = listenerName
@@ -22,13 +21,8 @@ final class AcceptErrorLogger: Sendable {
         self.logger.error("listening socket failed; restart the node", metadata: metadata)
     }
 
-    func logFailure(_ failure: IOError, now: UInt64 = NIODeadline.now().uptimeNanoseconds) {
-        let isDue = self.lastLoggedAt.withLockedValue { last in
-            if let last, now &- last < Self.minLogInterval { return false }
-            last = now
-            return true
-        }
-        guard isDue else { return }
+    func logFailure(_ failure: IOError) {
+        guard self.throttle.withLockedValue({ $0.allow(self.listenerName, at: PoolSupervisor.now) }) else { return }
         self.logger.error(
             "cannot accept connections: raise LimitNOFILE= or lower the number of connections",
             metadata: ["listener": "\(self.listenerName)", "error": "\(failure)"]

@@ -10,10 +10,8 @@ import Routing
 package final class FailureLogger: Sendable {
     /// Decides when counted failures are logged.
     struct Throttle {
-        private static let minLogInterval = Duration.seconds(60)
-
         private var unloggedFailures = ProxyFailureCountsByCause()
-        private var lastLoggedAt: [ProxyFailureCountsByCause.Kind: Duration] = [:]
+        private var kinds: LogThrottle<ProxyFailureCountsByCause.Kind> = LogThrottle()
         /// Rate-limits log lines, for when many backends fail at once.
         private var lineRateLimiter = EventRateLimiter(burst: 20, perSecond: 0.5)
 
@@ -27,12 +25,10 @@ package final class FailureLogger: Sendable {
                     self.unloggedFailures.add(kind, count: entry.count, violatedRule: entry.violatedRule)
                 }
             }
-            self.lastLoggedAt = self.lastLoggedAt.filter { now - $0.value < Self.minLogInterval }
             var due: [ProxyFailureCountsByCause.Kind: ProxyFailureCountsByCause.Entry] = [:]
-            for (kind, entry) in self.unloggedFailures.entries where self.lastLoggedAt[kind] == nil {
-                guard self.lineRateLimiter.tryAcquire(at: now) else { break }
+            for (kind, entry) in self.unloggedFailures.entries where self.kinds.isDue(kind, at: now) {
+                guard self.lineRateLimiter.tryAcquire(at: now), self.kinds.allow(kind, at: now) else { break }
                 due[kind] = entry
-                self.lastLoggedAt[kind] = now
                 self.unloggedFailures.remove(kind)
             }
             return due

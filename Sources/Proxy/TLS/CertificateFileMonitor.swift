@@ -11,7 +11,7 @@ import TLS
 /// Reloads the certificate files of listeners and pools, and warns before they expire.
 final class CertificateFileMonitor: Sendable {
     /// Limits certificate expiry warnings to one a day.
-    private let expiryWarningThrottle = NIOLockedValueBox(RepeatedLogThrottle(intervalSeconds: 86_400))
+    private let expiryWarningThrottle = NIOLockedValueBox(LogThrottle<String>(interval: .seconds(86_400)))
     private let workers: [Worker]
     private let logger: Logger
 
@@ -51,13 +51,13 @@ final class CertificateFileMonitor: Sendable {
     /// Warns once a day about certificates and CRLs that expire soon.
     private static func logExpiryWarnings(
         of sources: [any CertificateExpirySource],
-        _ throttle: NIOLockedValueBox<RepeatedLogThrottle>,
+        _ throttle: NIOLockedValueBox<LogThrottle<String>>,
         _ logger: Logger
     ) {
         let now = Int(time(nil))
         // Deduplicate the warnings, since listeners and pools may share certificate files.
         let notices = Set(sources.flatMap { $0.expiryWarnings(at: now) }).sorted()
-        for notice in throttle.withLockedValue({ $0.reasonsToLog(notices, at: now) }) {
+        for notice in throttle.withLockedValue({ $0.allow(ongoing: notices, at: .seconds(now)) }) {
             logger.warning("certificate or CRL expires soon", metadata: ["reason": "\(notice)"])
         }
     }
