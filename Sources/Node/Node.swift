@@ -270,11 +270,6 @@ package final class Node: Sendable {
         get async throws { try await self.metricsServer?.boundAddress }
     }
 
-    /// The bound address of the health listener, or nil if none is configured.
-    package var healthAddress: Endpoint? {
-        get async throws { try await self.healthServer?.boundAddress }
-    }
-
     private static func makeHealthServer(
         _ context: ClusterContext,
         _ inherited: [InheritedSocket],
