@@ -1,6 +1,7 @@
 /// A YAML mapping in the configuration, validated against its list of allowed keys.
 struct ConfigurationSection {
     let field: ConfigurationValue
+    private var declarations: [ConfigurationKey] = []
     /// Maps a key's current name to the legacy alias that the configuration uses for it.
     private var legacyKeysByCurrentName: [String: String] = [:]
 
@@ -86,4 +87,50 @@ struct ConfigurationSection {
     func readOptional<Value>(_ key: String, _ read: (ConfigurationValue) -> Value?) -> Value? {
         field(key).flatMap(read)
     }
+}
+
+// Parsers for declared keys, which return nil for a missing or invalid value. Each checks the declared type even if the
+// key is missing, so that a mismatch fails every test of the section.
+extension ConfigurationSection {
+    /// Wraps a mapping that allows the declared keys, or `only` some of them.
+    init?(_ field: ConfigurationValue, _ keys: [ConfigurationKey], only: [String]? = nil, unsupported: [String] = []) {
+        self.init(field, keys: only ?? keys.map(\.name), unsupportedKeys: unsupported)
+        declarations = keys
+    }
+
+    func section(_ key: String) -> Self? {
+        guard case .section(let keys) = type(of: key) else { preconditionFailure("\(key) is not a section") }
+        return readOptional(key) { Self($0, keys) }
+    }
+
+    func range(of key: String) -> ClosedRange<Int> {
+        for case .integer(let range) in type(of: key)?.alternatives ?? [] { return range }
+        preconditionFailure("\(key) is not an integer")
+    }
+
+    func integer(_ key: String) -> Int? { readOptional(key) { [range = range(of: key)] in $0.integer(in: range) } }
+
+    func boolean(_ key: String) -> Bool? {
+        guard case .boolean = type(of: key) else { preconditionFailure("\(key) is not a boolean") }
+        return field(key)?.boolean()
+    }
+
+    func duration(_ key: String) -> Duration? {
+        guard case .duration(let range) = type(of: key) else { preconditionFailure("\(key) is not a duration") }
+        return field(key)?.duration(in: range)
+    }
+
+    func size(_ key: String) -> Int? {
+        guard case .size(let range) = type(of: key) else { preconditionFailure("\(key) is not a size") }
+        return field(key)?.byteSize(in: range)
+    }
+
+    func keyword(_ key: String) -> String? {
+        guard case .keyword(let names) = type(of: key) else { preconditionFailure("\(key) is not a keyword") }
+        return field(key)?.keyword(oneOf: names)
+    }
+
+    func choice<Value: RawRepresentable<String>>(_ key: String) -> Value? { keyword(key).flatMap(Value.init) }
+
+    private func type(of key: String) -> ConfigurationKey.ValueType? { declarations.first { $0.name == key }?.type }
 }

@@ -1,13 +1,13 @@
 extension BackendListEntry {
     /// The configuration keys allowed in an entry of `backends`.
-    static let configurationKeys = ["address", "name"] + Pool.Backend.optionKeys
+    static let configurationKeys: [String] = PoolKeys.backend.map(\.name)
 
     /// Reads an element of a list of backends: an address, or a mapping; nil without a usable address.
     static func read(_ field: ConfigurationValue) -> Self? {
         guard case .mapping = field.value else {
             return field.endpoint(for: .connecting).map { Self(name: field.value.scalar ?? "", address: $0) }
         }
-        return ConfigurationSection(field, keys: configurationKeys).flatMap(read)
+        return ConfigurationSection(field, PoolKeys.backend).flatMap(read)
     }
 
     static func read(_ section: ConfigurationSection) -> Self? {
@@ -30,15 +30,11 @@ extension BackendListEntry {
 
     /// Parses the backend settings that can also be set for a whole external list, such as `weight` and `zone`.
     mutating func readBackendOptions(_ section: ConfigurationSection) {
-        weight = section.readOptional("weight") { $0.integer(in: 0...Pool.Backend.maxWeight) }
-        maxConnections = section.readOptional("max_connections") {
-            $0.integer(in: Pool.Backend.maxConnectionsRange)
-        }
+        weight = section.integer("weight")
+        maxConnections = section.integer("max_connections")
         zone = section.readOptional("zone") { $0.parseName() }
-        backupLevel = section.readOptional("backup", Self.readBackupLevel)
-        addressSelection = section.readOptional("addresses") { field in
-            field.keyword(oneOf: Pool.AddressSelection.allCases.map(\.rawValue)).flatMap(Pool.AddressSelection.init)
-        }
+        backupLevel = section.readOptional("backup") { Self.readBackupLevel($0, in: section.range(of: "backup")) }
+        addressSelection = section.choice("addresses")
     }
 
     private static func readName(_ field: ConfigurationValue) -> String? {
@@ -51,9 +47,8 @@ extension BackendListEntry {
     }
 
     /// Parses `backup` as a backup level; `true` means level 1.
-    private static func readBackupLevel(_ field: ConfigurationValue) -> Int? {
+    private static func readBackupLevel(_ field: ConfigurationValue, in range: ClosedRange<Int>) -> Int? {
         if let truth = field.value.boolValue { return truth ? 1 : 0 }
-        let range = 1...Pool.Backend.maxBackupLevel
         if let number = field.value.scalar.flatMap(QuantitySyntax.parseInteger), range.contains(number) {
             return number
         }
@@ -63,9 +58,5 @@ extension BackendListEntry {
 }
 
 extension Pool.Backend {
-    package static let maxConnectionsRange = 1...1_000_000
-    /// The configuration keys valid for both a single backend and an external backend list.
-    static let optionKeys = ["weight", "max_connections", "zone", "backup", "addresses"]
-
     var isUnixSocket: Bool { if case .unix = address { true } else { false } }
 }

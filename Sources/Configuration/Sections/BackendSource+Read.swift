@@ -62,8 +62,7 @@ enum BackendEntry {
         guard case .mapping = field.value else {
             return BackendListEntry.read(field).map { .backend($0.makeBackend(.externalListDefaults)) }
         }
-        let keys = BackendListEntry.configurationKeys + ["srv", "file"] + Pool.RemoteList.configurationKeys
-        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
+        guard let section = ConfigurationSection(field, PoolKeys.backendOrList) else { return nil }
         let remote = Pool.RemoteList.read(section)
         guard isExternalList(field) else {
             return BackendListEntry.read(section).map { .backend($0.makeBackend(.externalListDefaults)) }

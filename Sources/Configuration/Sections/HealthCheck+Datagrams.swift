@@ -21,10 +21,8 @@ extension HealthCheck {
     static func readPayload(_ field: ConfigurationValue) -> [UInt8]? {
         let bytes: [UInt8]?
         if case .mapping = field.value {
-            bytes = ConfigurationSection(field, keys: ["hex"])?.requiredField("hex", hintIfMissing: "such as \"0a 1b\"")
-                .flatMap(
-                    readHex
-                )
+            bytes = ConfigurationSection(field, PoolKeys.payload)?
+                .requiredField("hex", hintIfMissing: "such as \"0a 1b\"").flatMap(readHex)
         } else {
             bytes = field.secretText(expecting: "text, or {hex: DIGITS}").map { Array($0.utf8) }
         }

@@ -1,13 +1,8 @@
 extension HealthCheck {
-    private static let thresholdRange = 1...100
-
-    static func read(_ field: ConfigurationValue) -> Self? {
+    static func read(_ section: ConfigurationSection) -> Self {
         let httpKeys = ["method", "path", "host", "headers", "expected_statuses"]
-        let times = ["interval", "timeout", "healthy_threshold", "unhealthy_threshold"]
-        let keys = ["type"] + httpKeys + ["service", "send", "expect"] + ["port"] + times
-        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
         var check = HealthCheck.defaults
-        let type = section.read("type", default: "http") { $0.keyword(oneOf: ["http", "tcp", "udp", "grpc"]) }
+        let type = section.keyword("type") ?? "http"
         let service = section.readOptional("service", readGRPCServiceName)
         switch type {
         case "tcp": check.kind = readTCP(section)
@@ -25,15 +20,11 @@ extension HealthCheck {
         if type != "grpc" {
             section.field("service")?.reportError("applies only to checks of type grpc; remove it or add type: grpc")
         }
-        check.port = section.readOptional("port") { $0.integer(in: 1...65_535) }
-        check.interval = section.read("interval", default: check.interval) { $0.duration(in: .validTimeouts) }
-        check.timeout = section.read("timeout", default: check.timeout) { $0.duration(in: .validTimeouts) }
-        check.healthyThreshold = section.read("healthy_threshold", default: check.healthyThreshold) {
-            $0.integer(in: thresholdRange)
-        }
-        check.unhealthyThreshold = section.read("unhealthy_threshold", default: check.unhealthyThreshold) {
-            $0.integer(in: thresholdRange)
-        }
+        check.port = section.integer("port")
+        check.interval = section.duration("interval") ?? check.interval
+        check.timeout = section.duration("timeout") ?? check.timeout
+        check.healthyThreshold = section.integer("healthy_threshold") ?? check.healthyThreshold
+        check.unhealthyThreshold = section.integer("unhealthy_threshold") ?? check.unhealthyThreshold
         return check
     }
 

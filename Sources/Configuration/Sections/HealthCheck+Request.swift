@@ -3,8 +3,6 @@ import Base
 // Parses the request and expected response of HTTP health checks.
 
 extension HealthCheck {
-    static let statusRange = 100...599
-
     static func readRequest(_ section: ConfigurationSection) -> Request {
         var request = Request()
         request.method = section.read("method", default: request.method, readMethod)
@@ -13,7 +11,8 @@ extension HealthCheck {
         for key in ["path", "host"] { section.field(key)?.warnAboutLiteralVariables() }
         request.headers = section.read("headers", default: []) { $0.parseHeaderLines(for: .healthCheck) }
         if let field = section.field("expected_statuses") {
-            request.expectedStatuses = field.list(of: "statuses", limit: 500).compactMap { readStatusRange($0) }
+            request.expectedStatuses = field.list(of: "statuses", limit: 500)
+                .compactMap { readStatusRange($0, within: section.range(of: "expected_statuses")) }
         }
         request.expectedBody = section.readOptional("expect", readExpectedBody)
         if request.method == "HEAD" {
@@ -39,7 +38,7 @@ extension HealthCheck {
     /// Parses the expected response body: a string, or a mapping with `hex` or `regex`.
     private static func readExpectedBody(_ field: ConfigurationValue) -> Content? {
         guard case .mapping(let entries) = field.value else { return readPayload(field).map(Content.bytes) }
-        guard let section = ConfigurationSection(field, keys: ["hex", "regex"]) else { return nil }
+        guard let section = ConfigurationSection(field, PoolKeys.expectedBody) else { return nil }
         guard entries.count == 1 else {
             field.reportError("must have exactly one of 'hex' and 'regex'")
             return nil
@@ -72,24 +71,22 @@ extension HealthCheck {
         return nil
     }
 
-    static func readStatusRange(_ field: ConfigurationValue, within allowedRange: ClosedRange<Int> = statusRange)
-        -> ClosedRange<Int>?
-    {
-        if let number = field.value.scalar.flatMap(QuantitySyntax.parseInteger), allowedRange.contains(number) {
+    static func readStatusRange(_ field: ConfigurationValue, within allowed: ClosedRange<Int>) -> ClosedRange<Int>? {
+        if let number = field.value.scalar.flatMap(QuantitySyntax.parseInteger), allowed.contains(number) {
             return number...number
         }
         if let text = field.value.scalar {
             let parts = text.split(separator: "-", omittingEmptySubsequences: false)
             let bounds = parts.map { QuantitySyntax.parseInteger(String($0)) }
             if bounds.count == 2, let low = bounds[0], let high = bounds[1], low <= high,
-                allowedRange.contains(low), allowedRange.contains(high)
+                allowed.contains(low), allowed.contains(high)
             {
                 return low...high
             }
         }
-        let example = allowedRange.lowerBound > 200 ? "500-599" : "200-299"
+        let example = allowed.lowerBound > 200 ? "500-599" : "200-299"
         field.reportExpected(
-            "a status \(allowedRange.lowerBound) to \(allowedRange.upperBound), or a range such as \"\(example)\""
+            "a status \(allowed.lowerBound) to \(allowed.upperBound), or a range such as \"\(example)\""
         )
         return nil
     }

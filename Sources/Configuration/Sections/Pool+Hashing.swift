@@ -1,9 +1,6 @@
 // Parses a pool's `hash_key` and `hash_balance_factor` settings.
 
 extension Pool {
-    /// The allowed values of `hash_balance_factor`, in percent.
-    package static let hashBalanceFactorRange = 100...100_000
-
     /// Parses the hash settings, which depend on the algorithm.
     mutating func readHashSettings(_ section: ConfigurationSection) {
         if let field = section.field("hash_key") { self.readHashKey(field) }
@@ -14,7 +11,7 @@ extension Pool {
                 )
                 return nil
             }
-            return field.integer(in: Self.hashBalanceFactorRange)
+            return section.integer("hash_balance_factor")
         }
         guard self.algorithm != .consistentHash, self.algorithm != .maglev else { return }
         for key in ["hash_key", "hash_balance_factor"] {
@@ -42,9 +39,9 @@ extension Pool.HashKeyCandidate {
     fileprivate static func read(_ field: ConfigurationValue) -> Self? {
         guard case .mapping = field.value else { return Pool.HashKey.read(field).map(Self.head) }
         let (sources, bodyOptions) = (["header", "cookie", "json_pointer"], ["where", "limit"])
-        guard let section = ConfigurationSection(field, keys: sources + bodyOptions) else { return nil }
+        guard let section = ConfigurationSection(field, PoolKeys.hashKey) else { return nil }
         let filter = section.read("where", default: [:], readJSONElementFilter)
-        let limit = section.read("limit", default: 256 << 10) { $0.byteSize(in: 1...1 << 20) }
+        let limit = section.size("limit") ?? 256 << 10
         guard sources.count(where: { section.field($0) != nil }) == 1 else {
             field.reportError("must have exactly one of 'header', 'cookie' and 'json_pointer'")
             return nil

@@ -1,27 +1,19 @@
 import Base
 
 extension Pool.RemoteList {
-    /// The configuration keys that apply only to lists fetched from a URL.
-    static let configurationKeys = ["url", "interval", "timeout", "max_size", "headers", "tls"]
-
-    private static let pollIntervalRange = Duration.milliseconds(100)...(.seconds(86_400))
-    private static let maxResponseBytesRange = 1 << 10...4 << 20
-
     /// Parses the settings of a list that is fetched from a URL; nil without a valid URL.
     ///
     /// Reports an error if a setting such as `interval` or `timeout` is given without `url`.
     static func read(_ section: ConfigurationSection) -> Self? {
-        let presentFields = configurationKeys.compactMap { section.field($0) }
+        let presentFields = PoolKeys.urlList.compactMap { section.field($0.name) }
         guard !presentFields.isEmpty else { return nil }
         let expected = "the URL of a list of backends, such as https://a.example/web"
         let url = section.field("url")?.parseHTTPURL(expecting: expected)
         var list = Self(url: url?.text ?? "")
         list.displayName = section.field.report.secretTracker.secrets.redact(list.displayName)
-        list.pollInterval = section.read("interval", default: list.pollInterval) { $0.duration(in: pollIntervalRange) }
-        list.timeout = section.read("timeout", default: list.timeout) { $0.duration(in: .validTimeouts) }
-        list.maxResponseBytes = section.read("max_size", default: list.maxResponseBytes) {
-            $0.byteSize(in: maxResponseBytesRange)
-        }
+        list.pollInterval = section.duration("interval") ?? list.pollInterval
+        list.timeout = section.duration("timeout") ?? list.timeout
+        list.maxResponseBytes = section.size("max_size") ?? list.maxResponseBytes
         list.requestHeaders = section.read("headers", default: []) { $0.parseHeaderLines(for: .listFetch) }
         list.tls = section.read("tls", default: list.tls) { Pool.TLS.read($0, backends: []) }
         if list.tls.usesRequestHostForSNI {

@@ -1,19 +1,12 @@
 extension RetrySettings {
-    /// The allowed number of attempts per request.
-    private static let attemptsRange = 1...5
-    private static let retriableStatusRange = 400...599
     /// The `retries` keys allowed on a route; all others can be set only on a pool.
     private static let keysAllowedOnRoute = ["on", "attempts", "per_try_timeout", "hedge", "non_idempotent", "wait"]
 
     /// Reads the `retries` of a pool.
-    static func readForPool(_ field: ConfigurationValue) -> Self? {
-        read(field, keys: keysAllowedOnRoute + ["budget", "limit"])
-    }
+    static func readForPool(_ field: ConfigurationValue) -> Self? { read(field, keys: PoolKeys.retries.map(\.name)) }
 
     /// Reads the `retries` of a route.
-    static func readForRoute(_ field: ConfigurationValue) -> Self? {
-        read(field, keys: keysAllowedOnRoute)
-    }
+    static func readForRoute(_ field: ConfigurationValue) -> Self? { read(field, keys: keysAllowedOnRoute) }
 
     private static func read(_ field: ConfigurationValue, keys: [String]) -> Self? {
         var retries = Self.defaults
@@ -25,24 +18,22 @@ extension RetrySettings {
             field.reportExpected("off or a mapping with the keys \(keys.joined(separator: ", "))")
             return nil
         }
-        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
-        if let reasons = section.field("on") { retries.readRetryConditions(reasons) }
-        retries.maxAttempts = section.read("attempts", default: retries.maxAttempts) { $0.integer(in: attemptsRange) }
-        retries.perTryTimeout = section.readOptional("per_try_timeout") { $0.duration(in: .validTimeouts) }
-        retries.hedgesOnPerTryTimeout = section.read("hedge", default: false) { $0.boolean() }
+        guard let section = ConfigurationSection(field, PoolKeys.retries, only: keys) else { return nil }
+        if let reasons = section.field("on") { retries.readRetryConditions(reasons, statuses: section.range(of: "on")) }
+        retries.maxAttempts = section.integer("attempts") ?? retries.maxAttempts
+        retries.perTryTimeout = section.duration("per_try_timeout")
+        retries.hedgesOnPerTryTimeout = section.boolean("hedge") ?? false
         if retries.hedgesOnPerTryTimeout, section.field("per_try_timeout") == nil {
             section.field("hedge")?.reportError("needs 'per_try_timeout', after which a second backend is tried")
         }
-        retries.backendRecoveryTimeout = section.read("wait", default: retries.backendRecoveryTimeout) {
-            $0.duration(in: .zero ... .seconds(60))
-        }
-        retries.retriesNonIdempotent = section.read("non_idempotent", default: false) { $0.boolean() }
+        retries.backendRecoveryTimeout = section.duration("wait") ?? retries.backendRecoveryTimeout
+        retries.retriesNonIdempotent = section.boolean("non_idempotent") ?? false
         if let budget = section.field("budget") { retries.budgetPercent = budget.parsePercentage() }
-        retries.maxConcurrentRetries = section.readOptional("limit") { $0.integer(in: 1...1_000_000) }
+        retries.maxConcurrentRetries = section.integer("limit")
         return retries
     }
 
-    private mutating func readRetryConditions(_ field: ConfigurationValue) {
+    private mutating func readRetryConditions(_ field: ConfigurationValue, statuses: ClosedRange<Int>) {
         retriesOnConnectFailure = false
         retriesOnReset = false
         for reason in field.list(of: "reasons", limit: 64) {
@@ -51,10 +42,12 @@ extension RetrySettings {
                 retriesOnConnectFailure = true
             } else if text == "reset" {
                 retriesOnReset = true
-            } else if let status = QuantitySyntax.parseInteger(text), Self.retriableStatusRange.contains(status) {
+            } else if let status = QuantitySyntax.parseInteger(text), statuses.contains(status) {
                 retriableStatuses.append(status)
             } else {
-                reason.reportExpected("connect_failure, reset or a status 400 to 599")
+                reason.reportExpected(
+                    "connect_failure, reset or a status \(statuses.lowerBound) to \(statuses.upperBound)"
+                )
             }
         }
         retriableStatuses = Set(retriableStatuses).sorted()

@@ -1,23 +1,17 @@
 extension StickySettings {
-    package static let ttlRange = Duration.seconds(1)...Duration.seconds(365 * 24 * 3_600)
-    private static let drainDeadlineRange = Duration.zero...Duration.seconds(24 * 3_600)
-
     /// Parses a pool's `sticky`; nil unless exactly one of `cookie` and `app_cookie` is valid.
-    static func read(_ field: ConfigurationValue, poolName: String) -> Self? {
-        let keys = ["cookie", "app_cookie", "key_file", "drain_deadline"]
-        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
-        let deadline = section.read("drain_deadline", default: defaultDrainDeadline) {
-            $0.duration(in: drainDeadlineRange)
-        }
+    static func read(_ section: ConfigurationSection, poolName: String) -> Self? {
+        let deadline = section.duration("drain_deadline") ?? defaultDrainDeadline
         let keyFile = section.readOptional("key_file") { $0.readKeyFilePath() }
-        let cookie = section.readOptional("cookie") { Cookie.read($0, poolName: poolName) }
-        let appCookie = section.readOptional("app_cookie", readAppCookie)
+        let cookie = section.section("cookie").map { Cookie.read($0, poolName: poolName) }
+        let appCookie = section.section("app_cookie")?
+            .requiredField("name", hintIfMissing: "the application's cookie, such as SESSIONID")?.parseCookieName()
         switch (section.field("cookie"), section.field("app_cookie")) {
         case (_?, let app?):
             app.reportError("'cookie' and 'app_cookie' are mutually exclusive; remove one")
             return nil
         case (nil, nil):
-            field.reportError(
+            section.field.reportError(
                 "needs 'cookie', such as {cookie: {ttl: 1h}}, or app_cookie with the application's cookie name"
             )
             return nil
@@ -27,30 +21,17 @@ extension StickySettings {
         }
     }
 
-    private static func readAppCookie(_ field: ConfigurationValue) -> String? {
-        ConfigurationSection(field, keys: ["name"])?.requiredField(
-            "name",
-            hintIfMissing: "the application's cookie, such as SESSIONID"
-        )?.parseCookieName()
-    }
-
     private static var defaultDrainDeadline: Duration { .seconds(300) }
 }
 
 extension StickySettings.Cookie {
     /// Parses the settings of the cookie that Apus sets.
-    static func read(_ field: ConfigurationValue, poolName: String) -> Self? {
-        let keys = ["name", "ttl", "secure", "same_site", "path", "domain"]
-        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
+    static func read(_ section: ConfigurationSection, poolName: String) -> Self {
         var cookie = Self(name: "apus-\(poolName)", ttl: nil, secure: .auto, sameSite: .lax, path: "/", domain: nil)
         cookie.name = section.read("name", default: cookie.name) { $0.parseCookieName() }
-        cookie.ttl = section.readOptional("ttl") { $0.duration(in: StickySettings.ttlRange) }
-        cookie.secure = section.read("secure", default: .auto) {
-            $0.keyword(oneOf: StickySettings.Secure.allCases.map(\.rawValue)).flatMap(StickySettings.Secure.init)
-        }
-        cookie.sameSite = section.read("same_site", default: .lax) {
-            $0.keyword(oneOf: StickySettings.SameSite.allCases.map(\.rawValue)).flatMap(StickySettings.SameSite.init)
-        }
+        cookie.ttl = section.duration("ttl")
+        cookie.secure = section.choice("secure") ?? .auto
+        cookie.sameSite = section.choice("same_site") ?? .lax
         cookie.path = section.read("path", default: "/", readPath)
         cookie.domain = section.readOptional("domain", readDomain)
         if cookie.sameSite == .none, cookie.secure == .never {
@@ -58,7 +39,7 @@ extension StickySettings.Cookie {
                 "browsers need SameSite=None cookies to be Secure; remove 'secure: false'"
             )
         }
-        cookie.checkCookieNamePrefix(section.field("name") ?? field)
+        cookie.checkCookieNamePrefix(section.field("name") ?? section.field)
         return cookie
     }
 

@@ -137,18 +137,17 @@ extension Listener.Handshakes {
 extension Pool.TLS {
     /// Reads the `tls` of a pool with these backends.
     static func read(_ field: ConfigurationValue, backends: [Pool.Backend]) -> Self? {
-        let keys = ["verify", "ca", "verify_depth", "server_name", "certificate", "key", "minimum_version", "ciphers"]
-        guard let section = ConfigurationSection(field, keys: keys) else { return nil }
+        guard let section = ConfigurationSection(field, PoolKeys.tls) else { return nil }
         var tls = Self.defaults
-        tls.verifiesCertificate = section.read("verify", default: tls.verifiesCertificate) { $0.boolean() }
+        tls.verifiesCertificate = section.boolean("verify") ?? tls.verifiesCertificate
         tls.caFile = section.readOptional("ca") { $0.parseCAFilePath() }
-        tls.verifyDepth = section.readOptional("verify_depth") { $0.integer(in: .validVerifyDepths) }
+        tls.verifyDepth = section.integer("verify_depth")
         if section.field("ca") == nil {
             section.field("verify_depth")?.reportError("requires a CA file; add 'ca', or remove 'verify_depth'")
         }
         tls.usesRequestHostForSNI = section.field("server_name")?.isKeyword("${host}") == true
         if !tls.usesRequestHostForSNI { tls.serverName = section.readOptional("server_name", readServerName) }
-        tls.minimumVersion = section.read("minimum_version", default: tls.minimumVersion, MinimumTLSVersion.read)
+        tls.minimumVersion = section.choice("minimum_version") ?? tls.minimumVersion
         tls.ciphers = TLSCiphers.read(section, minimumVersion: tls.minimumVersion)
         if let weak = tls.ciphers.first(where: { !TLSCiphers.isForwardSecret($0) }) {
             section.field("ciphers")?.reportWarning(
@@ -220,7 +219,7 @@ extension MinimumTLSVersion {
 
 extension ClosedRange<Int> {
     /// The range of `verify_depth`, in intermediate CAs.
-    fileprivate static var validVerifyDepths: Self { 0...100 }
+    static var validVerifyDepths: Self { 0...100 }
 }
 
 extension ConfigurationValue {

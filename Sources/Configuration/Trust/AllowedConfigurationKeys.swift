@@ -1,10 +1,11 @@
 /// The configuration keys that container labels, Kubernetes objects and rollouts may set.
 ///
-/// A key that is not listed here works only in the node's own file. Check a new key against the trust table in
-/// `docs/security.md` before you add it.
+/// A key works only in the node's own file unless it is listed here or ``PoolKeys`` declares a source for it. Check a
+/// new key against the trust table in `docs/security.md` before you add it.
 package enum AllowedConfigurationKeys {
     /// The keys of an `apus.backend.KEY` label; the address always comes from the container engine.
-    package static let forBackendLabels: Set<String> = ["weight", "max_connections", "zone", "backup", "name"]
+    package static let forBackendLabels: Set<String> =
+        Set(PoolKeys.backend.filter { $0.source == .backendLabels }.map(\.name))
 
     /// The keys that the ingress controller's ConfigMap may set.
     static let forControllerConfigMap: Set<String> = keyPaths(in: "listeners: accept_proxy trusted_proxies")
@@ -48,25 +49,8 @@ package enum AllowedConfigurationKeys {
             listeners.routes.rewrite_back: cookie_domains cookie_paths locations
             listeners.routes.split_key: cookie header
             listeners.routes.timeouts: attempt body idle request response tunnel
-            pools: abort_on_close algorithm concurrent_streams drain_deadline keepalive max_connections on_down
-            pools: hash_balance_factor panic_threshold protocol request_buffering send_proxy
-            pools.backends: address addresses backup max_connections name weight zone
-            pools.hash_key: cookie header json_pointer limit where
-            pools.health_check: expected_statuses headers healthy_threshold host interval method path port service timeout
-            pools.health_check: type unhealthy_threshold
-            pools.health_check.expect: hex regex
-            pools.health_check.send: hex
-            pools.passive_health: base_ejection consecutive_failures max_ejected_percent max_ejection statuses window
-            pools.queue: limit timeout
-            pools.retries: attempts budget hedge limit non_idempotent on per_try_timeout wait
-            pools.slow_start: window
-            pools.sticky: drain_deadline
-            pools.sticky.app_cookie: name
-            pools.sticky.cookie: domain name path same_site secure ttl
-            pools.timeouts: connect idle keepalive response tunnel
-            pools.tls: ciphers minimum_version server_name verify verify_depth
             """
-    )
+    ).union(PoolKeys.all.filter { $0.source >= .tenants }.map(\.name))
 
     /// The keys that a rollout may set: none runs a program or controls the host, the cluster or the admin API.
     static let forRollouts: Set<String> = forTenants.union(forRolloutsOnly).union(forLayer4Listeners)
@@ -127,18 +111,13 @@ package enum AllowedConfigurationKeys {
             listeners.tls.hsts: include_subdomains max_age preload
             listeners.traces: header parent share
             maps: default exact hosts ignore_case key networks prefix regex
-            pools: critical
-            pools.backends: file headers interval max_size srv timeout url
-            pools.backends.tls: ca certificate ciphers key minimum_version server_name verify verify_depth
-            pools.sticky: key_file
-            pools.tls: ca certificate key
             resolver: servers timeout
             resolver.hold: empty failed
             resolver.interval: max min
             traces: attributes ca headers queue to
             traces.sample: header parent share
             """
-    )
+    ).union(PoolKeys.all.filter { $0.source == .rollouts }.map(\.name))
 
     /// Expands lines of the form `PARENT: KEY KEY` to the paths of those keys and of their ancestors.
     private static func keyPaths(in table: String) -> Set<String> {

@@ -10,49 +10,34 @@ struct SettingRangeAdjuster {
     /// The position that diagnostics cite, since a setting does not record its source directive.
     let position: FilePosition
 
-    private enum Limit {
-        case integer(ClosedRange<Int>)
-        case bytes(ClosedRange<Int>)
-        case duration(max: Duration)
+    private typealias Limit = (key: String, type: ConfigurationKey.ValueType)
 
-        /// Returns the nearest valid value, or nil if `text` is in range or is not a number.
-        func replacement(for text: String) -> Setting? {
-            switch self {
-            case .integer(let range):
-                Int(text).flatMap(range.exceededBound).map { .text("\($0)") }
-            case .bytes(let range):
-                UnitConverter.parseSize(text.filter { !"iB".contains($0) }).flatMap(range.exceededBound).map {
-                    .text(UnitConverter.formatted(bytes: $0))
-                }
-            case .duration(let max):
-                UnitConverter.parseMilliseconds(text, defaultUnitMilliseconds: 1)
-                    .flatMap((0...Int(max / .milliseconds(1))).exceededBound).flatMap(UnitConverter.timeoutSetting)
-            }
-        }
-    }
-
-    private static let timeoutKeys: [String] = [
-        "timeouts.head", "timeouts.body", "timeouts.connect", "timeouts.response", "timeouts.idle", "timeouts.tunnel",
-        "timeouts.keepalive", "retries.per_try_timeout", "queue.timeout", "limits.connection_age", "rate_limit.per",
-        "health_check.interval", "health_check.timeout", "passive_health.base_ejection", "passive_health.max_ejection",
-        "slow_start.window", "resolver.interval", "drain.deadline",
+    /// The pool keys to adjust; their limits also apply to the listener and route keys of the same name.
+    private static let poolKeys: [String] = [
+        "timeouts.connect", "timeouts.response", "timeouts.idle", "timeouts.tunnel", "timeouts.keepalive",
+        "retries.per_try_timeout", "queue.timeout", "health_check.interval", "health_check.timeout",
+        "passive_health.base_ejection", "passive_health.max_ejection",
     ]
-    private static let limits: [(key: String, limit: Limit)] =
-        timeoutKeys.map { ($0, .duration(max: ClosedRange<Duration>.validTimeouts.upperBound)) } + [
-            ("sticky.cookie.ttl", .duration(max: StickySettings.ttlRange.upperBound)),
-            ("cors.max_age", .duration(max: Route.CORS.maxAgeRange.upperBound)),
-            ("limits.header_size", .bytes(Listener.Limits.headBytesRange)),
+    private static let poolLimits: [Limit] =
+        declared(poolKeys, in: "pools") + [("slow_start.window", .timeout)]
+        + declared(["sticky.cookie.ttl", "hash_balance_factor"], in: "pools")
+    private static let limits: [Limit] =
+        [("timeouts.head", .timeout), ("timeouts.body", .timeout)] + poolLimits + [
+            ("limits.connection_age", .timeout), ("rate_limit.per", .timeout), ("resolver.interval", .timeout),
+            ("drain.deadline", .timeout), ("cors.max_age", .duration(Route.CORS.maxAgeRange)),
+            ("limits.header_size", .size(Listener.Limits.headBytesRange)),
             ("limits.requests_per_connection", .integer(1...Listener.Limits.maxRequestsPerConnection)),
-            ("hash_balance_factor", .integer(Pool.hashBalanceFactorRange)),
             ("rate_limit.requests", .integer(RateLimit.requestCountRange)),
             ("rate_limit.connections", .integer(RateLimit.requestCountRange)),
             ("rate_limit.burst", .integer(RateLimit.requestCountRange)),
             ("client_limit.connections", .integer(ClientConcurrencyLimit.maxConnectionsRange)),
         ]
-    private static let backendLimits: [(key: String, limit: Limit)] = [
-        ("backup", .integer(0...Pool.Backend.maxBackupLevel)),
-        ("max_connections", .integer(Pool.Backend.maxConnectionsRange)),
-    ]
+    private static let backendLimits: [Limit] =
+        [("backup", .integer(0...Pool.Backend.maxBackupLevel))] + declared(["max_connections"], in: "pools.backends")
+
+    private static func declared(_ keys: [String], in section: String) -> [Limit] {
+        keys.compactMap { key in PoolKeys.all.first { $0.name == "\(section).\(key)" }.map { (key, $0.type) } }
+    }
 
     func adjust(_ config: inout ImportedConfig) {
         config.comments += adjust(&config.settings, keyPrefix: "")
@@ -102,11 +87,7 @@ struct SettingRangeAdjuster {
     }
 
     /// Adjusts one section, and returns the comments for the generated file.
-    private func adjust(
-        _ settings: inout Settings,
-        to limits: [(key: String, limit: Limit)] = Self.limits,
-        keyPrefix: String
-    ) -> [String] {
+    private func adjust(_ settings: inout Settings, to limits: [Limit] = Self.limits, keyPrefix: String) -> [String] {
         extendRatePeriod(in: &settings, keyPrefix: keyPrefix)
             + limits.compactMap { key, limit in
                 guard let old = settings[key]?.text, let new = limit.replacement(for: old)?.text else { return nil }
@@ -149,6 +130,23 @@ struct SettingRangeAdjuster {
         }
         let advice: String = "the weights were scaled to at most \(limit) and rounded; check their ratios"
         return isExact ? [] : [diagnostics.add(.changed, key, at: position, advice)]
+    }
+}
+
+extension ConfigurationKey.ValueType {
+    /// Returns the nearest valid value, or nil if `text` is in range or is not a number.
+    fileprivate func replacement(for text: String) -> Setting? {
+        switch self {
+        case .integer(let range): Int(text).flatMap(range.exceededBound).map { .text("\($0)") }
+        case .size(let range):
+            UnitConverter.parseSize(text.filter { !"iB".contains($0) }).flatMap(range.exceededBound)
+                .map { .text(UnitConverter.formatted(bytes: $0)) }
+        case .duration(let range):
+            UnitConverter.parseMilliseconds(text, defaultUnitMilliseconds: 1)
+                .flatMap((0...Int(range.upperBound / .milliseconds(1))).exceededBound)
+                .flatMap(UnitConverter.timeoutSetting)
+        default: nil
+        }
     }
 }
 
