@@ -52,6 +52,14 @@ struct ConfigurationValue {
         }
     }
 
+    /// Parses the value as a string that satisfies a condition.
+    func text(expecting expected: String, where isValid: (String) -> Bool) -> String? {
+        guard let text = text(expecting: expected) else { return nil }
+        if isValid(text) { return text }
+        reportExpected(expected)
+        return nil
+    }
+
     /// Parses the value as a string that is never displayed, and so may be a secret from `${file:PATH}`.
     func secretText(expecting expected: String) -> String? {
         if case .secret(let text) = value { text } else { text(expecting: expected) }

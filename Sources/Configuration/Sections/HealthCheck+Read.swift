@@ -30,13 +30,7 @@ extension HealthCheck {
 
     /// Parses a gRPC service name.
     private static func readGRPCServiceName(_ field: ConfigurationValue) -> String? {
-        let expected = "a service such as shop.Orders"
-        guard let service = field.text(expecting: expected) else { return nil }
-        guard NameSyntax.isVisibleASCII(service), service.utf8.count <= 256 else {
-            field.reportExpected(expected)
-            return nil
-        }
-        return service
+        field.text(expecting: "a service such as shop.Orders") { NameSyntax.isVisibleASCII($0) && $0.utf8.count <= 256 }
     }
 
     /// Parses the `send` and `expect` payloads of a TCP health check; `send` requires `expect`.

@@ -23,11 +23,10 @@ extension HealthCheck {
 
     private static func readMethod(_ field: ConfigurationValue) -> String? {
         let expected = "a method such as GET or HEAD"
-        guard let method = field.text(expecting: expected) else { return nil }
-        guard NameSyntax.isHTTPToken(method), method.utf8.count <= 32, method != "CONNECT" else {
-            field.reportExpected(expected)
-            return nil
+        let method = field.text(expecting: expected) {
+            NameSyntax.isHTTPToken($0) && $0.utf8.count <= 32 && $0 != "CONNECT"
         }
+        guard let method else { return nil }
         guard method == method.uppercased() else {
             field.reportExpected(expected, remedy: "methods are uppercase: \(method.uppercased())")
             return nil
@@ -59,16 +58,10 @@ extension HealthCheck {
 
     /// Parses a Host header value, with an optional port.
     private static func readHost(_ field: ConfigurationValue) -> String? {
-        let expected = "a host such as app.example or app.example:8000"
-        guard let host = field.text(expecting: expected) else { return nil }
-        if NameSyntax.isDomain(host) || (try? Endpoint(host, for: .connecting)).map(\.isNetworkAddress) == true {
-            return host
+        field.text(expecting: "a host such as app.example or app.example:8000") { host in
+            NameSyntax.isDomain(host) || (try? Endpoint(host, for: .connecting))?.isNetworkAddress == true
+                || host.hasPrefix("[") && host.hasSuffix("]") && ScopedIPAddress(v6: host.dropFirst().dropLast()) != nil
         }
-        if host.hasPrefix("["), host.hasSuffix("]"), ScopedIPAddress(v6: host.dropFirst().dropLast()) != nil {
-            return host
-        }
-        field.reportExpected(expected)
-        return nil
     }
 
     static func readStatusRange(_ field: ConfigurationValue, within allowed: ClosedRange<Int>) -> ClosedRange<Int>? {

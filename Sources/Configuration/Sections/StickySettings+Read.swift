@@ -56,25 +56,15 @@ extension StickySettings.Cookie {
     }
 
     private static func readPath(_ field: ConfigurationValue) -> String? {
-        let expected = "a path such as / or /shop"
-        guard let path = field.text(expecting: expected) else { return nil }
-        guard path.hasPrefix("/"), path.utf8.count <= 256, NameSyntax.isVisibleASCII(path),
-            !path.utf8.contains(where: { ";,\"\\".utf8.contains($0) })
-        else {
-            field.reportExpected(expected)
-            return nil
+        field.text(expecting: "a path such as / or /shop") { path in
+            path.hasPrefix("/") && path.utf8.count <= 256 && NameSyntax.isVisibleASCII(path)
+                && !path.utf8.contains { ";,\"\\".utf8.contains($0) }
         }
-        return path
     }
 
     private static func readDomain(_ field: ConfigurationValue) -> String? {
-        guard let domain = field.text(expecting: "a domain such as example.com") else { return nil }
-        if domain.contains("${") { return field.validatedKeyTemplate(domain) }
-        guard NameSyntax.isDomain(domain) else {
-            field.reportExpected("a domain such as example.com")
-            return nil
-        }
-        return domain.lowercased()
+        field.text(expecting: "a domain such as example.com") { $0.contains("${") || NameSyntax.isDomain($0) }
+            .flatMap { $0.contains("${") ? field.validatedKeyTemplate($0) : $0.lowercased() }
     }
 }
 
@@ -89,11 +79,6 @@ extension ConfigurationValue {
     /// The name of a cookie: a token (RFC 6265, section 4.1.1) of at most 64 bytes.
     fileprivate func parseCookieName() -> String? {
         let expected = "a cookie's name of 1 to 64 letters, digits, - and _"
-        guard let name = text(expecting: expected) else { return nil }
-        guard NameSyntax.isHTTPToken(name), name.utf8.count <= 64 else {
-            reportExpected(expected)
-            return nil
-        }
-        return name
+        return text(expecting: expected) { NameSyntax.isHTTPToken($0) && $0.utf8.count <= 64 }
     }
 }

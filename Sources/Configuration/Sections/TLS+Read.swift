@@ -169,12 +169,7 @@ extension Pool.TLS {
 
     private static func readServerName(_ field: ConfigurationValue) -> String? {
         let expected = "a host name such as app.example"
-        guard let name = field.text(expecting: expected) else { return nil }
-        guard NameSyntax.isDomain(name), ScopedIPAddress(v4: name) == nil else {
-            field.reportExpected(expected)
-            return nil
-        }
-        return name
+        return field.text(expecting: expected) { NameSyntax.isDomain($0) && ScopedIPAddress(v4: $0) == nil }
     }
 }
 
