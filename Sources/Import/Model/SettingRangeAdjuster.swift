@@ -18,6 +18,7 @@ struct SettingRangeAdjuster {
         "retries.per_try_timeout", "queue.timeout", "health_check.interval", "health_check.timeout",
         "passive_health.base_ejection", "passive_health.max_ejection",
     ]
+    /// The limit of `slow_start.window` is wider than its declared range, so a window beyond that range is removed.
     private static let poolLimits: [Limit] =
         declared(poolKeys, in: "pools") + [("slow_start.window", .timeout)]
         + declared(["sticky.cookie.ttl", "hash_balance_factor"], in: "pools")
