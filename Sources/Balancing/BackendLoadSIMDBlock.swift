@@ -18,7 +18,7 @@ struct BackendLoadSIMDBlock: @unchecked Sendable {
     /// Creates a SIMD block from up to eight backends and their indices in the pool.
     ///
     /// A nil element leaves its lane unused.
-    init(_ slots: [PackedBackendLoadAndWeight?], configured: [Int]) {
+    init(_ slots: [WeightedLoad?], configured: [Int]) {
         func counter(_ lane: Int) -> Counter {
             lane < slots.count
                 ? slots[lane]?.inFlightCounter ?? Self.unusedLaneCounter.address : Self.unusedLaneCounter.address

@@ -73,7 +73,7 @@ package final class BackendSelectionTable: Sendable {
     package let targetTrafficShares: TargetTrafficShares?
 
     /// All backends in configured order; unusable ones have a limit of 0.
-    let backendLoadsAndWeights: [PackedBackendLoadAndWeight]
+    let backendLoadsAndWeights: [WeightedLoad]
     /// Each backend's reciprocal weight, ignoring ``Backend/weightFactor`` so that hash keys are not remapped
     /// temporarily.
     let reciprocalWeights: [Float]
@@ -133,7 +133,7 @@ package final class BackendSelectionTable: Sendable {
         self.hashLoadBound = hashLoadBound
         loads = backends.map(\.load)
         let slots = backends.map {
-            PackedBackendLoadAndWeight($0, weight: algorithm.isHashBased ? Float($0.weight) : $0.effectiveWeight)
+            WeightedLoad($0, weight: algorithm.isHashBased ? Float($0.weight) : $0.effectiveWeight)
         }
         self.backendLoadsAndWeights = slots
         reciprocalWeights = backends.map { 1 / Float($0.weight) }

@@ -8,7 +8,7 @@ struct UsableBackends: Sendable {
     private static let idleBackendSampleCount = 4
 
     /// Each usable backend's in-flight counter, limit and weight, for non-SIMD access.
-    let backendLoadsAndWeights: [PackedBackendLoadAndWeight]
+    let backendLoadsAndWeights: [WeightedLoad]
     let configuredBackendIndices: [UInt32]
     private let blocks: [BackendLoadSIMDBlock]
     let hasConnectionLimits: Bool
@@ -16,7 +16,7 @@ struct UsableBackends: Sendable {
     private let minLoadScore: Float
 
     /// Packs the backends whose indices in the pool are listed in `chosen`.
-    init(_ all: [PackedBackendLoadAndWeight], chosen: [Int]) {
+    init(_ all: [WeightedLoad], chosen: [Int]) {
         let slots = chosen.map { all[$0] }
         self.backendLoadsAndWeights = slots
         configuredBackendIndices = chosen.map { UInt32($0) }

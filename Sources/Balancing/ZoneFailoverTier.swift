@@ -24,7 +24,7 @@ struct ZoneFailoverTier: Sendable {
         isRemoteZone: Bool,
         _ algorithm: BalancingAlgorithm,
         _ backends: [BackendSelectionTable.Backend],
-        slots: [PackedBackendLoadAndWeight],
+        slots: [WeightedLoad],
         isIncluded: [Bool],
         previous: ZoneFailoverTier?
     ) {

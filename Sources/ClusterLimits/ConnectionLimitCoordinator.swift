@@ -16,7 +16,7 @@ final class ConnectionLimitCoordinator {
     private var coordinatorTakeoverDeadline: Microseconds?
     private var unreachableMemberCount: Int = 0
 
-    init(now: Microseconds) { coordinatorTakeoverDeadline = now + ConnectionLimitProtocolTiming.unreachableTimeout }
+    init(now: Microseconds) { coordinatorTakeoverDeadline = now + LimitTiming.unreachableTimeout }
 
     var nextPacketAt: Microseconds { members.reduce(.max) { min($0, $1.link.nextPacketDeadline) } }
     var longestRoundTrip: Microseconds { members.reduce(0) { max($0, $1.link.peerClock.roundTrip) } }
@@ -27,7 +27,7 @@ final class ConnectionLimitCoordinator {
         membershipHash = hash
         for member in known.values { removeAllocations(of: member) }
         for member in members where member.identity != local {
-            member.link.packetRateLimiter.tokenRefillInterval = ConnectionLimitProtocolTiming.packetInterval(
+            member.link.packetRateLimiter.tokenRefillInterval = LimitTiming.packetInterval(
                 memberCount: members.count
             )
         }
@@ -48,7 +48,7 @@ final class ConnectionLimitCoordinator {
             // Start a new session with the member. Use the current time as its ID, so that it exceeds the IDs from any
             // earlier period in which this node was the coordinator.
             (member.memberSessionID, member.coordinatorSessionID) = (message.memberSessionID, now)
-            member.link = ConnectionLimitCoordinatorLink(
+            member.link = CoordinatorLink(
                 packetInterval: member.link.packetRateLimiter.tokenRefillInterval,
                 now: member.link.peerClock.lastEchoedSendTime
             )

@@ -21,7 +21,7 @@ package final class ConnectionLimitStateMachine {
     private var membershipHash: Int = 0
     /// The coordinator of the cluster's connection limits if it runs on this node, otherwise nil.
     private var coordinator: ConnectionLimitCoordinator?
-    private var coordinatorLink = ConnectionLimitCoordinatorLink<ConnectionSlotClaim>(packetInterval: 0, now: 0)
+    private var coordinatorLink = CoordinatorLink<ConnectionSlotClaim>(packetInterval: 0, now: 0)
     private var memberSessionID: Int = 0
     private var coordinatorSessionID: Int = 0
     private var unreachableMemberCount: Int = 0
@@ -92,7 +92,7 @@ package final class ConnectionLimitStateMachine {
     ) {
         let obstacle: InexactConnectionLimitReason? =
             hasMemberOnOlderRelease
-            ? .olderMember : members.count > ConnectionLimitProtocolTiming.maxMembers ? .tooManyMembers : nil
+            ? .olderMember : members.count > LimitTiming.maxMembers ? .tooManyMembers : nil
         let oldest: MemberIdentity? =
             obstacle == nil && members.count > 1 ? members.min { ($0.epoch, $0.name) < ($1.epoch, $1.name) } : nil
         if oldest == nil { approximateLimitReason = obstacle }
@@ -105,12 +105,12 @@ package final class ConnectionLimitStateMachine {
             )
             coordinator = oldest == local ? ConnectionLimitCoordinator(now: now) : nil
             (memberSessionID, coordinatorSessionID) = (memberSessionID + 1, 0)
-            coordinatorLink = ConnectionLimitCoordinatorLink(packetInterval: 0, now: now)
+            coordinatorLink = CoordinatorLink(packetInterval: 0, now: now)
             updateAllLimits { if !isSuccession { $0.dropSlotQuota() } }
         }
         membershipHash = Int(members.reduce(UInt64(0)) { $0 &+ XXH64.hash($1.name, seed: $1.epoch) } >> 32)
         if oldest != local {
-            coordinatorLink.packetRateLimiter.tokenRefillInterval = ConnectionLimitProtocolTiming.packetInterval(
+            coordinatorLink.packetRateLimiter.tokenRefillInterval = LimitTiming.packetInterval(
                 memberCount: members.count
             )
         }
@@ -140,7 +140,7 @@ package final class ConnectionLimitStateMachine {
             // connection slots.
             let wasForgotten: Bool = coordinatorSessionID > 0
             coordinatorSessionID = message.coordinatorSessionID
-            coordinatorLink = ConnectionLimitCoordinatorLink(
+            coordinatorLink = CoordinatorLink(
                 packetInterval: coordinatorLink.packetRateLimiter.tokenRefillInterval,
                 now: coordinatorLink.peerClock.lastEchoedSendTime
             )
@@ -163,7 +163,7 @@ package final class ConnectionLimitStateMachine {
     @discardableResult
     package func sendHeartbeatsIfDue(now: Microseconds) -> Bool {
         guard now >= nextHeartbeatAt else { return false }
-        nextHeartbeatAt = now + ConnectionLimitProtocolTiming.heartbeatInterval
+        nextHeartbeatAt = now + LimitTiming.heartbeatInterval
         for limit in limitsByKey.values.filter({ $0.isRemovedFromConfiguration }) {
             if limit.slots.inUse == 0 { removeLimit(key: limit.limitKey) } else { reportUsageToCoordinator(of: limit) }
         }

@@ -137,7 +137,7 @@ final class ConnectionSlotAllocator {
     private func issue(_ grant: ConnectionSlotGrant, quota: Int, to allocation: MemberAllocation) {
         var grant: ConnectionSlotGrant = grant
         let previous: ConnectionSlotGrant = allocation.grant
-        var priority: ConnectionLimitCoordinatorLink<ConnectionSlotGrant>.Priority = .low
+        var priority: CoordinatorLink<ConnectionSlotGrant>.Priority = .low
         if quota != (allocation.isConfirmed ? allocation.claim.slotQuota : previous.slotQuota)
             || previous.mayKeepIdleSlots != reservesSlotsInAdvance
             || previous.sequenceNumber == 0

@@ -3,7 +3,7 @@ import Gossip
 /// The connection limit coordinator's session state for one member.
 final class LimitCoordinatorMemberSession {
     let identity: MemberIdentity
-    var link: ConnectionLimitCoordinatorLink<ConnectionSlotGrant>
+    var link: CoordinatorLink<ConnectionSlotGrant>
     var memberSessionID: Int = 0
     var coordinatorSessionID: Int = 0
     var membershipHash: Int = 0
@@ -12,7 +12,7 @@ final class LimitCoordinatorMemberSession {
 
     init(_ identity: MemberIdentity, now: Microseconds) {
         self.identity = identity
-        link = ConnectionLimitCoordinatorLink(packetInterval: 0, now: now)
+        link = CoordinatorLink(packetInterval: 0, now: now)
     }
 
     /// How far this member's requests may jump the cluster-wide queue to reuse a connection slot that the member has freed.

@@ -53,7 +53,7 @@ package final class LocalConnectionLimit {
     /// Publishes this node's connection quota to the event loops, and reports its usage to the coordinator if needed.
     func publishQuotaAndReportUsage(
         isEnforced: Bool,
-        over link: inout ConnectionLimitCoordinatorLink<ConnectionSlotClaim>
+        over link: inout CoordinatorLink<ConnectionSlotClaim>
     ) {
         var claim = ConnectionSlotClaim()
         if isEnforced, !isEnforcedApproximately {

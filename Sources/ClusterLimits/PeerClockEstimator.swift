@@ -20,18 +20,18 @@ struct PeerClockEstimator {
     mutating func observe(_ message: ConnectionSlotMessage<some ConnectionLimitWireRecord>, now: Microseconds) {
         guard message.sentAtMicroseconds >= lastPeerTimestamp else { return }
         let maxRise: Microseconds =
-            min(now - peerTimestampReceivedAt, ConnectionLimitProtocolTiming.heartbeatInterval) / 500 + 1
+            min(now - peerTimestampReceivedAt, LimitTiming.heartbeatInterval) / 500 + 1
         let offsetSample: Microseconds = now - message.sentAtMicroseconds
         // The offset to the peer's clock can jump, because a monotonic clock stops while its host is suspended.
         let hasJumped: Bool =
             lastPeerTimestamp == 0
-            || offsetSample - peerToLocalClockOffset > ConnectionLimitProtocolTiming.unreachableTimeout
+            || offsetSample - peerToLocalClockOffset > LimitTiming.unreachableTimeout
         peerToLocalClockOffset = hasJumped ? offsetSample : min(offsetSample, peerToLocalClockOffset + maxRise)
         (lastPeerTimestamp, peerTimestampReceivedAt) = (message.sentAtMicroseconds, now)
         guard message.echoedSentAtMicroseconds > 0, message.echoedSentAtMicroseconds <= now else { return }
         lastEchoedSendTime = max(lastEchoedSendTime, message.echoedSentAtMicroseconds)
         let sample: Microseconds = max(0, now - message.echoedSentAtMicroseconds - message.echoDelayMicroseconds)
-        smoothedRoundTrip += (min(sample, ConnectionLimitProtocolTiming.heartbeatInterval) - smoothedRoundTrip) / 8
+        smoothedRoundTrip += (min(sample, LimitTiming.heartbeatInterval) - smoothedRoundTrip) / 8
         roundTrip = min(sample, roundTrip + maxRise)
     }
 

@@ -173,7 +173,7 @@ package struct ChunkedDecoder: Sendable {
     ) -> ChunkedEvent {
         let end = min(availableBytes, trailerRules.limits.headerSize)
         var scanner = HeadScanner(base, to: end)
-        do throws(IncompleteOrInvalidHeadError) {
+        do throws(HeadScanError) {
             if try scanner.consumeEndOfHeaders() {
                 state = .ended
                 return .end(scanner.position)

@@ -33,8 +33,7 @@ struct FramingHeaderSummary {
 
     /// Parses Content-Length: `1*DIGIT`, or a list of identical numbers (RFC 9112, section 6.3).
     @inline(__always)
-    mutating func parseContentLength(_ base: UnsafeRawPointer, _ value: ByteRange) throws(IncompleteOrInvalidHeadError)
-    {
+    mutating func parseContentLength(_ base: UnsafeRawPointer, _ value: ByteRange) throws(HeadScanError) {
         var offset = value.offset
         let end = value.end
         while true {
@@ -64,7 +63,7 @@ struct FramingHeaderSummary {
     /// Empty list members and parameters are rejected.
     @inline(__always)
     mutating func parseTransferEncoding(_ base: UnsafeRawPointer, _ value: ByteRange)
-        throws(IncompleteOrInvalidHeadError)
+        throws(HeadScanError)
     {
         var offset = value.offset
         let end = value.end
@@ -87,7 +86,7 @@ struct FramingHeaderSummary {
         _ base: UnsafeRawPointer,
         _ value: ByteRange,
         options: UnsafeMutablePointer<ByteRange>
-    ) throws(IncompleteOrInvalidHeadError) {
+    ) throws(HeadScanError) {
         var offset = value.offset
         let end = value.end
         while offset < end {

@@ -90,7 +90,7 @@ package enum HeadParseResult: Equatable, Sendable {
 }
 
 /// Thrown when the scanner cannot reach the end of a head.
-enum IncompleteOrInvalidHeadError: Error {
+enum HeadScanError: Error {
     case incomplete
     case failed(HeadParseError)
 }

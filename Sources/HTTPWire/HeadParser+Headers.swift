@@ -9,7 +9,7 @@ extension HeadParser {
         maxCount: Int,
         isRequest: Bool,
         summary: inout FramingHeaderSummary
-    ) throws(IncompleteOrInvalidHeadError) -> Int {
+    ) throws(HeadScanError) -> Int {
         // Copy the scanner so that it stays in registers; the inout parameter would be written to memory at each step.
         var scanner = headScanner
         defer { headScanner = scanner }
@@ -52,7 +52,7 @@ extension HeadParser {
 
     /// Converts the reason why scanning a message head stopped early, missing bytes or a syntax error, to a parse result.
     @inline(__always)
-    func parseResult(for interruption: IncompleteOrInvalidHeadError, availableBytes: Int, limits: HeadLimits)
+    func parseResult(for interruption: HeadScanError, availableBytes: Int, limits: HeadLimits)
         -> HeadParseResult
     {
         switch interruption {

@@ -8,7 +8,7 @@ extension HeadParser {
         guard let base = bytes.baseAddress else { return .incomplete }
         reserveHeaderCapacity(limits.headerCount)
         var scanner = HeadScanner(base, to: min(bytes.count, limits.headerSize))
-        do throws(IncompleteOrInvalidHeadError) {
+        do throws(HeadScanError) {
             var head = RequestHead()
             var summary = FramingHeaderSummary()
             try scanner.skipLeadingEmptyLines()
@@ -45,7 +45,7 @@ extension HeadParser {
         _ summary: FramingHeaderSummary,
         _ base: UnsafeRawPointer
     )
-        throws(IncompleteOrInvalidHeadError)
+        throws(HeadScanError)
     {
         let isHTTP11 = head.minorVersion != 0
         try resolveHost(&head, summary, base)
@@ -67,7 +67,7 @@ extension HeadParser {
     /// An absolute-form authority overrides it (RFC 9112, section 3.2.2).
     @inline(__always)
     private func resolveHost(_ head: inout RequestHead, _ summary: FramingHeaderSummary, _ base: UnsafeRawPointer)
-        throws(IncompleteOrInvalidHeadError)
+        throws(HeadScanError)
     {
         guard summary.hostHeaderIndex >= 0 else {
             if head.minorVersion != 0 { throw .failed(.missingHost) }
@@ -86,7 +86,7 @@ extension HeadParser {
     /// Accepts only `chunked` as a request's transfer coding (RFC 9112, sections 6.1 and 6.3).
     @inline(never)
     private func checkTransferEncoding(_ summary: FramingHeaderSummary, isHTTP11: Bool)
-        throws(IncompleteOrInvalidHeadError)
+        throws(HeadScanError)
     {
         guard isHTTP11 else { throw .failed(.transferEncodingInHTTP10) }
         guard !summary.hasContentLength else { throw .failed(.contentLengthWithTransferEncoding) }

@@ -14,7 +14,7 @@ extension HeadParser {
         guard let base = bytes.baseAddress else { return .incomplete }
         reserveHeaderCapacity(limits.headerCount)
         var scanner = HeadScanner(base, to: min(bytes.count, limits.headerSize))
-        do throws(IncompleteOrInvalidHeadError) {
+        do throws(HeadScanError) {
             var head = ResponseHead()
             var summary = FramingHeaderSummary()
             try parseStatusLine(&scanner, &head)
@@ -38,7 +38,7 @@ extension HeadParser {
     /// The space before an empty reason is optional.
     @inline(__always)
     private func parseStatusLine(_ scanner: inout HeadScanner, _ head: inout ResponseHead)
-        throws(IncompleteOrInvalidHeadError)
+        throws(HeadScanError)
     {
         head.minorVersion = try scanner.parseVersion(orElse: .malformedStatusLine)
         let base = scanner.base
@@ -65,7 +65,7 @@ extension HeadParser {
     /// Derives the framing and keep-alive state from the parsed headers (RFC 9112, section 6.3).
     @inline(__always)
     private func applyHeaderSummary(_ head: inout ResponseHead, _ summary: FramingHeaderSummary, _ method: Method)
-        throws(IncompleteOrInvalidHeadError)
+        throws(HeadScanError)
     {
         let isHTTP11 = head.minorVersion != 0
         if summary.transferCodingCount > 0 { try checkTransferEncoding(summary, isHTTP11: isHTTP11) }
@@ -89,7 +89,7 @@ extension HeadParser {
     /// Other codings would require the TE request header, which is never sent to backends.
     @inline(never)
     private func checkTransferEncoding(_ summary: FramingHeaderSummary, isHTTP11: Bool)
-        throws(IncompleteOrInvalidHeadError)
+        throws(HeadScanError)
     {
         guard isHTTP11 else { throw .failed(.transferEncodingInHTTP10) }
         guard !summary.hasContentLength else { throw .failed(.contentLengthWithTransferEncoding) }

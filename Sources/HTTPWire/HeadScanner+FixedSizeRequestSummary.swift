@@ -4,13 +4,13 @@ extension HeadScanner {
     ///
     /// A server should ignore one (RFC 9112, section 2.2), and some clients send another after a body.
     @inline(__always)
-    mutating func skipLeadingEmptyLines() throws(IncompleteOrInvalidHeadError) {
+    mutating func skipLeadingEmptyLines() throws(HeadScanError) {
         guard position < end else { throw .incomplete }
         if base[octet: position] == Octet.carriageReturn { try skipEmptyLines() }
     }
 
     @inline(never)
-    private mutating func skipEmptyLines() throws(IncompleteOrInvalidHeadError) {
+    private mutating func skipEmptyLines() throws(HeadScanError) {
         for _ in 0..<2 where base[octet: position] == Octet.carriageReturn {
             try consumeCRLF(orElse: .bareCarriageReturn)
             guard position < end else { throw .incomplete }
@@ -20,7 +20,7 @@ extension HeadScanner {
 
     /// Parses the request line.
     @inline(__always)
-    mutating func parseRequestLine(_ head: inout RequestHead) throws(IncompleteOrInvalidHeadError) {
+    mutating func parseRequestLine(_ head: inout RequestHead) throws(HeadScanError) {
         try parseMethod(&head)
         try parseTarget(&head)
         head.minorVersion = try parseVersion(orElse: .malformedVersion)
@@ -31,7 +31,7 @@ extension HeadScanner {
 
     /// Parses the method and the following space.
     @inline(__always)
-    private mutating func parseMethod(_ head: inout RequestHead) throws(IncompleteOrInvalidHeadError) {
+    private mutating func parseMethod(_ head: inout RequestHead) throws(HeadScanError) {
         let start = position
         while position < end, ByteClass.isTokenByte(base[octet: position]) { position &+= 1 }
         guard position < end else { throw .incomplete }
@@ -45,7 +45,7 @@ extension HeadScanner {
 
     /// Parses the target and the following space.
     @inline(__always)
-    private mutating func parseTarget(_ head: inout RequestHead) throws(IncompleteOrInvalidHeadError) {
+    private mutating func parseTarget(_ head: inout RequestHead) throws(HeadScanError) {
         let start = position
         while position < end, ByteClass.isPathByte(base[octet: position]) { position &+= 1 }
         var pathEnd = position
@@ -66,7 +66,7 @@ extension HeadScanner {
     ///
     /// The bytes must be valid UTF-8, because some parsers decode invalid sequences to a slash or a dot.
     @inline(never)
-    private mutating func scanNonASCIITarget(from start: Int) throws(IncompleteOrInvalidHeadError) -> Int {
+    private mutating func scanNonASCIITarget(from start: Int) throws(HeadScanError) -> Int {
         position = start
         while position < end, ByteClass.isRequestTargetByte(base[octet: position]) || base[octet: position] >= 0x80 {
             position &+= 1
@@ -84,7 +84,7 @@ extension HeadScanner {
 
     /// Parses a target in absolute form, or the asterisk form of OPTIONS.
     @inline(never)
-    private func parseNonOriginForm(_ head: inout RequestHead) throws(IncompleteOrInvalidHeadError) {
+    private func parseNonOriginForm(_ head: inout RequestHead) throws(HeadScanError) {
         // CONNECT uses the authority form. It is rejected at the end of the line regardless of its target.
         if head.method == .connect { return }
         let start = head.target.offset

@@ -18,7 +18,7 @@ struct HeadScanner {
     ///
     /// The current byte must be a control character.
     @inline(__always)
-    mutating func consumeCRLF(orElse error: HeadParseError) throws(IncompleteOrInvalidHeadError) {
+    mutating func consumeCRLF(orElse error: HeadParseError) throws(HeadScanError) {
         guard base[octet: position] == Octet.carriageReturn else {
             throw .failed(base[octet: position] == Octet.lineFeed ? .bareLineFeed : error)
         }
@@ -29,7 +29,7 @@ struct HeadScanner {
 
     /// Skips visible characters, spaces and tabs up to the next control character.
     @inline(__always)
-    mutating func skipToControlCharacter() throws(IncompleteOrInvalidHeadError) {
+    mutating func skipToControlCharacter() throws(HeadScanError) {
         position = base.firstControlCharacterIndex(from: position, to: end)
         while position < end, base[octet: position] == Octet.tab {
             position = base.firstControlCharacterIndex(from: position &+ 1, to: end)
@@ -41,7 +41,7 @@ struct HeadScanner {
     ///
     /// Returns false if it is not next.
     @inline(__always)
-    mutating func consumeEndOfHeaders() throws(IncompleteOrInvalidHeadError) -> Bool {
+    mutating func consumeEndOfHeaders() throws(HeadScanError) -> Bool {
         guard position < end else { throw .incomplete }
         guard base[octet: position] == Octet.carriageReturn else { return false }
         try consumeCRLF(orElse: .bareCarriageReturn)
@@ -52,7 +52,7 @@ struct HeadScanner {
     ///
     /// The caller fills in `knownHeader`.
     @inline(__always)
-    mutating func parseHeaderLine() throws(IncompleteOrInvalidHeadError) -> HeaderField {
+    mutating func parseHeaderLine() throws(HeadScanError) -> HeaderField {
         let start = position
         position = base.tokenEnd(from: start, to: end)
         guard position < end else { throw .incomplete }
@@ -86,7 +86,7 @@ struct HeadScanner {
 
     /// Parses `HTTP/1.x` and returns the minor version, 0 or 1.
     @inline(__always)
-    mutating func parseVersion(orElse error: HeadParseError) throws(IncompleteOrInvalidHeadError) -> UInt8 {
+    mutating func parseVersion(orElse error: HeadParseError) throws(HeadScanError) -> UInt8 {
         guard position &+ 8 <= end else { throw classifyTruncatedVersion(orElse: error) }
         let word = base.loadWord(at: position)
         let minor = base[octet: position &+ 7]
@@ -107,7 +107,7 @@ struct HeadScanner {
 
     /// Classifies an HTTP version of fewer than eight bytes: incomplete if it is a valid prefix, otherwise an error.
     @inline(never)
-    private func classifyTruncatedVersion(orElse error: HeadParseError) -> IncompleteOrInvalidHeadError {
+    private func classifyTruncatedVersion(orElse error: HeadParseError) -> HeadScanError {
         let template: StaticString = "HTTP/1.1"
         for index in 0..<(end - position) {
             let byte = base[octet: position + index]

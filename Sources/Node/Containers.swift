@@ -24,7 +24,7 @@ extension Node {
             checkRegex: { self.regularExpressionError($0) },
             checkFile: { self.validateFile($0, isStrict: false) }
         )
-        let client = DockerOrKubernetesHTTPClient(trusting: nil)
+        let client = SourceAPIClient(trusting: nil)
         return ContainerEngineWatcher(
             using: { await client.queryContainerEngine(docker.engineAddress, $0, $1, $2) },
             labelReader: reader
@@ -74,7 +74,7 @@ extension Node {
     }
 }
 
-extension DockerOrKubernetesHTTPClient {
+extension SourceAPIClient {
     /// The maximum size in bytes of a response from the container engine, enough for a few thousand containers.
     private static let maxContainerAPIResponseSize = 16 << 20
 

@@ -65,7 +65,7 @@ extension Node {
     }
 
     package static func kubernetesClient(of source: KubernetesSourceSettings) -> KubernetesClient {
-        let client = DockerOrKubernetesHTTPClient(trusting: source.caFile)
+        let client = SourceAPIClient(trusting: source.caFile)
         return KubernetesClient(source, variable: { getenv($0).map { String(cString: $0) } }) {
             apiRequest throws(KubernetesAPIError) in
             guard let address = HTTPURL(apiRequest.url) else { throw KubernetesAPIError("has an invalid URL") }

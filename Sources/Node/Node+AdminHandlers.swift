@@ -24,7 +24,7 @@ extension Node {
         let (proxy, reload, readiness) = (components.proxy, components.reloader, components.readiness)
         let cluster = context.configuration.cluster == nil ? nil : clusterService
         let (name, instance, started, log) = (context.name, context.instance, ContinuousClock.now, context.logger)
-        let listed = AddRemoveBackendCommandHandler(cluster: clusterService, discovery: discovery, reloader: reload)
+        let listed = BackendListAdmin(cluster: clusterService, discovery: discovery, reloader: reload)
         let overrideAdmin = BackendOverrideAdmin(
             cluster: clusterService,
             discovery: discovery,

@@ -59,7 +59,7 @@ extension Node {
         _ readiness: NodeReadiness,
         _ sampler: StatisticsSampler,
         _ certificates: CertificateManager,
-        _ overrideCleanup: BackendOverrideCleanupService,
+        _ overrideCleanup: OverrideSweeper,
         on eventLoop: any EventLoop
     ) throws -> ClusterService {
         let section = context.configuration.cluster?.forInstance(context.instance)

@@ -28,7 +28,7 @@ package final class Node: Sendable {
     private let clusterServices: [any Service]
     /// The cluster service, which is a cluster of one if the configuration has no `cluster` section.
     private let cluster: ClusterService
-    private let backendOverrideCleanup: BackendOverrideCleanupService
+    private let backendOverrideCleanup: OverrideSweeper
     private let healthAdminAndMetricsServers: [any Service]
     private let auxiliaryClusterServices: AuxiliaryClusterServices
     private let containerService: ContainerLabelSyncService
@@ -77,7 +77,7 @@ package final class Node: Sendable {
         let readiness = NodeReadiness(proxy: proxy, part) { discovery.neverLoadedSourceNames }
         let observer = StatisticsSampler(of: proxy)
         (self.discovery, self.proxy, self.readiness, self.statisticsSampler) = (discovery, proxy, readiness, observer)
-        let cleanup = BackendOverrideCleanupService(discovery: discovery, logger: logger)
+        let cleanup = OverrideSweeper(discovery: discovery, logger: logger)
         let certificates = Self.makeCertificateManager(part, proxy, readiness, lookup, controlLoop)
         self.cluster =
             try Self.makeCluster(part, proxy, discovery, readiness, observer, certificates, cleanup, on: controlLoop)

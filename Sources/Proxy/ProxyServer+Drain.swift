@@ -183,7 +183,7 @@ extension Worker {
         guard let first = self.clients.firstConnection else { return false }
         return sequence(first: first, next: \.nextConnection).contains { connection in
             guard let exchange = connection.exchange else { return connection.closeState == .writing }
-            return exchange.timingsAndOutcome.startedAt > time && !exchange.stateMachine.isTunnel
+            return exchange.stats.startedAt > time && !exchange.stateMachine.isTunnel
         }
     }
 }

@@ -213,7 +213,7 @@ extension ProxyServer {
         var addedListeners: [BoundListener] = []
         var removed: [OpenListener] = []
         /// The peer rules of the new configuration, by listener name.
-        var peerPolicies: [String: ListenerAcceptAndTrustPolicy] = [:]
+        var peerPolicies: [String: PeerPolicy] = [:]
         /// Each listener of the new configuration, with the one that it replaces.
         var listenerChanges: [(old: Listener?, new: Listener)] = []
         /// The new HTTP/3 sockets of existing listeners, keyed by each listener's new name.
@@ -240,7 +240,7 @@ extension ProxyServer {
             let retiring = SocketsClosingOnReload(of: plan.removed)
             for (listener, kept) in zip(configuration.listeners, allKept) {
                 let replaced: OpenListener? = kept.first ?? listeners.first { $0.name == listener.name }
-                plan.peerPolicies[listener.name] = ListenerAcceptAndTrustPolicy(listener)
+                plan.peerPolicies[listener.name] = PeerPolicy(listener)
                 plan.listenerChanges.append((replaced?.configuration, listener))
                 if kept.isEmpty {
                     plan.addedListeners += try self.listenerOpener.bind(listener, sharingPortWith: retiring)

@@ -15,8 +15,8 @@ struct ReleasedKeyTests {
     @Test("the gossip keys of pools, backends and buckets are unchanged", arguments: Release.allCases)
     func packets(release: Release) throws {
         var lines = [
-            "pool web: \(PoolAndBackendKeyHasher.poolKey("web").rawValue)",
-            "backend web/[::1]:80: \(PoolAndBackendKeyHasher.backendKey("[::1]:80", inPool: "web").rawValue)",
+            "pool web: \(GossipKeyHasher.poolKey("web").rawValue)",
+            "backend web/[::1]:80: \(GossipKeyHasher.backendKey("[::1]:80", inPool: "web").rawValue)",
         ]
         let keys: [(name: String, key: Pool.HashKey?)] = [
             ("all", nil), ("client", .clientIP), ("path", .path), ("field", .header("x-user")),

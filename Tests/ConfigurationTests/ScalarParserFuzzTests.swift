@@ -159,7 +159,7 @@ import Testing
         let pieces = ["^", "$", "a", "b", ".", ".*", "|", "(a|b)", "[a$|]", #"\$"#, #"\.*"#, "a*", "b?"]
         try await checkProperty(200) { generator in
             let expression = generator.text(of: pieces, below: 5)
-            guard let whole = GlobAndRegexConverter.fullMatchRegexIfAnchored(of: expression),
+            guard let whole = PatternConverter.fullMatchRegexIfAnchored(of: expression),
                 let searched = try? Regex(expression)
             else { return }
             let matched = try Regex(whole)

@@ -15,8 +15,8 @@ extension FuzzTarget {
         let lines = input.split(separator: 10).map { String(decoding: $0, as: UTF8.self) }
         guard lines.count == 2 else { return false }
         _ = (
-            GlobAndRegexConverter.suggestedMatch(forGlobPath: lines[0]),
-            GlobAndRegexConverter.regex(forGlobValue: lines[0])
+            PatternConverter.suggestedMatch(forGlobPath: lines[0]),
+            PatternConverter.regex(forGlobValue: lines[0])
         )
         let rewritten = StringMatchPattern(kind: .regexSearch, text: lines[0]).regex
         guard let search = try? RegularExpression(lines[0], isUnanchored: true),

@@ -25,7 +25,7 @@ struct FilterIsolationTests {
 
     @Test("no filter reaches into the exchange")
     func filtersUseOnlyTheirContext() {
-        let hidden: Set<String> = ["Exchange", "RarelyUsedExchangeState", "ClientConnection"]
+        let hidden: Set<String> = ["Exchange", "ExchangeExtras", "ClientConnection"]
         #expect(filters.filter { !Self.identifiers(in: $0).isDisjoint(with: hidden) }.map(\.path) == [])
     }
 }

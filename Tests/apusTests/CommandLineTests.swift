@@ -15,14 +15,14 @@ struct CommandLineTests {
         ]
     )
     func target(text: String, pool: String, backend: String) throws {
-        let target = try #require(PoolAndBackendArgument(argument: text))
+        let target = try #require(BackendArgument(argument: text))
         #expect(target.pool == pool && target.backend == backend)
         #expect(target.description == text)
     }
 
     @Test("an incomplete POOL/BACKEND is rejected", arguments: ["", "api", "/one", "api/"])
     func noTarget(text: String) {
-        #expect(PoolAndBackendArgument(argument: text) == nil)
+        #expect(BackendArgument(argument: text) == nil)
     }
 
     @Test(

@@ -50,7 +50,7 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
     private var loadReportCycleStartByMember: [MemberIdentity: Duration] = [:]
     private var nextSuccessRateUpdateAt = Duration.zero
     private let transport = DataPlanePeerMessageSender()
-    private let connectionLimitEnforcer: ClusterConnectionLimitEnforcer
+    private let connectionLimitEnforcer: LimitEnforcer
     private let inFlightCountBroadcaster: InFlightCountBroadcaster
     private var silentMemberDetector: SilentMemberDetector
     private var timer: Scheduled<Void>?
@@ -64,7 +64,7 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
         self.rateLimitBuckets = rateLimitBuckets
         self.clientConnectionCounts = clientConnectionCounts
         self.logger = logger
-        self.connectionLimitEnforcer = ClusterConnectionLimitEnforcer(transport: self.transport, logger: logger)
+        self.connectionLimitEnforcer = LimitEnforcer(transport: self.transport, logger: logger)
         self.inFlightCountBroadcaster = InFlightCountBroadcaster(transport: self.transport)
         self.silentMemberDetector = SilentMemberDetector(gossipInterval: gossipInterval)
         let table = SameHostInstanceTable(reportInterval: gossipInterval)
@@ -88,7 +88,7 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
 
     /// Returns why a pool's `max_connections` limits are approximate, or nil if they are exact.
     package func approximateLimitReason(ofPool name: String) -> String? {
-        self.connectionLimitEnforcer.approximateLimitReason(of: PoolAndBackendKeyHasher.poolKey(name))?.rawValue
+        self.connectionLimitEnforcer.approximateLimitReason(of: GossipKeyHasher.poolKey(name))?.rawValue
     }
 
     /// Starts refreshing the traffic shares periodically.
@@ -124,10 +124,10 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
         }
         for supervisor in displaced {
             self.connectionLimitEnforcer.unregisterPool(
-                PoolAndBackendKeyHasher.poolKey(supervisor.sharedPool.settings.name)
+                GossipKeyHasher.poolKey(supervisor.sharedPool.settings.name)
             )
             self.inFlightCountBroadcaster.removePool(supervisor)
-            self.poolIndexByGossipID[PoolAndBackendKeyHasher.poolKey(supervisor.sharedPool.settings.name)] = nil
+            self.poolIndexByGossipID[GossipKeyHasher.poolKey(supervisor.sharedPool.settings.name)] = nil
             for key in supervisor.backendList.gossipIDs { self.poolIndexByBackend[key] = nil }
         }
         for (pool, supervisor) in patch.changes {
@@ -152,7 +152,7 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
     package func replaceBackends(of supervisor: PoolSupervisor, with backends: [ApusConfiguration.Pool.Backend]) {
         let before = supervisor.backendList
         // The index is nil for a pool that a reload has added but ``setPools(_:)`` has not registered yet.
-        let pool: Int? = self.poolIndexByGossipID[PoolAndBackendKeyHasher.poolKey(supervisor.sharedPool.settings.name)]
+        let pool: Int? = self.poolIndexByGossipID[GossipKeyHasher.poolKey(supervisor.sharedPool.settings.name)]
             .flatMap {
                 self.supervisors[$0] === supervisor ? $0 : nil
             }

@@ -25,7 +25,7 @@ final class InFlightCountBroadcaster: @unchecked Sendable {
 
     private let transport: DataPlanePeerMessageSender
     private var sentCountsByPoolName: [String: SentCounts] = [:]
-    private var packetBudget = PacketOrWakeupRateLimiter(interval: 0, burst: 64)
+    private var packetBudget = SendBudget(interval: 0, burst: 64)
     private var sequence: UInt64 = 0
 
     init(transport: DataPlanePeerMessageSender) { self.transport = transport }

@@ -43,7 +43,7 @@ struct PoolLoadSampler {
 
     init(_ supervisor: PoolSupervisor) {
         self.idleFlag = supervisor.sharedPool.idleFlag
-        self.poolGossipID = PoolAndBackendKeyHasher.poolKey(supervisor.sharedPool.settings.name)
+        self.poolGossipID = GossipKeyHasher.poolKey(supervisor.sharedPool.settings.name)
     }
 
     /// Marks the pool as active because another member has traffic for it.

@@ -76,7 +76,7 @@ package struct PassiveHealthRules: Sendable {
 }
 
 /// A hash of client and path, used to recognize repeated failures of the same request.
-package enum ClientAndPathHash {
+package enum RequestFingerprint {
     /// Computes a request's fingerprint.
     ///
     /// `head` is the request head sent to the backend. If it is nil, only the client is hashed.

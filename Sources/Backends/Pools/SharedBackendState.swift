@@ -54,7 +54,7 @@ package final class SharedBackendState: Sendable {
     ) {
         self.name = backend.name
         self.endpoint = backend.address
-        self.gossipID = PoolAndBackendKeyHasher.backendKey(backend.name, inPool: poolName)
+        self.gossipID = GossipKeyHasher.backendKey(backend.name, inPool: poolName)
         self.poolName = poolName
         self.onConnectFailure = onConnectFailure
         let addresses = Self.addresses(of: backend)

@@ -21,13 +21,13 @@ struct LeastLoadedBackendScanner: Sendable {
     private let hasConnectionLimits: Bool
 
     /// Packs the backends into SIMD blocks of eight, or creates an empty scanner if `targetTrafficShares` is nil.
-    init(slots: [PackedBackendLoadAndWeight], targetTrafficShares: TargetTrafficShares?) {
+    init(slots: [WeightedLoad], targetTrafficShares: TargetTrafficShares?) {
         hasConnectionLimits = slots.contains { $0.maxInFlight != .max && $0.maxInFlight != 0 }
         let layout = targetTrafficShares?.layout ?? BackendSIMDLayout(isNear: [])
         zoneBlockRanges = (layout.tierVectorRanges.first ?? 0..<0, layout.tierVectorRanges.dropFirst().first ?? 0..<0)
         blocks = (0..<layout.vectorCount).map { number in
             let indices = layout.backendIndicesByLane[number * 8..<number * 8 + 8]
-            let lanes: [PackedBackendLoadAndWeight?] = indices.map {
+            let lanes: [WeightedLoad?] = indices.map {
                 $0 >= 0 && slots[$0].maxInFlight > 0 ? slots[$0] : nil
             }
             let salt = SIMD2(HashMixer.mix(UInt64(2 * number)), HashMixer.mix(UInt64(2 * number + 1)))

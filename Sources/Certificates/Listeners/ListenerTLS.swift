@@ -215,7 +215,7 @@ package final class ListenerTLS: Sendable, CertificateExpirySource {
         guard !names.isEmpty, !configured.acmeNames.isEmpty else { return configured.acmeNames }
         let covered = ServerNameIndex(names)
         return configured.acmeNames.filter { together in
-            ACMEOrderOrAccountJob.splitNames(together).contains { name in
+            ACMEJob.splitNames(together).contains { name in
                 // A wildcard name cannot be looked up like a host name, so also search the certificates for an exact
                 // match.
                 covered.index(for: name) == nil && !names.contains { $0.contains(name) }

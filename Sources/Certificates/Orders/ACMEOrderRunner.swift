@@ -16,7 +16,7 @@ package struct ACMEOrderRunner: Sendable {
     let client: HTTPClient
     let manager: CertificateManager
 
-    private var job: ACMEOrderOrAccountJob { self.assignment.job }
+    private var job: ACMEJob { self.assignment.job }
 
     /// Runs the order until it succeeds or this attempt fails.
     func run() async -> CertificateIssuanceStateMachine.Outcome {

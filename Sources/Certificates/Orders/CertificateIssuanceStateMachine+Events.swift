@@ -45,7 +45,7 @@ extension CertificateIssuanceStateMachine {
         effects.append(.clockSkew(new))
     }
 
-    private mutating func apply(_ progress: Progress, of job: ACMEOrderOrAccountJob) {
+    private mutating func apply(_ progress: Progress, of job: ACMEJob) {
         guard settingsHashByRunningJob[job] != nil else { return }
         let own = localMemberName
         updateOrderState(job) { orderState in
@@ -57,7 +57,7 @@ extension CertificateIssuanceStateMachine {
         if !progress.keyAuthorizations.isEmpty { challengeReplicationStartByJob[job] = now }
     }
 
-    private mutating func finishJob(_ job: ACMEOrderOrAccountJob, _ outcome: Outcome) {
+    private mutating func finishJob(_ job: ACMEJob, _ outcome: Outcome) {
         let settings = settingsHashByRunningJob.removeValue(forKey: job) ?? ""
         challengeReplicationStartByJob[job] = nil
         dueSinceByJob[job] = nil
@@ -120,7 +120,7 @@ extension CertificateIssuanceStateMachine {
     /// Returns the current certificate that a job is renewing.
     ///
     /// For an account registration, returns the certificate that expires first.
-    private func certificateInUse(for job: ACMEOrderOrAccountJob) -> IssuedCertificate? {
+    private func certificateInUse(for job: ACMEJob) -> IssuedCertificate? {
         job.isAccountJob
             ? publishedCertificateState?.certificates.values.min { $0.notAfter < $1.notAfter }
             : publishedCertificateState?.certificates[job.name]
@@ -139,7 +139,7 @@ extension CertificateIssuanceStateMachine {
 
     private mutating func apply(
         _ renewalWindow: ACMERenewalWindow?,
-        to job: ACMEOrderOrAccountJob,
+        to job: ACMEJob,
         pollAgainAfter delay: Duration
     ) {
         renewalInfoDueAt[job] = now + min(max(delay, .seconds(60)), .seconds(86_400))
@@ -152,16 +152,16 @@ extension CertificateIssuanceStateMachine {
     private mutating func requestRenewal(of certificateName: String) {
         guard let desired,
             let certificateName = desired.names.first(where: {
-                $0 == certificateName || ACMEOrderOrAccountJob.splitNames($0).contains(certificateName)
+                $0 == certificateName || ACMEJob.splitNames($0).contains(certificateName)
             })
         else { return }
-        updateOrderState(ACMEOrderOrAccountJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: certificateName)) {
+        updateOrderState(ACMEJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: certificateName)) {
             orderState in
             orderState.isRenewalRequested = true
             orderState.retryAt = nil
         }
         // The certificate may be missing because account registration failed, so retry the registration too.
-        let account = ACMEOrderOrAccountJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: "")
+        let account = ACMEJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: "")
         if orderStates[account]?.retryAt != nil { updateOrderState(account) { $0.retryAt = nil } }
     }
 
@@ -173,7 +173,7 @@ extension CertificateIssuanceStateMachine {
     }
 
     /// Updates the replicated order state of a certificate job.
-    mutating func updateOrderState(_ job: ACMEOrderOrAccountJob, _ edit: (inout ACMEOrderState) -> Void) {
+    mutating func updateOrderState(_ job: ACMEJob, _ edit: (inout ACMEOrderState) -> Void) {
         var orderState = orderStates[job] ?? ACMEOrderState()
         edit(&orderState)
         writeRecord(orderState, key: job.orderStateRecordKey)
@@ -201,7 +201,7 @@ extension CertificateIssuanceStateMachine {
         )
         guard parts.count >= 2 else { return true }
         let text = Array(record.text.utf8)
-        let job = ACMEOrderOrAccountJob(acmeDirectoryURL: parts[1], name: parts.count > 2 ? parts[2] : "")
+        let job = ACMEJob(acmeDirectoryURL: parts[1], name: parts.count > 2 ? parts[2] : "")
         switch parts[0] {
         case "account": accountsByDirectoryURL[parts[1]] = ClusterACMEAccount(record: text)
         case "certificate":

@@ -3,11 +3,11 @@ extension CertificateIssuanceStateMachine {
     /// Whether a certificate order or account registration is due.
     ///
     /// The result can change after the job starts, once the ACME server's time has corrected this node's clock.
-    func isDue(_ job: ACMEOrderOrAccountJob) -> Bool { dueTime(of: job).map { $0 <= wallClockSeconds } ?? false }
+    func isDue(_ job: ACMEJob) -> Bool { dueTime(of: job).map { $0 <= wallClockSeconds } ?? false }
 
     /// Returns the Unix time at which a certificate job is due, or nil if it is not needed or the ACME account must be
     /// registered first.
-    func dueTime(of job: ACMEOrderOrAccountJob) -> Int? {
+    func dueTime(of job: ACMEJob) -> Int? {
         guard let desired, desired.acmeDirectoryURL == job.acmeDirectoryURL else { return nil }
         let orderState = orderStates[job] ?? ACMEOrderState()
         if job.isAccountJob {
@@ -56,7 +56,7 @@ extension CertificateIssuanceStateMachine {
         guard let desired, hasCompletedInitialSync else { return }
         updateAccountEmailIfNeeded(desired)
         for name in [""] + desired.names {
-            let job = ACMEOrderOrAccountJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: name)
+            let job = ACMEJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: name)
             guard settingsHashByRunningJob[job] == nil else { continue }
             clearObsoleteFailure(of: job)
             guard let due = dueTime(of: job) else {
@@ -79,7 +79,7 @@ extension CertificateIssuanceStateMachine {
     /// Sending it whenever it differs from the registered address would make members with different configurations
     /// overwrite each other forever.
     private mutating func updateAccountEmailIfNeeded(_ desired: DesiredState) {
-        let job = ACMEOrderOrAccountJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: "")
+        let job = ACMEJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: "")
         guard needsContactUpdate, let account = accountsByDirectoryURL[desired.acmeDirectoryURL],
             settingsHashByRunningJob[job] == nil
         else { return }
@@ -89,18 +89,18 @@ extension CertificateIssuanceStateMachine {
         effects.append(.begin(JobAssignment(job: job, account: account)))
     }
 
-    private func certificateGeneration(of job: ACMEOrderOrAccountJob) -> UInt64 {
+    private func certificateGeneration(of job: ACMEJob) -> UInt64 {
         store.records[job.certificateRecordKey]?.generation ?? 0
     }
 
     /// Withdraws the failure of this node's order if another member has obtained the certificate since that order began.
-    private mutating func clearObsoleteFailure(of job: ACMEOrderOrAccountJob) {
+    private mutating func clearObsoleteFailure(of job: ACMEJob) {
         guard let generation = generationAtOrderStart[job], generation != certificateGeneration(of: job) else { return }
         generationAtOrderStart[job] = nil
         if orderStates[job]?.error != nil { updateOrderState(job) { $0 = ACMEOrderState() } }
     }
 
-    private mutating func releaseJobClaim(_ job: ACMEOrderOrAccountJob) {
+    private mutating func releaseJobClaim(_ job: ACMEJob) {
         dueSinceByJob[job] = nil
         guard claimTimeByJob.removeValue(forKey: job) != nil else { return }
         // Giving up this certificate job makes room under the concurrency limit, so run the scheduler again.
@@ -109,7 +109,7 @@ extension CertificateIssuanceStateMachine {
     }
 
     /// Takes responsibility for a due certificate job if no higher-ranked member has done so in its allotted time.
-    private mutating func claimJobIfEligible(_ job: ACMEOrderOrAccountJob) {
+    private mutating func claimJobIfEligible(_ job: ACMEJob) {
         let orderState = orderStates[job] ?? ACMEOrderState()
         if let claimedAt = claimTimeByJob[job] {
             guard orderState.owner == localMemberName else {
@@ -147,7 +147,7 @@ extension CertificateIssuanceStateMachine {
     /// Whether any member is ordering a certificate that uses the same DNS-01 record.
     ///
     /// Hooks may overwrite the record, and CAs may cache it.
-    private mutating func hasDNSChallengeConflict(_ job: ACMEOrderOrAccountJob) -> Bool {
+    private mutating func hasDNSChallengeConflict(_ job: ACMEJob) -> Bool {
         guard let desired, desired.challenges == [.dns], !job.isAccountJob else { return false }
         return jobsSharingTXTRecord(with: job, desired).contains { sibling in
             if settingsHashByRunningJob[sibling] != nil || claimTimeByJob[sibling] != nil { return true }
@@ -159,13 +159,13 @@ extension CertificateIssuanceStateMachine {
     }
 
     /// Returns the other certificate jobs that need one of the same DNS-01 TXT records as `job`.
-    private mutating func jobsSharingTXTRecord(with job: ACMEOrderOrAccountJob, _ desired: DesiredState)
-        -> [ACMEOrderOrAccountJob]
+    private mutating func jobsSharingTXTRecord(with job: ACMEJob, _ desired: DesiredState)
+        -> [ACMEJob]
     {
         if jobsByDomain == nil {
-            var all: [String: [ACMEOrderOrAccountJob]] = [:]
+            var all: [String: [ACMEJob]] = [:]
             for other in desired.names.map({
-                ACMEOrderOrAccountJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: $0)
+                ACMEJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: $0)
             }) {
                 for domain in other.challengeDomains { all[domain, default: []].append(other) }
             }
@@ -178,7 +178,7 @@ extension CertificateIssuanceStateMachine {
     ///
     /// If the losing member does not withdraw in time, its order must already have started, so the winner withdraws
     /// instead.
-    private mutating func resolveDNSChallengeConflict(_ job: ACMEOrderOrAccountJob, claimedAt: Duration) {
+    private mutating func resolveDNSChallengeConflict(_ job: ACMEJob, claimedAt: Duration) {
         let end = claimedAt + Self.claimTimeout
         let isLast = desired.map { jobsSharingTXTRecord(with: job, $0).allSatisfy { $0 < job } } ?? true
         if isLast, now < end { return requestTimer(at: end) }
@@ -187,7 +187,7 @@ extension CertificateIssuanceStateMachine {
 
     /// Returns how many live members take precedence over this node in ordering a certificate; 0 means this node goes
     /// first.
-    private mutating func claimRank(for job: ACMEOrderOrAccountJob) -> Int {
+    private mutating func claimRank(for job: ACMEJob) -> Int {
         if let rank = claimRankByJob[job] { return rank }
         let localSortKey = (StableHash.hash("\(localMemberName) \(job.name)"), localMemberName)
         let rank = otherMembers.count { (StableHash.hash("\($0) \(job.name)"), $0) < localSortKey }
@@ -196,7 +196,7 @@ extension CertificateIssuanceStateMachine {
     }
 
     /// Starts a certificate job once all members have acknowledged this node's claim on it, or the wait has timed out.
-    private mutating func startJobOnceClaimConfirmed(_ job: ACMEOrderOrAccountJob, claimedAt: Duration) {
+    private mutating func startJobOnceClaimConfirmed(_ job: ACMEJob, claimedAt: Duration) {
         let isAlone = otherMembers.isEmpty
         let end = isAlone ? clusterJoinedAt + Self.startupDelay : claimedAt + Self.claimTimeout
         guard !isSharedWithCluster || !isAlone && isClaimAcknowledgedByAll(for: job) || now >= end else {
@@ -226,7 +226,7 @@ extension CertificateIssuanceStateMachine {
     ///
     /// After a failure, each attempt tries only one type, in rotation, because CAs rate-limit failed validations. A
     /// forced renewal or a settings change allows all types again.
-    func challengeTypes(for job: ACMEOrderOrAccountJob) -> [ACMEOrderStateMachine.ChallengeType] {
+    func challengeTypes(for job: ACMEJob) -> [ACMEOrderStateMachine.ChallengeType] {
         let last = certificates[job]?.challengeType
         let possible = desired?.challenges ?? []
         let sorted = possible.filter { $0.rawValue == last } + possible.filter { $0.rawValue != last }
@@ -239,7 +239,7 @@ extension CertificateIssuanceStateMachine {
     }
 
     /// Polls the ACME server for renewal information if this node is the member responsible for the certificate.
-    private mutating func pollRenewalInfo(_ job: ACMEOrderOrAccountJob) {
+    private mutating func pollRenewalInfo(_ job: ACMEJob) {
         guard defaultRenewalTimes[job] != nil else { return }
         // Poll within the first minute, then at the interval that the server specifies.
         let due = renewalInfoDueAt[job] ?? clusterJoinedAt + .seconds(10 + Int64(StableHash.hash(job.name) % 50))
@@ -288,7 +288,7 @@ extension CertificateIssuanceStateMachine {
     var domainsWithFailedOrder: [String] {
         desired.map { desired in
             desired.names.filter {
-                orderStates[ACMEOrderOrAccountJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: $0)]?.error != nil
+                orderStates[ACMEJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: $0)]?.error != nil
             }
         } ?? []
     }
@@ -296,10 +296,10 @@ extension CertificateIssuanceStateMachine {
     /// The status of every configured name, in configuration order.
     var statuses: [CertificateStatus] {
         guard let desired else { return [] }
-        let accountJob = ACMEOrderOrAccountJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: "")
+        let accountJob = ACMEJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: "")
         let account = orderStates[accountJob]
         return desired.names.map { name in
-            let job = ACMEOrderOrAccountJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: name)
+            let job = ACMEJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: name)
             let (orderState, certificate) = (
                 orderStates[job] ?? ACMEOrderState(), publishedCertificateState?.certificates[name]
             )

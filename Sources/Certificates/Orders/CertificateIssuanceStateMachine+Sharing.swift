@@ -72,7 +72,7 @@ extension CertificateIssuanceStateMachine {
 
     /// Whether all other members have acknowledged this node's claim on a certificate order, so that none can claim it
     /// too.
-    func isClaimAcknowledgedByAll(for job: ACMEOrderOrAccountJob) -> Bool {
+    func isClaimAcknowledgedByAll(for job: ACMEJob) -> Bool {
         let holders = acknowledgingMembers[job] ?? []
         return otherMembers.allSatisfy { holders.contains($0) }
     }

@@ -46,12 +46,12 @@ struct CertificateIssuanceStateMachine: Sendable {
         /// The ACME server's time in Unix seconds.
         case clock(Int)
         /// A running certificate order reported progress.
-        case progress(ACMEOrderOrAccountJob, Progress)
-        case ended(ACMEOrderOrAccountJob, Outcome)
+        case progress(ACMEJob, Progress)
+        case ended(ACMEJob, Outcome)
         /// The account's URL or registered email address changed.
         case account(ClusterACMEAccount, authority: String)
         /// The result of ``Effect/fetchRenewalInfo(_:_:)``: the renewal window, if any, and when to poll again.
-        case renewalInfoReceived(ACMEOrderOrAccountJob, ACMERenewalWindow?, again: Duration)
+        case renewalInfoReceived(ACMEJob, ACMERenewalWindow?, again: Duration)
         /// An operator asks for a new certificate for a name.
         case renewalRequested(String)
     }
@@ -78,7 +78,7 @@ struct CertificateIssuanceStateMachine: Sendable {
 
     /// A certificate order or account registration that this node must start now.
     struct JobAssignment: Sendable {
-        var job: ACMEOrderOrAccountJob
+        var job: ACMEJob
         /// The account, or nil if the job creates it.
         ///
         /// An account job with an existing account updates its email address.
@@ -107,9 +107,9 @@ struct CertificateIssuanceStateMachine: Sendable {
         /// ``Event/ended(_:_:)``.
         case begin(JobAssignment)
         /// Validation may start: the other members have this job's challenge responses, or the wait timed out.
-        case replicated(ACMEOrderOrAccountJob)
+        case replicated(ACMEJob)
         /// Fetch this certificate's renewal information, and report ``Event/renewalInfoReceived(_:_:again:)``.
-        case fetchRenewalInfo(ACMEOrderOrAccountJob, IssuedCertificate)
+        case fetchRenewalInfo(ACMEJob, IssuedCertificate)
         /// Install these certificates and challenge responses.
         case publish(ServedCertificateState)
         /// This node has finished its initial sync of the cluster's certificate records.
@@ -172,18 +172,18 @@ struct CertificateIssuanceStateMachine: Sendable {
     var store = CertificateRecordStore()
     /// The decoded account records, by ACME directory URL.
     var accountsByDirectoryURL: [String: ClusterACMEAccount] = [:]
-    var certificates: [ACMEOrderOrAccountJob: IssuedCertificate] = [:]
-    var orderStates: [ACMEOrderOrAccountJob: ACMEOrderState] = [:]
+    var certificates: [ACMEJob: IssuedCertificate] = [:]
+    var orderStates: [ACMEJob: ACMEOrderState] = [:]
     /// Each certificate's default renewal time in Unix seconds, used if the CA suggests none.
-    var defaultRenewalTimes: [ACMEOrderOrAccountJob: Int] = [:]
+    var defaultRenewalTimes: [ACMEJob: Int] = [:]
     var desired: DesiredState?
     /// A cache of the jobs that use each domain's DNS-01 record.
-    var jobsByDomain: [String: [ACMEOrderOrAccountJob]]?
+    var jobsByDomain: [String: [ACMEJob]]?
     /// Whether the registered email address may differ from the configured one.
     var needsContactUpdate = false
     var otherMembers: [String] = []
     /// For each certificate job, the cached number of members that get a chance to claim it before this node.
-    var claimRankByJob: [ACMEOrderOrAccountJob: Int] = [:]
+    var claimRankByJob: [ACMEJob: Int] = [:]
     var hasJoinedCluster = false
     var clusterJoinedAt = Duration.zero
     var hasCompletedInitialSync = false
@@ -192,21 +192,21 @@ struct CertificateIssuanceStateMachine: Sendable {
     /// queried again.
     var membersToPullAgain: Set<String> = []
     /// For each certificate job that is waiting for replication, the members that have acknowledged its latest state.
-    var acknowledgingMembers: [ACMEOrderOrAccountJob: Set<String>] = [:]
+    var acknowledgingMembers: [ACMEJob: Set<String>] = [:]
     /// When each certificate order that no member has claimed yet became due.
-    var dueSinceByJob: [ACMEOrderOrAccountJob: Duration] = [:]
+    var dueSinceByJob: [ACMEJob: Duration] = [:]
     /// The certificate orders that this node has claimed in the cluster but not started, with the time of each claim.
-    var claimTimeByJob: [ACMEOrderOrAccountJob: Duration] = [:]
+    var claimTimeByJob: [ACMEJob: Duration] = [:]
     /// The running jobs and the settings hash that each started with.
-    var settingsHashByRunningJob: [ACMEOrderOrAccountJob: String] = [:]
+    var settingsHashByRunningJob: [ACMEJob: String] = [:]
     /// The generation of each certificate's record when this node last began to order it.
-    var generationAtOrderStart: [ACMEOrderOrAccountJob: UInt64] = [:]
+    var generationAtOrderStart: [ACMEJob: UInt64] = [:]
     /// When each job started replicating its challenge responses.
-    var challengeReplicationStartByJob: [ACMEOrderOrAccountJob: Duration] = [:]
+    var challengeReplicationStartByJob: [ACMEJob: Duration] = [:]
     /// When each certificate job's replicated state last changed.
-    var lastChangeTimeByJob: [ACMEOrderOrAccountJob: Duration] = [:]
+    var lastChangeTimeByJob: [ACMEJob: Duration] = [:]
     /// When to poll each certificate's renewal information next.
-    var renewalInfoDueAt: [ACMEOrderOrAccountJob: Duration] = [:]
+    var renewalInfoDueAt: [ACMEJob: Duration] = [:]
     /// Whether anything that affects certificate job scheduling has changed since the scheduler last ran.
     var needsScheduling = true
     /// The time of the next job scheduler run, unless a state change triggers one sooner.
@@ -295,7 +295,7 @@ struct CertificateIssuanceStateMachine: Sendable {
             new.thumbprint = accountsByDirectoryURL[desired.acmeDirectoryURL]?.thumbprint
             for name in desired.names {
                 new.certificates[name] =
-                    certificates[ACMEOrderOrAccountJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: name)]
+                    certificates[ACMEJob(acmeDirectoryURL: desired.acmeDirectoryURL, name: name)]
             }
             let missing = desired.names.filter { new.certificates[$0] == nil }
             if !missing.isEmpty { new.certificates.merge(fallbackCertificates(for: missing)) { first, _ in first } }
@@ -312,11 +312,11 @@ struct CertificateIssuanceStateMachine: Sendable {
     private func fallbackCertificates(for namesWithoutCertificate: [String]) -> [String: IssuedCertificate] {
         var best: [String: IssuedCertificate] = [:]
         for certificate in certificates.values {
-            for name in ACMEOrderOrAccountJob.splitNames(certificate.name) {
+            for name in ACMEJob.splitNames(certificate.name) {
                 if certificate.notAfter > best[name]?.notAfter ?? .min { best[name] = certificate }
             }
         }
-        let found = namesWithoutCertificate.flatMap { ACMEOrderOrAccountJob.splitNames($0) }.compactMap { best[$0] }
+        let found = namesWithoutCertificate.flatMap { ACMEJob.splitNames($0) }.compactMap { best[$0] }
         return Dictionary(found.map { ($0.name, $0) }) { first, _ in first }
     }
 }

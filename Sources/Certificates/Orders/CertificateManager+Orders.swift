@@ -32,8 +32,7 @@ extension CertificateManager {
     }
 
     /// Sends challenge responses to all members and returns once they have them.
-    func replicateChallenges(in progress: CertificateIssuanceStateMachine.Progress, of job: ACMEOrderOrAccountJob) async
-    {
+    func replicateChallenges(in progress: CertificateIssuanceStateMachine.Progress, of job: ACMEJob) async {
         try? await self.eventLoop.flatSubmit { () -> EventLoopFuture<Void> in
             guard !self.isStopped else { return self.eventLoop.makeSucceededVoidFuture() }
             let promise = self.eventLoop.makePromise(of: Void.self)
@@ -44,7 +43,7 @@ extension CertificateManager {
     }
 
     /// Whether a certificate order is due according to the ACME server's clock.
-    func isOrderDue(_ job: ACMEOrderOrAccountJob, acmeServerTime time: Int?) async -> Bool {
+    func isOrderDue(_ job: ACMEJob, acmeServerTime time: Int?) async -> Bool {
         let isDue = try? await self.eventLoop.submit {
             if let time { self.handleEvent(.clock(time)) }
             return self.stateMachine.isDue(job)
@@ -52,7 +51,7 @@ extension CertificateManager {
         return isDue ?? false
     }
 
-    func fetchRenewalInfo(about certificate: IssuedCertificate, _ job: ACMEOrderOrAccountJob) {
+    func fetchRenewalInfo(about certificate: IssuedCertificate, _ job: ACMEJob) {
         guard case .success(let client)? = self.acmeServer?.client else { return }
         Task {
             let inquiry = ACMEClient(client: client)

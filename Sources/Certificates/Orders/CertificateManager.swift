@@ -47,8 +47,8 @@ package final class CertificateManager: @unchecked Sendable {
     /// Callers waiting until the listeners have the pending certificate updates.
     private var listenerUpdateWaiters: [EventLoopPromise<Void>] = []
     /// Orders waiting for their challenge responses to reach all members.
-    var challengeReplicationWaiters: [ACMEOrderOrAccountJob: EventLoopPromise<Void>] = [:]
-    var orderTasks: [ACMEOrderOrAccountJob: Task<Void, Never>] = [:]
+    var challengeReplicationWaiters: [ACMEJob: EventLoopPromise<Void>] = [:]
+    var orderTasks: [ACMEJob: Task<Void, Never>] = [:]
 
     /// Creates a certificate manager without starting it.
     ///
@@ -114,7 +114,7 @@ package final class CertificateManager: @unchecked Sendable {
         let known = await self.statuses().map(\.name)
         guard
             known.contains(where: {
-                $0 == certificateName || ACMEOrderOrAccountJob.splitNames($0).contains(certificateName)
+                $0 == certificateName || ACMEJob.splitNames($0).contains(certificateName)
             })
         else { return false }
         self.submitEvent(.renewalRequested(certificateName))
@@ -216,7 +216,7 @@ package final class CertificateManager: @unchecked Sendable {
     // MARK: Effects
 
     private func perform(_ effects: [CertificateIssuanceStateMachine.Effect]) {
-        var agreed: [ACMEOrderOrAccountJob] = []
+        var agreed: [ACMEJob] = []
         for effect in effects where !self.isStopped {
             switch effect {
             case .wake(let time): self.scheduleTimer(at: time)

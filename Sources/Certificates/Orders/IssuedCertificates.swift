@@ -134,7 +134,7 @@ package final class IssuedCertificates: Sendable {
     func identities(for names: [String]) -> [TLSIdentity] {
         let known = self.state.withLockedValue { $0.identitiesByOrderedName }
         var identitiesByOrderedName = names.compactMap { known[$0] }
-        var missing = names.filter { known[$0] == nil }.flatMap { ACMEOrderOrAccountJob.splitNames($0) }
+        var missing = names.filter { known[$0] == nil }.flatMap { ACMEJob.splitNames($0) }
         if !missing.isEmpty {
             let substitutes = known.filter { !names.contains($0.key) }.sorted { $0.key < $1.key }.map(\.value)
             for identity in identitiesByOrderedName + substitutes

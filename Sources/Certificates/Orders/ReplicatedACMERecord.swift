@@ -116,7 +116,7 @@ enum CertificateSyncCodec {
 }
 
 /// A task that one member performs for the whole cluster: ordering a certificate or registering the account.
-struct ACMEOrderOrAccountJob: Hashable, Sendable, Comparable {
+struct ACMEJob: Hashable, Sendable, Comparable {
     /// The ACME directory URL.
     var acmeDirectoryURL: String
     /// The certificate's domain names, separated by spaces; empty if the job registers the ACME account.
@@ -199,7 +199,7 @@ struct IssuedCertificate: Codable, Sendable, Equatable {
     /// Reads an issued certificate; nil when it does not match this name and this key.
     init?(name: String, chain: [UInt8], key: P256SigningKey, account: String) {
         guard let info = CertificateMetadata(pem: chain, key: key), info.notAfter > info.notBefore,
-            Set(info.subjectAltNames.map(\.text)).isSuperset(of: ACMEOrderOrAccountJob.splitNames(name))
+            Set(info.subjectAltNames.map(\.text)).isSuperset(of: ACMEJob.splitNames(name))
         else { return nil }
         self.name = name
         self.chain = String(decoding: chain, as: UTF8.self)

@@ -36,7 +36,7 @@ package struct StringMatchPattern: Hashable {
             case .prefix: plain + ".*"
             case .suffix: ".*" + plain
             case .substring: ".*\(plain).*"
-            case .regexSearch: GlobAndRegexConverter.fullMatchRegex(text).expression
+            case .regexSearch: PatternConverter.fullMatchRegex(text).expression
             case .whole: text
             case .anything: ".*"
             }

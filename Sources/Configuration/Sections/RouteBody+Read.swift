@@ -44,7 +44,7 @@ extension Route.Body {
             let text = field.secretText(expecting: "a value")
             // The warning would print the secret.
             if case .secret = field.value { return text.map(Test.text) }
-            if let regex = text.flatMap(GlobAndRegexConverter.regex(forGlobValue:)) {
+            if let regex = text.flatMap(PatternConverter.regex(forGlobValue:)) {
                 field.reportWarning(
                     "* is taken literally; write regex: \(DiagnosticFormatter.quoted(regex)) instead of equals"
                 )

@@ -93,7 +93,7 @@ extension Route.Path {
             )
             return nil
         }
-        if let remedy = GlobAndRegexConverter.suggestedMatch(forGlobPath: text) {
+        if let remedy = PatternConverter.suggestedMatch(forGlobPath: text) {
             field.reportWarning("* is taken literally, so this is unlikely to match; write \(remedy)")
         }
         return text
@@ -131,7 +131,7 @@ extension Route.Value {
                     field.reportError("must not be empty; {present: true} matches any value")
                     return nil
                 }
-                if GlobAndRegexConverter.regex(forGlobValue: text) != nil {
+                if PatternConverter.regex(forGlobValue: text) != nil {
                     field.reportWarning("* is taken literally; a prefix needs none, so leave it out")
                 }
                 return .prefix(text)
@@ -150,7 +150,7 @@ extension ConfigurationValue {
         let text = readMatchValue(expecting: expected)
         // Skip the wildcard warning for secrets, since it would print the value.
         if case .secret = value { return text }
-        if let expression = text.flatMap(GlobAndRegexConverter.regex(forGlobValue:)) {
+        if let expression = text.flatMap(PatternConverter.regex(forGlobValue:)) {
             reportWarning("* is taken literally; write {regex: \(DiagnosticFormatter.quoted(expression))}")
         }
         return text
@@ -176,7 +176,7 @@ extension ConfigurationValue {
             return nil
         }
         guard isWithinLengthLimit(text) else { return nil }
-        if isFullMatch, let whole = GlobAndRegexConverter.fullMatchRegexIfAnchored(of: text) {
+        if isFullMatch, let whole = PatternConverter.fullMatchRegexIfAnchored(of: text) {
             reportWarning("a regex must match the whole value; write \(DiagnosticFormatter.quoted(whole))")
         }
         report.deferCheck(regex: text, at: self)

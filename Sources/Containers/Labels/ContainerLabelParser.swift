@@ -31,7 +31,7 @@ package struct ContainerLabelParser: Sendable {
     ) {
         let middlewares = TraefikLabels.middlewares(of: containers)
         var sites = ContainerReplicaGroup.groups(of: containers).map {
-            ContainerRouteAndPoolBuilder(of: $0, among: containers, middlewares, labelReader: self)
+            ContainerTranslator(of: $0, among: containers, middlewares, labelReader: self)
         }
         for listener in listenerNames {
             sites =

@@ -38,8 +38,7 @@ enum PlaintextAuthBypassGuard {
     }
 
     /// Adds plaintext-only copies of protected HTTP routes to a listener without TLS, so that HTTPS routers cannot bypass them.
-    static func addPlaintextRouteCopies(to builders: inout [ContainerRouteAndPoolBuilder], onListener listener: String)
-    {
+    static func addPlaintextRouteCopies(to builders: inout [ContainerTranslator], onListener listener: String) {
         var (secure, plain): ([RouteHostsAndPaths], [Candidate]) = ([], [])
         let isOwnEntryPoint = TraefikRouter.httpsEntryPoints.contains(listener.lowercased())
         for configuration in builders.indices {

@@ -32,13 +32,13 @@ struct TraefikRouteSorter {
     private enum PrecedenceTier: Int { case apusLabels, unready, plaintextOnTLS, normal, plaintextCopy }
 
     /// The configuration builder of each group of container replicas, oldest group first.
-    private(set) var routeAndPoolBuilders: [ContainerRouteAndPoolBuilder]
+    private(set) var routeAndPoolBuilders: [ContainerTranslator]
     /// The Traefik routes, highest precedence first.
     private var traefikRoutes: [RankedRoute] = []
     private var routeIndicesByHost: [String: [Int]] = [:]
     private var routeIndicesWithoutExactHost: [Int] = []
 
-    init(_ fragmentBuilders: [ContainerRouteAndPoolBuilder], listener: String, usesTLS: Bool) {
+    init(_ fragmentBuilders: [ContainerTranslator], listener: String, usesTLS: Bool) {
         self.routeAndPoolBuilders = fragmentBuilders
         if !usesTLS {
             PlaintextAuthBypassGuard.addPlaintextRouteCopies(to: &self.routeAndPoolBuilders, onListener: listener)

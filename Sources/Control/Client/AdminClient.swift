@@ -102,7 +102,7 @@ package struct AdminClient: Sendable {
         _ = try successBody(
             of: sendRequest(
                 method: "POST",
-                path: CertificateRenewalAdminAPIPath.encodedPath(forDomain: name),
+                path: RenewalPath.encodedPath(forDomain: name),
                 json: "{}"
             )
         )

@@ -1,7 +1,7 @@
 import NIOHTTP1
 
 /// The admin API path `/v1/certificates/{name}/renew`, percent-encoded by ``AdminPathSegment``.
-enum CertificateRenewalAdminAPIPath {
+enum RenewalPath {
     private static let (prefix, suffix) = ("/v1/certificates/", "/renew")
 
     /// Whether a path has the form `/v1/certificates/{name}/renew`, without validating the domain name.
@@ -27,7 +27,7 @@ enum CertificateRoutes {
             MutatingAdminRoutes.commandRoute(.POST, .renewal) { request in
                 try AdminCommandBodyCodec.requireEmptyBody(request.body)
                 try MutatingAdminRoutes.throwIfFailed(
-                    await handlers.renewCertificate(CertificateRenewalAdminAPIPath.domainName(in: request.path))
+                    await handlers.renewCertificate(RenewalPath.domainName(in: request.path))
                 )
                 return try .json(CertificatesDocument(certificates: await handlers.certificates()))
             }

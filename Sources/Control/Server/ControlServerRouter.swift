@@ -61,7 +61,7 @@ struct ControlServerRouter: Sendable {
             case .exactly(let expected): expected == path
             case .backend: BackendAdminAPIPath.matches(path)
             case .member: MemberAdminAPIPath.matches(path)
-            case .renewal: CertificateRenewalAdminAPIPath.matches(path)
+            case .renewal: RenewalPath.matches(path)
             case .backendList: PoolBackendsAdminAPIPath.matches(path)
             }
         }

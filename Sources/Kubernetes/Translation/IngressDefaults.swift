@@ -46,7 +46,7 @@ struct IngressDefaults: Equatable, Sendable {
 
     /// The Service port in `global-auth-url`, if it names one.
     var globalAuthPort: ServicePort? {
-        valuesByConfigMapKey["global-auth-url"].flatMap(AuthOrMirrorServiceURL.init)?.servicePort
+        valuesByConfigMapKey["global-auth-url"].flatMap(ServiceURL.init)?.servicePort
     }
 
     init() {}

@@ -177,7 +177,7 @@ extension IngressRouteBuilder {
         guard !isGlobal || annotations.bool(forAnnotation: "enable-global-auth") != false,
             let text = annotations[prefix + "auth-url"]
         else { return nil }
-        guard let url = AuthOrMirrorServiceURL(text), !url.pathAndQuery.contains("$") else {
+        guard let url = ServiceURL(text), !url.pathAndQuery.contains("$") else {
             annotations.reportErrorAndDisableRoutes(
                 prefix + "auth-url",
                 "must be a URL without variables in its path; correct it"
@@ -214,7 +214,7 @@ extension IngressRouteBuilder {
 
     /// The login URL without the `rd` parameter, which Apus adds.
     private func translateAuthSigninURL(_ text: String) -> String? {
-        guard let url = AuthOrMirrorServiceURL(text.hasPrefix("/") ? "https://$host" + text : text) else { return nil }
+        guard let url = ServiceURL(text.hasPrefix("/") ? "https://$host" + text : text) else { return nil }
         let parts = (url.usesRequestHost ? url.pathAndQuery : text).split(separator: "?", maxSplits: 1)
         guard !parts[0].contains("$") else { return nil }
         var query = parts.dropFirst().flatMap { $0.split(separator: "&") }.map(String.init)

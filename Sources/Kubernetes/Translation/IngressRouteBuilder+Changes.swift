@@ -47,7 +47,7 @@ extension IngressRouteBuilder {
             addResponseHeaderRewrite(texts.map(String.init), settingKey: key, annotationName: name, to: &route)
         }
         if let text = annotations["mirror-target"] {
-            let url = AuthOrMirrorServiceURL(text).flatMap {
+            let url = ServiceURL(text).flatMap {
                 ["$request_uri", "/$request_uri"].contains($0.pathAndQuery) ? $0 : nil
             }
             route["mirror.pool"] = url.flatMap { addPool("mirror", at: $0) }

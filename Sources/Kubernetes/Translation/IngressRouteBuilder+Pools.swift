@@ -139,7 +139,7 @@ extension IngressRouteBuilder {
     /// Returns nil if the host is not permitted.
     ///
     /// `isFromConfigMap`: Whether the URL comes from the ConfigMap, which may name any host.
-    func addPool(_ name: String, at url: AuthOrMirrorServiceURL, isFromConfigMap: Bool = false) -> Setting? {
+    func addPool(_ name: String, at url: ServiceURL, isFromConfigMap: Bool = false) -> Setting? {
         let isAllowed = isFromConfigMap || sourceSettings.allowsExternalHost(url.host)
         var pool = Settings()
         // Like ingress-nginx, do not verify the certificate of the auth or mirror service.

@@ -111,7 +111,7 @@ final class ManagedIngress: Equatable, Sendable {
         secretNames = (ingress.spec.tls ?? []).compactMap(\.secretName) + named
         authURL = annotations["auth-url"]
         let urls: [String] = ["auth-url", "mirror-target"].compactMap { annotations[$0] }
-        authAndMirrorServiceKeys = urls.compactMap { AuthOrMirrorServiceURL($0)?.servicePort?.serviceKey }
+        authAndMirrorServiceKeys = urls.compactMap { ServiceURL($0)?.servicePort?.serviceKey }
     }
 
     static func == (one: ManagedIngress, other: ManagedIngress) -> Bool {
@@ -129,8 +129,8 @@ final class ManagedIngress: Equatable, Sendable {
     }
 
     /// The external auth service, if any.
-    func authServiceURL(defaults: IngressDefaults) -> AuthOrMirrorServiceURL? {
-        (authURL ?? defaults.valuesByConfigMapKey["global-auth-url"]).flatMap(AuthOrMirrorServiceURL.init)
+    func authServiceURL(defaults: IngressDefaults) -> ServiceURL? {
+        (authURL ?? defaults.valuesByConfigMapKey["global-auth-url"]).flatMap(ServiceURL.init)
     }
 
     /// The `tls` entry for a host.

@@ -59,7 +59,7 @@ extension HTTP2Session {
             head.withUnsafeBytes { text in
                 let headerList = self.bufferPool.headerList
                 guard
-                    let head = HTTP1HeadToHeaderListTranslator(
+                    let head = HeaderListEncoder(
                         request: text,
                         to: headerList,
                         scheme: self.defaultScheme

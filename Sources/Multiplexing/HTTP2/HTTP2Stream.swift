@@ -37,7 +37,7 @@ package final class HTTP2Stream: MultiplexedHTTPStream {
     override func writeRequest(_ bytes: UnsafeRawBufferPointer) -> WriteResult {
         let headerList = self.session.bufferPool.headerList
         guard
-            let head = HTTP1HeadToHeaderListTranslator(
+            let head = HeaderListEncoder(
                 request: bytes,
                 to: headerList,
                 scheme: self.session.defaultScheme

@@ -33,7 +33,7 @@ package final class HTTP3Session: MultiplexedSession {
     /// Whether the connection has new packets for ``writeOutput(into:now:)`` to send.
     package private(set) var hasOutput = false
     /// The server certificate and private key, retained while the TLS library performs the handshake.
-    private var certificateAndKey: QUICCertificateAndKey?
+    private var certificateAndKey: QUICIdentity?
     /// The streams that the QUIC and HTTP/3 libraries still reference.
     ///
     /// They may outlive their delegates.
@@ -376,7 +376,7 @@ package protocol QUICSessionDelegate: AnyObject {
     /// The certificate for an optional SNI name.
     ///
     /// Nil rejects the client.
-    func selectCertificateAndKey(for serverName: String?) -> QUICCertificateAndKey?
+    func selectCertificateAndKey(for serverName: String?) -> QUICIdentity?
 
     /// Whether to accept a client after its handshake.
     ///

@@ -43,7 +43,7 @@ struct OutboundHTTP1Parser {
     private var state = State.head
 
     /// Moves past the head to a body with the given framing.
-    mutating func beginBody(_ framing: HTTP1HeadToHeaderListTranslator.Framing, isTunnel: Bool) {
+    mutating func beginBody(_ framing: HeaderListEncoder.Framing, isTunnel: Bool) {
         switch framing {
         case _ where isTunnel: self.state = .tunnel
         case .none, .length(0): self.state = .finished

@@ -36,7 +36,7 @@ extension MultiplexedHTTPStream {
 
     private func writeResponse(_ bytes: UnsafeRawBufferPointer) -> WriteResult {
         let headerList = self.owningSession.bufferPool.headerList
-        guard let head = HTTP1HeadToHeaderListTranslator(response: bytes, to: headerList, isGRPC: self.isGRPC) else {
+        guard let head = HeaderListEncoder(response: bytes, to: headerList, isGRPC: self.isGRPC) else {
             return .malformed
         }
         let isTunnel = head.status == 101

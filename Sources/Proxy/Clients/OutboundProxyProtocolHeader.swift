@@ -20,14 +20,14 @@ struct OutboundProxyProtocolHeader {
 }
 
 /// Tracks the pools that hold backend connections dedicated to the clients of one downstream connection.
-struct DedicatedBackendConnectionTracker {
+struct DedicatedUpstreams {
     /// The maximum number of (client, pool) pairs for which one downstream connection keeps dedicated backend
     /// connections.
     private static let maxClientPoolPairs = 64
 
     private var poolsWithDedicatedConnections: [(pool: PerLoopPoolState, route: ProxyProtocolHeader.AddressPair)] = []
     /// Backend connections pinned by NTLM or similar authentication, if any.
-    var pinnedConnections: ClientPinnedBackendConnections?
+    var pinnedConnections: PinnedConnections?
 
     /// Records that a pool may hold keep-alive connections dedicated to a client.
     ///

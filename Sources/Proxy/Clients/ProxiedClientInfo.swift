@@ -5,7 +5,7 @@ final class ProxiedClientInfo: Sendable {
     let socketPeer: EffectiveClientInfo
     let proxyHeader: ProxyProtocolHeader?
     /// The client named in the PROXY header, or else the socket's peer.
-    let proxyHeaderClientOrSocketPeer: EffectiveClientInfo
+    let sender: EffectiveClientInfo
     /// Whether the PROXY header has no addresses, so the sender connects on its own behalf.
     var isProxyProtocolLocal: Bool { self.proxyHeader.map { $0.endpoints == nil } ?? false }
     let peerAddressString: String
@@ -34,7 +34,7 @@ final class ProxiedClientInfo: Sendable {
             isSecure: socketPeer.isSecure
         )
         self.proxyHeader = proxyHeader
-        self.proxyHeaderClientOrSocketPeer = peer
+        self.sender = peer
         self.peerAddressString = peer.addressString
     }
 }

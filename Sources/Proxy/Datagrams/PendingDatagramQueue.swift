@@ -9,7 +9,7 @@ final class PendingDatagramQueue {
 
     fileprivate var datagrams: ArraySlice<[UInt8]> = []
     fileprivate var byteCount: Int = 0
-    fileprivate var quotaWaiter: ClusterConnectionQuotaWaiter?
+    fileprivate var quotaWaiter: QuotaWaiter?
 
     func leavePoolQueue() { self.quotaWaiter.take()?.cancel() }
 
@@ -40,7 +40,7 @@ extension DatagramSession {
             self.listener.countDroppedDatagrams(datagrams.count, .noBackend)
         }
         guard held.quotaWaiter == nil else { return }
-        held.quotaWaiter = ClusterConnectionQuotaWaiter(in: self.pool, tried: self.triedBackends, now: now) {
+        held.quotaWaiter = QuotaWaiter(in: self.pool, tried: self.triedBackends, now: now) {
             self.trySendPendingDatagrams()
         } onFailure: {
             self.end(.backendsFull, now: self.listener.worker.now)

@@ -27,7 +27,7 @@ struct HTTPFilterChainDryRun {
         case is StaticFileFilter:
             self.results.append(.init(name: "files", result: "looks up the requested file"))
             return filter.onRequest(request, context)
-        case is OIDCCookieAndEndpointFilter:
+        case is OIDCEndpointFilter:
             // Calling this filter is safe: its side effects occur only in the asynchronous operation that it returns,
             // which is not run.
             guard case .suspend = filter.onRequest(request, context) else { return .next }
@@ -37,7 +37,7 @@ struct HTTPFilterChainDryRun {
         case is ClientConcurrencyLimitFilter: return self.recordSkipped(filterName: "client_limit")
         case is MaxConcurrentRequestsFilter: return self.recordSkipped(filterName: "max_requests")
         case is MirrorFilter: return self.recordSkipped(filterName: "mirror")
-        case let filter as BasicOrJWTAuthFilter:
+        case let filter as CredentialFilter:
             self.skippedAuthentication = true
             let name = filter.authenticator is BasicAuthenticator ? "basic_auth" : "jwt"
             guard filter.credential(in: request, context) == nil else { return self.recordSkipped(filterName: name) }

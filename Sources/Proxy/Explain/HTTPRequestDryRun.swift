@@ -50,7 +50,7 @@ final class HTTPRequestDryRun {
             case .failed(let error): self.rejectHead(LocalResponseReason(error))
             case .complete:
                 let exchange = Exchange(for: connection)
-                exchange.explainCommandDryRun = self
+                exchange.dryRun = self
                 let destination = exchange.begin(raw, now: worker.now)
                 // Undo the increment made by `begin`, since a simulated request is not in flight.
                 worker.inFlightCount -= 1
@@ -112,7 +112,7 @@ final class HTTPRequestDryRun {
     func recordDestination(of exchange: Exchange, _ destination: RequestDestination) {
         switch destination {
         case .suspended:
-            if let suspended = exchange.rarelyUsedState?.suspensionReason?.suspendedRequest {
+            if let suspended = exchange.extras?.suspensionReason?.suspendedRequest {
                 return suspended.startFilterOperation()
             }
             if let routed = self.routeByBody(exchange) { return self.recordDestination(of: exchange, routed) }
@@ -122,7 +122,7 @@ final class HTTPRequestDryRun {
             (self.explanation.outcome, self.explanation.pool) = (.forward, exchange.pool?.settings.name)
             self.explanation.request = exchange.requestHead.map(self.redactedLines(of:))
         case .response(let response, _):
-            self.explanation.reason = self.explanation.reason ?? exchange.rarelyUsedState?.errorDetail?.violatedRule
+            self.explanation.reason = self.explanation.reason ?? exchange.extras?.errorDetail?.violatedRule
             self.respond(LocalResponse(response, for: exchange))
         case .rejection where self.filterChainDryRun.isOIDCCallbackOrLogout:
             self.explanation.reason = "Apus serves this OpenID Connect endpoint itself"
@@ -131,7 +131,7 @@ final class HTTPRequestDryRun {
         case .rejection(let rejection): self.reject(rejection.reason, exchange)
         case .unrouted(let reason): self.reject(reason, exchange)
         }
-        exchange.rarelyUsedState.take()?.releaseResources(on: exchange.worker)
+        exchange.extras.take()?.releaseResources(on: exchange.worker)
         exchange.releaseReplayBuffers()
         (self.explanation.client, self.explanation.filters) = (
             self.connection.clientAddressString, self.filterChainDryRun.results
@@ -170,7 +170,7 @@ final class HTTPRequestDryRun {
 
     private func reject(_ reason: LocalResponseReason, _ exchange: Exchange) {
         self.explanation.reason =
-            "\(reason.name)" + (exchange.rarelyUsedState?.errorDetail.map { ": \($0.violatedRule)" } ?? "")
+            "\(reason.name)" + (exchange.extras?.errorDetail.map { ": \($0.violatedRule)" } ?? "")
         self.respond(LocalResponse(reason, retryAfterSeconds: nil, for: exchange))
     }
 

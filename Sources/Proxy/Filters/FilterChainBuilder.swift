@@ -17,7 +17,7 @@ struct FilterChainBuilder {
         let limits = self.limiterFactory.makeLimits(listener.rateLimit, listener.clientLimit, bans: listener.banRules)
         var filters: [(any HTTPFilter)?] = [
             listener.cors.map(CORSFilter.init),
-            QueryAuthTokenRedactionFilter(parameters: derived.tokenQueryParameters),
+            TokenRedactionFilter(parameters: derived.tokenQueryParameters),
             // ACME challenges bypass bans and limits, or certificate issuance could fail.
             ACMEChallengeFilter(
                 resources.issuedCertificates,
@@ -35,7 +35,7 @@ struct FilterChainBuilder {
                 ? nil : MaxConcurrentRequestsFilter(resources.concurrencyLimits.inFlightRequestSemaphore),
             resources.nodeRequestCounter.map(MaxConcurrentRequestsFilter.init),
             listener.tls == nil ? nil : MisdirectedRequestFilter(),
-            routes.oidcAuthenticators.map(OIDCCookieAndEndpointFilter.init),
+            routes.oidcAuthenticators.map(OIDCEndpointFilter.init),
         ]
         return FilterChain(filters)
     }
@@ -57,7 +57,7 @@ struct FilterChainBuilder {
         if route.cors != nil { identity.skipsAuthentication = { CORSFilter.isPreflight($0) } }
         let defersLimits = !identity.headerNames.isEmpty && (self.hasListenerLimits || !limits.isEmpty)
         var filters: [(any HTTPFilter)?] = [
-            route.authentication?.tokenParameter.map(QueryAuthTokenExtractionFilter.init),
+            route.authentication?.tokenParameter.map(QueryTokenFilter.init),
             route.cors.map(CORSFilter.init),
             self.hasListenerLimits ? PostAuthLimitsFilter(awaiting: identity) : nil,
         ]
@@ -124,13 +124,13 @@ struct FilterChainBuilder {
         throws -> (any HTTPFilter)?
     {
         let (cache, verdicts) = (
-            self.resources.authCache, AuthToFilterResultConverter(identityHeaderNames: identityHeaders)
+            self.resources.authCache, AuthVerdictHandler(identityHeaderNames: identityHeaders)
         )
         switch route.authentication {
         case .basicAuth(let passwords)?:
-            return BasicOrJWTAuthFilter(try BasicAuthenticator(passwords, authCache: cache), verdictHandler: verdicts)
+            return CredentialFilter(try BasicAuthenticator(passwords, authCache: cache), verdictHandler: verdicts)
         case .token(let tokens)?:
-            return BasicOrJWTAuthFilter(try JWTAuthenticator(tokens, authCache: cache), verdictHandler: verdicts)
+            return CredentialFilter(try JWTAuthenticator(tokens, authCache: cache), verdictHandler: verdicts)
         case .forwardAuth(let service)?:
             let variants = HeaderNameSpellingMatcher(route.requestHeaders)
             return ForwardAuthFilter(try ForwardAuthService(service, withholding: variants), verdictHandler: verdicts)

@@ -2,7 +2,7 @@ import NIOCore
 
 /// The caches and schedulers that filters keep on each event loop.
 struct PerLoopFilterResources {
-    let fileCache = EventLoopIterationFileCache()
+    let fileCache = LoopFileCache()
     let compressionScheduler: CompressionScheduler
 
     init(eventLoop: any EventLoop) { self.compressionScheduler = CompressionScheduler(eventLoop: eventLoop) }

@@ -43,7 +43,7 @@ extension ClientConnection {
     }
 
     private func updateTrustedHeaders() {
-        let sender: EffectiveClientInfo = self.proxiedClient?.proxyHeaderClientOrSocketPeer ?? self.client
+        let sender: EffectiveClientInfo = self.proxiedClient?.sender ?? self.client
         guard sender.trustedHeaders != self.listener.current.settings.peerPolicy.trustedHeaders(from: sender.address)
         else { return }
         self.client = self.socketPeer

@@ -41,7 +41,7 @@ extension ClientConnection {
 
     func setProxiedClientInfo(proxyHeader: ProxyProtocolHeader?) {
         self.proxiedClient = ProxiedClientInfo(self.client, proxyHeader: proxyHeader, at: self.listener)
-        if let origin = self.proxiedClient { self.client = origin.proxyHeaderClientOrSocketPeer }
+        if let origin = self.proxiedClient { self.client = origin.sender }
     }
 
     // MARK: TLS

@@ -92,7 +92,7 @@ final class ClientConnection: TimerWheelEntry, @unchecked Sendable {
     /// The original client, if the connection has a PROXY header or comes from a trusted proxy; otherwise nil.
     var proxiedClient: ProxiedClientInfo?
     /// The backend connections dedicated to this connection's clients.
-    var dedicatedUpstreams = DedicatedBackendConnectionTracker()
+    var dedicatedUpstreams = DedicatedUpstreams()
 
     var closeState = CloseState.notClosing
     /// The reader that discards client input during a lingering close, or nil before the last response.

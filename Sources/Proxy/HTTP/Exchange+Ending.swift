@@ -17,7 +17,7 @@ extension Exchange {
         self.requestSummary.clear()
         self.connection.resetClientToPeer()
         if let log = self.worker.accessLog {
-            self.accessLogLine = RequestMetricsAndLogRecorder.beginLogLine(of: self, in: log)
+            self.accessLogLine = ExchangeRecorder.beginLogLine(of: self, in: log)
         }
         self.snapshot.settings.filterChains.preRoutingChain?.onInvalidRequest(head, FilterContext(self))
         self.respond(reason, now: now)
@@ -65,12 +65,12 @@ extension Exchange {
 
     /// Leaves the pool's queue and cancels all attempts, closing connections with unfinished responses.
     func releaseBackends() {
-        if let waiter = self.rarelyUsedState?.queuedRequest, waiter.isQueued { waiter.leaveQueue() }
+        if let waiter = self.extras?.queuedRequest, waiter.isQueued { waiter.leaveQueue() }
         let attempt = self.attempt.take()
         let isConnecting = self.stateMachine.upstream == .connecting
         self.stateMachine.upstreamDetached()
         if let attempt { attempt.abandon(isConnecting: isConnecting) }
-        if self.rarelyUsedState != nil { RequestHedging.cancelEarlierAttempt(of: self) }
+        if self.extras != nil { RequestHedging.cancelEarlierAttempt(of: self) }
     }
 
     /// Cancels the current attempt to get a response from a backend.

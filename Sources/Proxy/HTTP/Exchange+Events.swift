@@ -64,7 +64,7 @@ extension Exchange {
     func upstreamBecameWritable() {
         if self.stateMachine.request == .receivingBody {
             let now = self.worker.now
-            self.rarelyUsedState?.uploadRateTracker?.beginWaitingForClient(now: now)
+            self.extras?.uploadRateTracker?.beginWaitingForClient(now: now)
             self.setDeadline(now: now)
         }
         self.connection.resumeReading()
@@ -72,7 +72,7 @@ extension Exchange {
 
     /// Flushes the response to the client at the end of a backend read.
     func responseReadComplete() {
-        if let bodyFilter = self.rarelyUsedState?.bodyFilter { bodyFilter.backendPaused() }
+        if let bodyFilter = self.extras?.bodyFilter { bodyFilter.backendPaused() }
         self.connection.flush()
     }
 
@@ -83,7 +83,7 @@ extension Exchange {
 
     /// Whether more response data can be accepted from the backend.
     var isClientWritable: Bool {
-        self.connection.isWritable && self.rarelyUsedState?.bodyFilter?.hasPendingWork != true
+        self.connection.isWritable && self.extras?.bodyFilter?.hasPendingWork != true
     }
 
     // MARK: The client's connection
@@ -96,7 +96,7 @@ extension Exchange {
         case .receivingBody:
             // Read only why the request is suspended. Copying the whole value would add a reference to the buffered
             // body and trigger copy-on-write.
-            let purpose = self.rarelyUsedState?.suspensionReason?.purpose
+            let purpose = self.extras?.suspensionReason?.purpose
             switch purpose {
             case .route: return RequestBodyBasedRouting.tryRouteByReceivedBody(of: self)
             case .body: return RequestBuffering.tryFinishBufferingBody(self)
@@ -123,7 +123,7 @@ extension Exchange {
             self.stateMachine.requestEnded()
             self.recordRequestSent(now: now)
             self.setDeadline(now: now)
-            if self.rarelyUsedState != nil { RequestBodyForwarder.notifyObserversIfComplete(self) }
+            if self.extras != nil { RequestBodyForwarder.notifyObserversIfComplete(self) }
             return true
         case .failed(let reason): self.fail(reason, now: now)
         }
@@ -149,17 +149,17 @@ extension Exchange {
     func clientWritabilityChanged(now: UInt64) -> Bool {
         guard SlowClientGuard.enforceMinimumDownloadRate(self, now: now) else { return false }
         if self.connection.isWritable {
-            self.rarelyUsedState?.bodyFilter?.clientBecameWritable()
+            self.extras?.bodyFilter?.clientBecameWritable()
             if self.isClientWritable { self.upstream?.resumeReading() }
-            self.rarelyUsedState?.hedgedFirstAttempt?.connection?.resumeReading()
-            self.rarelyUsedState?.bodySource?.sendMore(to: ResponseBodyStream(self))
+            self.extras?.hedgedFirstAttempt?.connection?.resumeReading()
+            self.extras?.bodySource?.sendMore(to: ResponseBodyStream(self))
         }
         return true
     }
 
     /// Handles the client's half-close, after which it may still want the response.
     func clientHalfClosed(now: UInt64) {
-        if let waiter = self.rarelyUsedState?.queuedRequest, waiter.isQueuedAtFullPool {
+        if let waiter = self.extras?.queuedRequest, waiter.isQueuedAtFullPool {
             return waiter.clientHalfClosed(now: now)
         }
         switch self.stateMachine.request {

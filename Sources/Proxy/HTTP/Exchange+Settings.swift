@@ -32,7 +32,7 @@ extension Exchange {
 
     /// The route's changes to the request, with its variables filled in.
     var requestChanges: UpstreamRequestChanges? {
-        self.rarelyUsedState?.renderedTemplates?.requestChanges ?? self.routeSettings?.requestChanges
+        self.extras?.renderedTemplates?.requestChanges ?? self.routeSettings?.requestChanges
     }
 
     var maxBodySize: UInt64 {
@@ -56,7 +56,7 @@ extension Exchange {
     /// Counts a new request and resets the state of the previous one.
     func countRequestAndResetState(now: UInt64) {
         self.worker.inFlightCount += 1
-        self.timingsAndOutcome.begin(now: now)
+        self.stats.begin(now: now)
         self.backend = nil
         self.pickContext.triedBackends = TriedBackends()
         self.needsNewUpstreamConnection = false
@@ -66,7 +66,7 @@ extension Exchange {
     /// A hash of the client and path, which lets passive health checks distinguish one repeated failing request from
     /// many different ones.
     var clientAndPathHash: UInt64 {
-        ClientAndPathHash.make(clientAddress: self.connection.client.address, requestHead: self.requestHead)
+        RequestFingerprint.make(clientAddress: self.connection.client.address, requestHead: self.requestHead)
     }
 
     /// Sets the exchange's pool.
@@ -78,7 +78,7 @@ extension Exchange {
 
     /// Records when the request, or its last body byte, was sent to the backend.
     func recordRequestSent(now: UInt64) {
-        self.timingsAndOutcome.requestSentAt = now
+        self.stats.requestSentAt = now
         self.attempt?.requestSentAt = now
     }
 
@@ -95,13 +95,13 @@ extension Exchange {
 
     /// Queues bytes for the client.
     func writeToClient(_ bytes: ByteBuffer) {
-        self.timingsAndOutcome.bytesOut &+= UInt64(bytes.readableBytes)
+        self.stats.bytesOut &+= UInt64(bytes.readableBytes)
         self.connection.enqueue(bytes)
     }
 
     /// Queues a local response.
     func writeToClient(_ response: LocalResponse, body: ResponseBodyStream? = nil) {
-        self.timingsAndOutcome.status = response.status
+        self.stats.status = response.status
         var bytes = response.bytes
         ResponseHeadWriter.applyFilters(of: self, to: &bytes, headOffset: bytes.readerIndex, body: body)
         self.writeToClient(bytes)
@@ -109,15 +109,15 @@ extension Exchange {
 
     /// Sends the last bytes of a response.
     func writeFinalResponseBytes(_ bytes: ByteBuffer) {
-        self.timingsAndOutcome.bytesOut &+= UInt64(bytes.readableBytes)
+        self.stats.bytesOut &+= UInt64(bytes.readableBytes)
         // If the connection closes after this response, only queue the bytes, since the close flushes them.
         if self.stateMachine.closeAfterResponse { self.connection.enqueue(bytes) } else { self.connection.send(bytes) }
     }
 
-    func ensureRarelyUsedState() -> RarelyUsedExchangeState {
-        if let extras = self.rarelyUsedState { return extras }
-        let extras = RarelyUsedExchangeState()
-        self.rarelyUsedState = extras
+    func ensureExtras() -> ExchangeExtras {
+        if let extras = self.extras { return extras }
+        let extras = ExchangeExtras()
+        self.extras = extras
         return extras
     }
 }

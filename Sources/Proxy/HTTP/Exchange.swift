@@ -51,9 +51,9 @@ final class Exchange {
     var identity = RequestUserIdentity()
     var filterStates = FilterStateStore()
     /// Rarely needed state, allocated on demand.
-    var rarelyUsedState: RarelyUsedExchangeState?
+    var extras: ExchangeExtras?
     /// Set if the request is only simulated, for `apus explain`.
-    var explainCommandDryRun: HTTPRequestDryRun?
+    var dryRun: HTTPRequestDryRun?
 
     // The pool that the request was routed to, if any.
     var pool: PerLoopPoolState?
@@ -69,7 +69,7 @@ final class Exchange {
     var responseBodyReader = BodyReader(RequestFraming.none)
     /// Whether closing the client connection marks the end of the response body.
     var isCloseDelimited = false
-    var timingsAndOutcome = ExchangeTimingsAndOutcome()
+    var stats = ExchangeStats()
     var requestSummary = FixedSizeRequestSummary()
     var accessLogLine: ByteBuffer?
     /// The request's tracing span, or nil if the request is not traced.
@@ -125,7 +125,7 @@ final class Exchange {
             self.respond(rejection.reason, retryAfterSeconds: rejection.retryAfterSeconds, now: now)
         case .unrouted(let reason): self.respond(reason, now: now)
         case .suspended:
-            switch self.rarelyUsedState?.suspensionReason {
+            switch self.extras?.suspensionReason {
             case .route(let suspended):
                 RequestBuffering.awaitBody(of: self, sendContinue: suspended.handlesExpectContinue, now: now)
             case .filter(let suspended): suspended.startFilterOperation()
@@ -143,10 +143,10 @@ final class Exchange {
     /// Picks a backend once any body buffering is done.
     func dispatch(to pool: PerLoopPoolState, now: UInt64) {
         let connection = self.connection
-        if self.rarelyUsedState != nil { RequestBuffering.convertToContentLength(of: self) }
+        if self.extras != nil { RequestBuffering.convertToContentLength(of: self) }
         self.pickBackend(from: pool, now: now)
         // Picking a backend may have ended this exchange.
-        if connection.exchange === self, self.rarelyUsedState != nil {
+        if connection.exchange === self, self.extras != nil {
             RequestBodyForwarder.notifyObserversIfComplete(self)
         }
     }
@@ -200,7 +200,7 @@ final class Exchange {
     /// Handles response bytes from a backend.
     func handleResponseBytes(_ receivedBytes: consuming ByteBuffer, from upstream: UpstreamConnection) {
         var bytes = receivedBytes
-        if self.rarelyUsedState != nil,
+        if self.extras != nil,
             !RequestHedging.decideWhetherAttemptWins(self, receiving: &bytes, from: upstream)
         {
             return
@@ -263,19 +263,19 @@ final class Exchange {
     func releaseResourcesAndLog(_ reason: LocalResponseReason?, now: UInt64) {
         self.worker.inFlightCount -= 1
         let trace = self.span == nil ? nil : ExchangeTracing.finishSpan(self, reason)
-        let extras = self.rarelyUsedState.take()
+        let extras = self.extras.take()
         extras?.releaseResources(on: self.worker)
         self.routeSettings = nil
         self.matchedRoute = nil
         self.pickContext.stickySession = nil
         self.releaseReplayBuffers()
-        RequestMetricsAndLogRecorder.recordMetrics(self, reason, extras?.errorDetail, now: now)
+        ExchangeRecorder.recordMetrics(self, reason, extras?.errorDetail, now: now)
         if self.connection.listener.writesAccessLog { self.worker.requestRecorder.record(self, reason, now: now) }
         if !self.filterStates.activeStates.isEmpty {
-            RequestMetricsAndLogRecorder.notifyFiltersOfCompletion(of: self, reason)
+            ExchangeRecorder.notifyFiltersOfCompletion(of: self, reason)
         }
         if let line = self.accessLogLine.take() {
-            RequestMetricsAndLogRecorder.finishLogLine(line, of: self, extras, reason, trace: trace, now: now)
+            ExchangeRecorder.finishLogLine(line, of: self, extras, reason, trace: trace, now: now)
         }
         self.identity = RequestUserIdentity()
         self.pinnedSnapshot = nil

@@ -26,8 +26,8 @@ enum ExchangeTimeoutHandler {
 
     /// Returns the action for an expired timeout.
     static func handleExpiry(of exchange: Exchange, now: UInt64) -> BackendFailover.Step {
-        if exchange.rarelyUsedState?.isWaitingForFilter == true { return .fail(.responseTimeout) }
-        if let waiter = exchange.rarelyUsedState?.queuedRequest, waiter.isQueued {
+        if exchange.extras?.isWaitingForFilter == true { return .fail(.responseTimeout) }
+        if let waiter = exchange.extras?.queuedRequest, waiter.isQueued {
             return .fail(waiter.queueTimeoutReason)
         }
         if exchange.stateMachine.isTunnel {

@@ -48,7 +48,7 @@ struct RequestPipeline {
                     pipeline.runFilters(chain, then: .findRoute)
                 }
             if let log = exchange.worker.accessLog, exchange.connection.listener.writesAccessLog {
-                exchange.accessLogLine = RequestMetricsAndLogRecorder.beginLogLine(
+                exchange.accessLogLine = ExchangeRecorder.beginLogLine(
                     of: exchange,
                     pipeline.rawHead,
                     in: log
@@ -77,7 +77,7 @@ struct RequestPipeline {
             }
             let suspended = SuspendedRequest(self.exchange, self.rawHead, at: position, operation: operation)
             worker.requestBufferUsage.bufferedBytes += suspended.bufferedBytes
-            self.exchange.ensureRarelyUsedState().suspensionReason = .filter(suspended)
+            self.exchange.ensureExtras().suspensionReason = .filter(suspended)
             return self.prepareRequest(for: .suspended)
         }
     }
@@ -90,7 +90,7 @@ struct RequestPipeline {
             for index in firstIndex..<chain.requestFilters.count {
                 let (filter, context) = (chain.requestFilters[index], FilterContext(self.exchange))
                 let result =
-                    self.exchange.explainCommandDryRun?.simulateFilter(filter, self.request, context)
+                    self.exchange.dryRun?.simulateFilter(filter, self.request, context)
                     ?? filter.onRequest(self.request, context)
                 if case .next = result { continue }
                 return self.proceed(from: Position(chain: chain, index: index, nextStep: nextStep), with: result)
@@ -144,7 +144,7 @@ struct RequestPipeline {
     /// Replaces the response header changes collected from an earlier filter chain with those of `chain`.
     private func collectResponseHeaders(of chain: FilterChain?) {
         let changes = chain?.responseHeaders(for: self.request)
-        (changes == nil ? self.exchange.rarelyUsedState : self.exchange.ensureRarelyUsedState())?.responseHeaderChanges
+        (changes == nil ? self.exchange.extras : self.exchange.ensureExtras())?.responseHeaderChanges
             .filterChainChanges = changes
     }
 
@@ -161,7 +161,7 @@ struct RequestPipeline {
             budget: budget
         ) {
         case .route(let match):
-            exchange.explainCommandDryRun?.record(match, for: self.request, body: context.body)
+            exchange.dryRun?.record(match, for: self.request, body: context.body)
             return self.destination(for: match)
         case .needsNormalization(let normalization):
             let context = RoutingContext(body: context.body, routeMatchingCPUNanoseconds: budget.usedNanoseconds)
@@ -176,7 +176,7 @@ struct RequestPipeline {
         if match.isMatch {
             exchange.connection.listener.countRequest(forRouteAt: match.routePosition, of: snapshot)
             if exchange.worker.accessLog != nil {
-                exchange.timingsAndOutcome.routeNumber = snapshot.settings.routes.routeNumber(at: match.routePosition)
+                exchange.stats.routeNumber = snapshot.settings.routes.routeNumber(at: match.routePosition)
             }
             if exchange.span != nil {
                 ExchangeTracing.applyRouteTracing(to: exchange, routePosition: match.routePosition)
@@ -237,7 +237,7 @@ struct RequestPipeline {
     private func rejectAmbiguousRoute() -> RequestDestination {
         let hasClearPath = RequestPath.isUnambiguous(self.request.path)
         let cause = hasClearPath ? "route matching exceeded its work limit" : "ambiguous request path"
-        self.exchange.ensureRarelyUsedState().errorDetail = InvalidResponseError(cause)
+        self.exchange.ensureExtras().errorDetail = InvalidResponseError(cause)
         return self.prepareRequest(for: .rejection(RequestRejection(.malformedRequest)))
     }
 
@@ -261,7 +261,7 @@ struct RequestPipeline {
             }
             ErrorPageContext.save(exchange, self.rawHead, for: destination)
         }
-        if exchange.rarelyUsedState?.suspensionReason == nil { exchange.matchedRoute = nil }
+        if exchange.extras?.suspensionReason == nil { exchange.matchedRoute = nil }
         return destination
     }
 }

@@ -15,22 +15,22 @@ final class RequestTimer: TimerWheelEntry {
 
     /// Starts the timer; `timeout` is in nanoseconds from the arrival of the request head.
     static func start(for exchange: Exchange, timeout: UInt64) {
-        let timer = exchange.rarelyUsedState?.requestTimer ?? RequestTimer(for: exchange)
-        exchange.ensureRarelyUsedState().requestTimer = timer
-        exchange.worker.timers.setDeadline(timer, now: exchange.timingsAndOutcome.startedAt, after: timeout)
+        let timer = exchange.extras?.requestTimer ?? RequestTimer(for: exchange)
+        exchange.ensureExtras().requestTimer = timer
+        exchange.worker.timers.setDeadline(timer, now: exchange.stats.startedAt, after: timeout)
     }
 
     /// Starts the timer for the attempt that is about to send the request; `timeout` is in nanoseconds.
     static func startAttemptTimer(for exchange: Exchange, timeout: UInt64, now: UInt64) {
-        let timer = exchange.rarelyUsedState?.attemptTimer ?? RequestTimer(for: exchange)
-        exchange.ensureRarelyUsedState().attemptTimer = timer
+        let timer = exchange.extras?.attemptTimer ?? RequestTimer(for: exchange)
+        exchange.ensureExtras().attemptTimer = timer
         exchange.worker.timers.setDeadline(timer, now: now, after: timeout)
     }
 
     override func deadlineReached(now: UInt64) {
         let (exchange, state) = (self.exchange, self.exchange.stateMachine)
         guard !state.isTunnel else { return }
-        if self === exchange.rarelyUsedState?.attemptTimer {
+        if self === exchange.extras?.attemptTimer {
             // Ignore the per-attempt timeout if no attempt is in flight. The next attempt restarts the timer.
             guard case .attached = state.upstream else { return }
         }

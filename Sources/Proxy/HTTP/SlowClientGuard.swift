@@ -8,7 +8,7 @@ enum SlowClientGuard {
     static func meetsMinimumUploadRate(_ exchange: Exchange, receivedBytes: UInt64, now: UInt64) -> Bool {
         let rate = exchange.snapshot.settings.limitsAndTimeouts.minTransferRate
         guard rate > 0 else { return true }
-        let extras = exchange.ensureRarelyUsedState()
+        let extras = exchange.ensureExtras()
         var tracker =
             extras.uploadRateTracker
             ?? MinimumTransferRateTracker(minBytesPerSecond: rate, gracePeriod: exchange.bodyReadTimeout)
@@ -25,7 +25,7 @@ enum SlowClientGuard {
         let connection = exchange.connection
         let rate = exchange.snapshot.settings.limitsAndTimeouts.minTransferRate
         guard rate > 0, exchange.stateMachine.response == .receivingBody else { return true }
-        let extras = exchange.ensureRarelyUsedState()
+        let extras = exchange.ensureExtras()
         var tracker =
             extras.downloadRateTracker
             ?? MinimumTransferRateTracker(
@@ -91,13 +91,13 @@ enum SlowClientGuard {
     /// The rate is otherwise checked only when the connection becomes writable, which may never happen for a slow
     /// client.
     private static func meetsMinimumDownloadRate(_ exchange: Exchange, now: UInt64) -> Bool {
-        guard var tracker = exchange.rarelyUsedState?.downloadRateTracker else { return true }
+        guard var tracker = exchange.extras?.downloadRateTracker else { return true }
         tracker.endWaitingForClient(now: now)
         return !tracker.isTooSlow(transferredBytes: self.deliveredByteCount(of: exchange))
     }
 
     /// Returns the number of response bytes that have left the output queue.
     private static func deliveredByteCount(of exchange: Exchange) -> UInt64 {
-        UInt64(max(0, Int(clamping: exchange.timingsAndOutcome.bytesOut) - exchange.connection.queuedOutputBytes))
+        UInt64(max(0, Int(clamping: exchange.stats.bytesOut) - exchange.connection.queuedOutputBytes))
     }
 }

@@ -50,7 +50,7 @@ final class DownstreamHTTP3Connection: MultiplexedConnection, MultiplexedClientC
             listener: listener,
             tls: self.clientTLS,
             clientCAGeneration: listener.clientCAGeneration,
-            client: origin?.proxyHeaderClientOrSocketPeer ?? client,
+            client: origin?.sender ?? client,
             proxiedClient: origin
         )
         self.localEndpoint = clientPath.addressPair.local.addressAndPort(onSocketBoundTo: endpoint.sockets.address)
@@ -269,7 +269,7 @@ extension DownstreamHTTP3Connection: QUICSessionDelegate {
 
     func retireConnectionID(_ id: ConnectionID) { self.endpoint.retireConnectionID(id) }
 
-    func selectCertificateAndKey(for serverName: String?) -> QUICCertificateAndKey? {
+    func selectCertificateAndKey(for serverName: String?) -> QUICIdentity? {
         let identity = self.listener.current.settings.tls.flatMap {
             self.endpoint.certificateCache.certificateAndKey(for: serverName, of: $0)
         }

@@ -42,10 +42,10 @@ struct QUICCertificateCache {
     /// Identifies the certificate set that the cache was built from.
     private var sourceTLSContext: AnyObject?
     /// The converted certificates and private keys, keyed by the certificate's index in the listener.
-    private var certificatesByIndex: [Int: QUICCertificateAndKey] = [:]
+    private var certificatesByIndex: [Int: QUICIdentity] = [:]
 
     /// Returns the certificate for an SNI name, or nil if the name is rejected.
-    mutating func certificateAndKey(for serverName: String?, of tls: ListenerTLS) -> QUICCertificateAndKey? {
+    mutating func certificateAndKey(for serverName: String?, of tls: ListenerTLS) -> QUICIdentity? {
         let snapshot = tls.snapshot
         guard !snapshot.rejectsServerName(serverName) else { return nil }
         if self.sourceTLSContext !== snapshot.context {
@@ -54,7 +54,7 @@ struct QUICCertificateCache {
         let index = snapshot.selector?.certificateIndex(forName: serverName) ?? 0
         if self.certificatesByIndex[index] == nil {
             let (chain, key) = snapshot.encodedIdentity(at: index)
-            self.certificatesByIndex[index] = QUICCertificateAndKey(chain: chain, key: key)
+            self.certificatesByIndex[index] = QUICIdentity(chain: chain, key: key)
         }
         return self.certificatesByIndex[index]
     }

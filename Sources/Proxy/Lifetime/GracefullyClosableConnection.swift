@@ -36,7 +36,7 @@ extension ClientConnection: GracefullyClosableConnection {
 
     /// Whether the response just parsed is a challenge, as in NTLM, that is valid only on this connection.
     var isInAuthHandshake: Bool {
-        self.exchange?.rarelyUsedState?.usesConnectionBasedAuth == true && self.worker.parser.response.status == 401
+        self.exchange?.extras?.usesConnectionBasedAuth == true && self.worker.parser.response.status == 401
     }
 
     /// Closes the connection after its next response, since closing it earlier could lose a request in transit.

@@ -20,8 +20,8 @@ struct ListenerSettings: Sendable {
     var strippedIdentityHeaders: HeaderNameSet?
     /// The router of a TCP listener; nil for other protocols.
     let tcpRouter: TCPRouter?
-    var peerPolicy: ListenerAcceptAndTrustPolicy
-    let limitsAndTimeouts: ListenerLimitsAndTimeouts
+    var peerPolicy: PeerPolicy
+    let limitsAndTimeouts: ListenerLimits
     let hostForRequestsWithoutHost: [UInt8]
     /// The prefix of the `CDN-Loop` header entry, which names this node and listener in order to detect forwarding loops.
     let cdnLoopToken: StableStringBuffer
@@ -128,8 +128,8 @@ struct ListenerSettings: Sendable {
         let usesIdentity = !requirements.strippedIdentityHeaders.isEmpty || !requirements.identityHeaders.isEmpty
         self.strippedIdentityHeaders = usesIdentity ? HeaderNameSet(requirements.strippedIdentityHeaders) : nil
         self.tcpRouter = listener.tcpRoutes.map { TCPRouter($0) }
-        self.peerPolicy = ListenerAcceptAndTrustPolicy(listener)
-        self.limitsAndTimeouts = ListenerLimitsAndTimeouts(listener)
+        self.peerPolicy = PeerPolicy(listener)
+        self.limitsAndTimeouts = ListenerLimits(listener)
         self.hostForRequestsWithoutHost = Array(fallbackHost.utf8)
         self.allowedUpgrades = AllowedUpgradeProtocols(listener.allowedUpgradeProtocols)
         self.tls = tls

@@ -32,7 +32,7 @@ final class ListenerSnapshot {
     /// Returns the pool that a route refers to, with its current backends and their health.
     func pool(at index: Int) -> PerLoopPoolState { self.pools[index].replacementOrSelf }
 
-    func with(_ policy: ListenerAcceptAndTrustPolicy) -> ListenerSnapshot {
+    func with(_ policy: PeerPolicy) -> ListenerSnapshot {
         var settings: ListenerSettings = self.settings
         settings.peerPolicy = policy
         return ListenerSnapshot(settings, pools: self.pools, budget: self.mapEvaluator?.budget)

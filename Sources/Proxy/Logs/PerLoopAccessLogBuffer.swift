@@ -149,7 +149,7 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
     /// Completes the access log line with the exchange's result, and buffers it for the log thread.
     func finishLine(
         _ line: inout ByteBuffer,
-        record: ExchangeTimingsAndOutcome,
+        record: ExchangeStats,
         user: String = "",
         reason: LocalResponseReason?,
         errorDetail: InvalidResponseError? = nil,
@@ -210,7 +210,7 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
     ///
     /// `totalDuration` is the duration in nanoseconds.
     private static func writeNumericFields(
-        _ record: ExchangeTimingsAndOutcome,
+        _ record: ExchangeStats,
         requestBytes: UInt64,
         totalDuration: UInt64,
         to line: inout ByteBuffer

@@ -77,7 +77,7 @@ final class ClientConnectionRegistry {
         while let current = connection {
             connection = current.nextConnection
             guard let exchange = current.exchange, exchange.accessLogLine != nil else { continue }
-            let extras = exchange.ensureRarelyUsedState()
+            let extras = exchange.ensureExtras()
             extras.accessLog = extras.accessLog ?? previousLog
         }
     }

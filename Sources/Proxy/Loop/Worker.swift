@@ -173,7 +173,7 @@ final class Worker: @unchecked Sendable {
     }
 
     /// Applies `accept_from` and the other peer rules of listeners that moved to the clients of their old sockets.
-    func applyPeerPolicies(_ policies: [String: ListenerAcceptAndTrustPolicy]) {
+    func applyPeerPolicies(_ policies: [String: PeerPolicy]) {
         for listener in self.listeners where listener.isRemoved {
             if let policy = policies[listener.name] { listener.apply(listener.current.with(policy)) }
         }

@@ -31,7 +31,7 @@ final class MultiplexedClientInfo {
     /// The original client, if the connection has a PROXY header or comes from a trusted proxy; otherwise nil.
     let proxiedClient: ProxiedClientInfo?
     /// The backend connections dedicated to this connection's clients.
-    var dedicatedUpstreams = DedicatedBackendConnectionTracker()
+    var dedicatedUpstreams = DedicatedUpstreams()
     var lifetime = ConnectionLifetime()
 
     init(

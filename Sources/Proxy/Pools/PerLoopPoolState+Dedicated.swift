@@ -15,7 +15,7 @@ extension PerLoopPoolState {
             self.settings.proxyProtocolVersion == nil
             ? nil : UpstreamProxyProtocol.registerClientAddresses(of: exchange, with: self)
         let host = self.sniHost(of: exchange.requestHead)
-        func take(_ pinned: ClientPinnedBackendConnections?) -> UpstreamConnection? {
+        func take(_ pinned: PinnedConnections?) -> UpstreamConnection? {
             self.takeIdleConnection(backend: backend) {
                 $0.pinnedConnectionSet === pinned && $0.isOpen && $0.proxyHeader?.addressPair == addressPair
                     && $0.dedicatedSNIHost == host

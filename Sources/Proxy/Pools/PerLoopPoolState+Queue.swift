@@ -12,7 +12,7 @@ extension PerLoopPoolState {
             return false
         }
         self.waitQueue.insert(waiter)
-        if type(of: waiter) == ClusterConnectionQuotaWaiter.self { self.clusterQuotaWaiterCount += 1 }
+        if type(of: waiter) == QuotaWaiter.self { self.clusterQuotaWaiterCount += 1 }
         if self.shared.isClustered, self.stickyOnlyBackendIndex(of: waiter) != nil {
             self.waitersForStickyOnlyBackends.append(waiter)
             self.shared.queuedDemand.stickyRequestsAllowedToSkipQueue.forceAcquire()
@@ -24,7 +24,7 @@ extension PerLoopPoolState {
     /// Removes a request or TCP stream from the pool's wait queue.
     func dequeue(_ waiter: any PoolWaiter) {
         guard self.waitQueue.remove(waiter) else { return }
-        if type(of: waiter) == ClusterConnectionQuotaWaiter.self { self.clusterQuotaWaiterCount -= 1 }
+        if type(of: waiter) == QuotaWaiter.self { self.clusterQuotaWaiterCount -= 1 }
         if let position = self.waitersForStickyOnlyBackends.firstIndex(where: { $0 === waiter }) {
             self.waitersForStickyOnlyBackends.remove(at: position)
             self.shared.queuedDemand.stickyRequestsAllowedToSkipQueue.release()
@@ -151,8 +151,8 @@ extension PerLoopPoolState {
     /// finish.
     private func rejectClusterQuotaWaiters() {
         guard let first = self.waitQueue.first else { return }
-        let rejected: [ClusterConnectionQuotaWaiter] = sequence(first: first) { $0.nextWaiter }.compactMap {
-            $0 as? ClusterConnectionQuotaWaiter
+        let rejected: [QuotaWaiter] = sequence(first: first) { $0.nextWaiter }.compactMap {
+            $0 as? QuotaWaiter
         }
         for waiter in rejected where waiter.isQueued { waiter.rejectAsQueueFull() }
     }

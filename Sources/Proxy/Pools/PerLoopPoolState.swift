@@ -40,7 +40,7 @@ final class PerLoopPoolState: @unchecked Sendable {
     /// The arrival time of the queued request that is being dispatched, or nil if the queue is not being dispatched.
     var dispatchingRequestArrivalTime: UInt64?
     /// The requests waiting for a backend to recover; created on first use.
-    var recoveryQueue: RequestsAwaitingBackendRecovery?
+    var recoveryQueue: RecoveryQueue?
     /// Sends requests mirrored to this pool; created on first use.
     private var mirrorSender: MirrorSender?
     /// The HTTP/2 connections, or nil if the pool uses only HTTP/1.1.

@@ -20,7 +20,7 @@ final class FinishedRequestRecorder {
     private let hashSeed = UInt64.random(in: .min ... .max)
 
     func record(_ exchange: Exchange, _ reason: LocalResponseReason?, now: UInt64) {
-        let status = exchange.timingsAndOutcome.status
+        let status = exchange.stats.status
         let hasFailed = status >= 400 || reason?.isBackendFailure == true
         self.requestCount &+= 1
         if let client = exchange.connection.client.address?.clientNetwork {

@@ -28,7 +28,7 @@ package final class LiveRequestSampler: Sendable {
     }
 
     func recordIfMatching(_ exchange: Exchange, _ reason: LocalResponseReason?, now: UInt64) {
-        let microseconds = (now &- exchange.timingsAndOutcome.startedAt) / 1_000
+        let microseconds = (now &- exchange.stats.startedAt) / 1_000
         guard microseconds >= self.filter.minDurationMicroseconds, self.matches(exchange) else { return }
         // Reservoir sampling: every matching request is equally likely to be kept.
         let count = self.matchCount.add(1, ordering: .relaxed).newValue
@@ -43,7 +43,7 @@ package final class LiveRequestSampler: Sendable {
     }
 
     private func matches(_ exchange: Exchange) -> Bool {
-        let status = exchange.timingsAndOutcome.status
+        let status = exchange.stats.status
         guard status >= self.filter.lowestStatus, status <= self.filter.highestStatus else { return false }
         if let pool = self.filter.pool, exchange.pool?.settings.name != pool { return false }
         if let network = self.clientNetworkFilter, exchange.connection.client.address.map(network.contains) != true {
@@ -70,7 +70,7 @@ extension RequestRecord {
                 String(decoding: hostAndPath[host...], as: UTF8.self)
             )
         }
-        (self.status, self.responseBytes) = (exchange.timingsAndOutcome.status, exchange.timingsAndOutcome.bytesOut)
+        (self.status, self.responseBytes) = (exchange.stats.status, exchange.stats.bytesOut)
         (self.pool, self.backend) = (exchange.pool?.settings.name, exchange.backend?.shared.name)
         self.reason = reason.map { "\($0.name)" }
     }

@@ -5,7 +5,7 @@ import NIOCore
 extension PerLoopAccessLogBuffer {
     /// Logs a finished TCP stream.
     func write(_ stream: TCPProxyStream, now: UInt64) {
-        let record = stream.timingsAndOutcome
+        let record = stream.stats
         let isConnected = record.connectedAt >= record.startedAt && record.connectedAt > 0
         let connected = isConnected ? record.connectedAt - record.startedAt : nil
         let serverName = stream.clientHello?.serverName

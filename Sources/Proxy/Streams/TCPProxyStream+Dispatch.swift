@@ -19,7 +19,7 @@ extension TCPProxyStream {
             let index = snapshot.settings.tcpRouter?.poolIndex(
                 for: self.clientHello,
                 from: self.clientInfo.address,
-                onMatch: { self.timingsAndOutcome.routeNumber = $0 + 1 }
+                onMatch: { self.stats.routeNumber = $0 + 1 }
             ) ?? snapshot.passthroughPoolIndex(for: self.clientHello)
         else {
             self.end(.noRoute)
@@ -199,8 +199,8 @@ extension TCPProxyStream {
         }
         backend.counts.requests &+= 1
         self.addressFailover = nil
-        self.timingsAndOutcome.connectedAt = now
-        self.timingsAndOutcome.trafficCounter = self.listener.tcpCounters.countConnection(at: backend.shared, of: pool)
+        self.stats.connectedAt = now
+        self.stats.trafficCounter = self.listener.tcpCounters.countConnection(at: backend.shared, of: pool)
         upstream.startForwarding(client)
         client.startForwarding(upstream)
         let action = self.stateMachine.connected()
@@ -249,9 +249,9 @@ extension TCPProxyStream {
             self.end(reason)
             return
         }
-        self.timingsAndOutcome.retries += 1
+        self.stats.retries += 1
         if self.worker.accessLog != nil {
-            self.timingsAndOutcome.failedAttemptsLogValue.appendFailedAttempt(
+            self.stats.failedAttemptsLogValue.appendFailedAttempt(
                 BackendFailure(reason),
                 backendName: failed.shared.name
             )
@@ -263,8 +263,8 @@ extension TCPProxyStream {
     /// Releases the backend lease, so that the TCP stream no longer counts toward the backend's load.
     func releaseLease() {
         guard let lease = self.lease.take() else { return }
-        self.timingsAndOutcome.trafficCounter?.openConnections -= 1
-        self.timingsAndOutcome.trafficCounter = nil
+        self.stats.trafficCounter?.openConnections -= 1
+        self.stats.trafficCounter = nil
         _ = consume lease
     }
 }

@@ -123,8 +123,8 @@ extension TCPProxyStream {
             self.backendFailed(reason, now: now)
         } else {
             if side.side == .backend { self.releaseLease() }
-            if case .reset = action, self.timingsAndOutcome.failureReason == nil {
-                self.timingsAndOutcome.failureReason = reason
+            if case .reset = action, self.stats.failureReason == nil {
+                self.stats.failureReason = reason
                 if reason.isBackendFailure, let pool = self.pool, let backend = self.backend {
                     self.worker.unloggedFailures.add(
                         BackendFailure(reason),
@@ -142,7 +142,7 @@ extension TCPProxyStream {
     /// failure.
     private func isWithinConnectTimeout(now: UInt64) -> Bool {
         guard let pool = self.pool else { return false }
-        return now &- self.timingsAndOutcome.connectedAt < pool.settings.connectTimeout
+        return now &- self.stats.connectedAt < pool.settings.connectTimeout
     }
 
     /// Returns the reason for a premature close.
@@ -178,7 +178,7 @@ extension TCPProxyStream {
     func end(_ reason: LocalResponseReason?, sendReset: Bool = true) {
         guard self.stateMachine.phase != .finished else { return }
         self.stateMachine.markFinished()
-        self.timingsAndOutcome.failureReason = self.timingsAndOutcome.failureReason ?? reason
+        self.stats.failureReason = self.stats.failureReason ?? reason
         if self.isQueued { self.pool?.dequeue(self) }
         if sendReset { self.clientSide?.connection.reset() } else { self.clientSide?.connection.close() }
         self.backendSide?.connection.reset()
@@ -186,8 +186,8 @@ extension TCPProxyStream {
 
     private func releaseResourcesAndLog(now: UInt64) {
         // May be called twice, since ending one connection can end the other.
-        guard !self.timingsAndOutcome.isLoggedAndCounted else { return }
-        self.timingsAndOutcome.isLoggedAndCounted = true
+        guard !self.stats.isLoggedAndCounted else { return }
+        self.stats.isLoggedAndCounted = true
         self.worker.timers.remove(self)
         if self.isQueued { self.pool?.dequeue(self) }
         self.releaseLease()
@@ -197,7 +197,7 @@ extension TCPProxyStream {
         self.worker.clients.capacity.connectionSemaphore.release()
         self.clientLimitSlot?.release()
         if self.countsAsInFlight { self.worker.inFlightCount -= 1 }
-        if let reason = self.timingsAndOutcome.failureReason {
+        if let reason = self.stats.failureReason {
             self.worker.unloggedFailures.add(reason, listener: self.listener.name, pool: self.pool?.settings.name)
             if let pool = self.pool {
                 pool.metrics.errorsByReason.increment(Int(reason.rawValue))
@@ -206,7 +206,7 @@ extension TCPProxyStream {
             }
         }
         // Skip the access log for a stream that ended before routing with no failure reason, as after a failed TLS handshake.
-        if self.countsAsInFlight || self.timingsAndOutcome.failureReason != nil {
+        if self.countsAsInFlight || self.stats.failureReason != nil {
             self.worker.accessLog?.write(self, now: now)
         }
     }

@@ -57,7 +57,7 @@ extension TCPProxyStream {
         self.worker.clients.capacity.connectionSemaphore.forceAcquire()
         self.listener.metrics.openConnections += 1
         self.listener.metrics.acceptedConnections &+= 1
-        self.timingsAndOutcome.startedAt = self.worker.now
+        self.stats.startedAt = self.worker.now
         let remote = connection.remoteEndpoint
         self.peerAddress = remote?.address
         self.clientInfo = EffectiveClientInfo(address: remote?.address, port: remote?.port ?? 0, isSecure: tls != nil)

@@ -74,7 +74,7 @@ final class TCPProxyStream: TimerWheelEntry, PoolWaiter {
     var triedBackends = TriedBackends()
     var hashKey: UInt64 = 0
 
-    var timingsAndOutcome = TCPStreamTimingsAndOutcome()
+    var stats = TCPStreamStats()
     /// Whether the stream counts as in flight, which starts with backend selection.
     var countsAsInFlight = false
     /// The number of consecutive idle checks without traffic.
@@ -88,7 +88,7 @@ final class TCPProxyStream: TimerWheelEntry, PoolWaiter {
     var isQueued = false
     var nextWaiter: (any PoolWaiter)?
     unowned(unsafe) var previousWaiter: (any PoolWaiter)?
-    var arrivalTime: UInt64 { self.timingsAndOutcome.startedAt }
+    var arrivalTime: UInt64 { self.stats.startedAt }
 
     init(worker: Worker, listener: PerLoopListenerState) {
         self.worker = worker
@@ -105,12 +105,12 @@ final class TCPProxyStream: TimerWheelEntry, PoolWaiter {
         self.stateMachine.bytesForwarded()
         switch side {
         case .client:
-            self.timingsAndOutcome.countBytesIn(count)
+            self.stats.countBytesIn(count)
         case .backend:
-            if self.timingsAndOutcome.bytesOut == 0, let backend = self.backend {
+            if self.stats.bytesOut == 0, let backend = self.backend {
                 self.pool?.recordSuccess(backend: backend)
             }
-            self.timingsAndOutcome.countBytesOut(count)
+            self.stats.countBytesOut(count)
         }
     }
 

@@ -39,7 +39,7 @@ final class TCPStreamList {
     }
 
     func hasStream(startedAfter time: UInt64) -> Bool {
-        !self.streams { $0.timingsAndOutcome.startedAt > time }.isEmpty
+        !self.streams { $0.stats.startedAt > time }.isEmpty
     }
 
     func endAll() {

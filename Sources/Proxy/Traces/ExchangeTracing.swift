@@ -152,7 +152,7 @@ enum ExchangeTracing {
     }
 
     private static func end(_ span: inout SpanRecord, of exchange: Exchange, _ reason: LocalResponseReason?) {
-        let status = exchange.timingsAndOutcome.status
+        let status = exchange.stats.status
         if status != 0 { span.addAttribute("http.response.status_code", status) }
         if let pool = exchange.pool { span.addAttribute("apus.pool", pool.settings.name) }
         if let backend = exchange.backend { span.addAttribute("apus.backend", backend.shared.name) }
@@ -171,7 +171,7 @@ enum ExchangeTracing {
         worker.spanBuffer.add { batch in
             span.end(
                 httpMethod: exchange.method.spanName,
-                times: (time &- (now &- exchange.timingsAndOutcome.startedAt), time),
+                times: (time &- (now &- exchange.stats.startedAt), time),
                 hasFailed: error != nil,
                 into: &batch
             )

@@ -30,7 +30,7 @@ final class UpstreamConnection: TimerWheelEntry, @unchecked Sendable {
     /// The PROXY header, which dedicates the connection to one client; nil in pools without `send_proxy`.
     var proxyHeader: OutboundProxyProtocolHeader?
     /// Set if connection-based authentication has pinned the connection to a client.
-    var pinnedConnectionSet: ClientPinnedBackendConnections?
+    var pinnedConnectionSet: PinnedConnections?
     /// Whether the connection came from the idle pool, and so may be stale.
     var isReused = false
     /// Whether this object represents one stream of an HTTP/2 connection, and so cannot be reused for another request.

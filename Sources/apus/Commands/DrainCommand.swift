@@ -17,7 +17,7 @@ struct DrainCommand: ParsableCommand {
     @OptionGroup var admin: AdminAddressOption
 
     @Argument(help: "The backend, as POOL/BACKEND.")
-    var target: PoolAndBackendArgument
+    var target: BackendArgument
 
     @Option(help: "Undrain automatically after this time, such as 1h.")
     var expires: DurationArgument?
@@ -104,11 +104,11 @@ struct DrainCommand: ParsableCommand {
 private struct StickySessionCounter {
     private static let pollInterval = Duration.seconds(5)
 
-    let target: PoolAndBackendArgument
+    let target: BackendArgument
     private var cachedCount: Int?
     private var lastPolled: Duration?
 
-    init(target: PoolAndBackendArgument) { self.target = target }
+    init(target: BackendArgument) { self.target = target }
 
     /// Returns the drained backend's number of sticky sessions, or nil if it is unknown.
     mutating func sessionCount(_ admin: AdminAddressOption, now: Duration) -> Int? {
@@ -131,7 +131,7 @@ struct UndrainCommand: ParsableCommand {
     @OptionGroup var admin: AdminAddressOption
 
     @Argument(help: "The backend, as POOL/BACKEND.")
-    var target: PoolAndBackendArgument
+    var target: BackendArgument
 
     func run() throws {
         let command = BackendOverrideCommand(pool: target.pool, backend: target.backend, change: .drain(false))

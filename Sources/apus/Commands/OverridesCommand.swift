@@ -48,7 +48,7 @@ struct OverridesCommand: ParsableCommand {
         @OptionGroup var admin: AdminAddressOption
 
         @Argument(help: "The backends, each as POOL/BACKEND.")
-        var targets: [PoolAndBackendArgument]
+        var targets: [BackendArgument]
 
         func run() throws {
             for target in targets {

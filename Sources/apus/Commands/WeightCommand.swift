@@ -13,7 +13,7 @@ struct WeightCommand: ParsableCommand {
     @OptionGroup var admin: AdminAddressOption
 
     @Argument(help: "The backend, as POOL/BACKEND.")
-    var target: PoolAndBackendArgument
+    var target: BackendArgument
 
     @Argument(help: "The weight, 0 to 256; 0 receives no traffic.")
     var weight: Int?

@@ -115,7 +115,7 @@ import Testing
         var cluster = SimulatedCluster(count: 1, seed: 17)
         cluster.start(0, names: ["a.test"])
         cluster.run(.seconds(60))
-        let job = ACMEOrderOrAccountJob(acmeDirectoryURL: SimulatedCluster.authority, name: "a.test")
+        let job = ACMEJob(acmeDirectoryURL: SimulatedCluster.authority, name: "a.test")
         var machine = cluster.nodes[0].machine
         machine.desired?.challenges = [.http, .tls]
         #expect(machine.challengeTypes(for: job) == [.http, .tls])
@@ -135,7 +135,7 @@ import Testing
         var cluster = SimulatedCluster(count: 1, seed: 15)
         cluster.start(0, names: ["a.test"])
         cluster.run(.seconds(60))
-        let job = ACMEOrderOrAccountJob(acmeDirectoryURL: SimulatedCluster.authority, name: "a.test")
+        let job = ACMEJob(acmeDirectoryURL: SimulatedCluster.authority, name: "a.test")
         let url = cluster.nodes[0].machine.accountsByDirectoryURL[job.acmeDirectoryURL]?.url
         cluster.deliver(0, .ended(job, .failed(.init(text: "closed", closedAccountURL: "another"))))
         #expect(cluster.nodes[0].machine.accountsByDirectoryURL[job.acmeDirectoryURL] != nil)

@@ -218,7 +218,7 @@ import Testing
 
     /// Records come from files and other members, so any number may be in them.
     @Test(arguments: [Int.min, -1, .max - 1, .max]) func records_with_extreme_numbers_do_not_crash(number: Int) {
-        let job = ACMEOrderOrAccountJob(acmeDirectoryURL: SimulatedCluster.authority, name: "a.test")
+        let job = ACMEJob(acmeDirectoryURL: SimulatedCluster.authority, name: "a.test")
         let certificate = { (notBefore: Int, notAfter: Int) in
             """
             {"name":"a.test","chain":"","key":"","notBefore":\(notBefore),"notAfter":\(notAfter),"issuer":"",\
@@ -261,7 +261,7 @@ import Testing
         cluster.propagation = ["a.test": .seconds(100_000)]
         for node in 0..<2 { cluster.start(node, names: ["a.test"]) }
         cluster.run(.seconds(60))
-        let job = ACMEOrderOrAccountJob(acmeDirectoryURL: SimulatedCluster.authority, name: "a.test")
+        let job = ACMEJob(acmeDirectoryURL: SimulatedCluster.authority, name: "a.test")
         let paused = try #require(cluster.nodes.firstIndex { $0.machine.settingsHashByRunningJob[job] != nil })
         cluster.propagation = [:]
         cluster.partition([0, 1])

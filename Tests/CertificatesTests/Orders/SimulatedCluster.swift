@@ -19,7 +19,7 @@ struct SimulatedCluster {
         var wakeAt: Duration?
         var published = CertificateIssuanceStateMachine.ServedCertificateState()
         /// Assignments under way, by job.
-        var work: [ACMEOrderOrAccountJob: CertificateIssuanceStateMachine.JobAssignment] = [:]
+        var work: [ACMEJob: CertificateIssuanceStateMachine.JobAssignment] = [:]
     }
 
     private enum Action {

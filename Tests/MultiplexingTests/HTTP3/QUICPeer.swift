@@ -253,8 +253,8 @@ extension QUICPeer: StreamDelegateFactory, QUICSessionDelegate, QUICPacketSink {
 
     func retireConnectionID(_ id: ConnectionID) {}
 
-    func selectCertificateAndKey(for serverName: String?) -> QUICCertificateAndKey? {
-        Self.certificate.flatMap { QUICCertificateAndKey(chain: $0.chain, key: $0.key) }
+    func selectCertificateAndKey(for serverName: String?) -> QUICIdentity? {
+        Self.certificate.flatMap { QUICIdentity(chain: $0.chain, key: $0.key) }
     }
 
     func acceptsClient(serverName: String?, certificates: [[UInt8]]) -> Bool {

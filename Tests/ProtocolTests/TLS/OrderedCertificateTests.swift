@@ -15,7 +15,7 @@ struct OrderedCertificateTests {
         )
         let certificate = try #require(IssuedCertificate(name: "a.example", chain: pem, key: key, account: "x"))
         let account = ClusterACMEAccount(key: String(decoding: key.pem, as: UTF8.self), url: "x")
-        let job = ACMEOrderOrAccountJob(acmeDirectoryURL: authority, name: "a.example")
+        let job = ACMEJob(acmeDirectoryURL: authority, name: "a.example")
         func record(_ subject: String, _ value: some Encodable) -> ReplicatedACMERecord {
             let text = String(decoding: CanonicalJSON.encode(value), as: UTF8.self)
             return ReplicatedACMERecord(subject: subject, generation: 1, tieBreaker: 0, text: text)

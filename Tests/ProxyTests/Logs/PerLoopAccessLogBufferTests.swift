@@ -66,7 +66,7 @@ import Testing
 
     private func end(
         _ line: inout ByteBuffer,
-        _ record: ExchangeTimingsAndOutcome = ExchangeTimingsAndOutcome(),
+        _ record: ExchangeStats = ExchangeStats(),
         reason: LocalResponseReason? = nil
     ) {
         self.log.finishLine(
@@ -94,7 +94,7 @@ import Testing
     @Test func line_has_all_fields_of_the_exchange() async throws {
         let (worker, pool) = self.pool()
         var line = try self.begin("PUT /a?b=c HTTP/1.1\r\nHost: example.com:80\r\n\r\n")
-        var record = ExchangeTimingsAndOutcome()
+        var record = ExchangeStats()
         record.begin(now: 1_000_000_000)
         record.requestSentAt = 1_000_042_000
         record.responseStartedAt = 1_012_345_678
@@ -181,7 +181,7 @@ import Testing
     @Test(arguments: [(0, 0.0), (999, 0), (1_000, 0.001), (99_999, 0.099), (100_000, 0.1), (1_010_000, 1.01)])
     func times_have_microseconds(nanoseconds: Int, milliseconds: Double) async throws {
         var line = try self.begin("GET / HTTP/1.0\r\n\r\n")
-        var record = ExchangeTimingsAndOutcome()
+        var record = ExchangeStats()
         record.begin(now: 500)
         let now = 500 + UInt64(nanoseconds)
         self.log.finishLine(&line, record: record, reason: nil, pool: nil, backend: nil, requestBytes: 0, now: now)

@@ -39,7 +39,7 @@ import Testing
     @Test func order_follows_arrival_time_rather_than_insertion() throws {
         let handlers = try self.handlers(5)
         for (handler, started) in zip(handlers, [30, 10, 20, 10, 40] as [UInt64]) {
-            handler.exchange.timingsAndOutcome.startedAt = started
+            handler.exchange.stats.startedAt = started
             self.list.insert(handler)
         }
         let order = [1, 3, 2, 0, 4].map { ObjectIdentifier(handlers[$0]) }
@@ -68,7 +68,7 @@ import Testing
                 #expect(self.list.remove(handler))
                 model.removeAll { $0 === handler }
             } else {
-                handler.exchange.timingsAndOutcome.startedAt = UInt64(random.nextIntBelow(10))
+                handler.exchange.stats.startedAt = UInt64(random.nextIntBelow(10))
                 self.list.insert(handler)
                 let index = model.firstIndex { $0.arrivalTime > handler.arrivalTime }
                 model.insert(handler, at: index ?? model.count)
@@ -87,7 +87,7 @@ import Testing
             for handler in handlers {
                 _ = self.list.remove(handler)
                 // An exchange drops its waiter when it ends.
-                handler.exchange.rarelyUsedState = nil
+                handler.exchange.extras = nil
             }
         }
         #expect(left == nil)

@@ -81,7 +81,7 @@ import Testing
         }
 
         private func step() throws -> String {
-            let state = self.harness.worker.clients.firstConnection?.exchange?.rarelyUsedState
+            let state = self.harness.worker.clients.firstConnection?.exchange?.extras
             if !self.input.isEmpty {
                 self.client.send(self.input.removeFirst())
                 return state?.suspensionReason.map { "input for \($0.purpose)" } ?? "input"

@@ -121,7 +121,7 @@ import Testing
         #expect(packets[0] <= perLink * (nodes - 1) && packets.dropFirst().allSatisfy { $0 <= perLink })
         #expect(
             simulation.fallbacks
-                == (nodes > ConnectionLimitProtocolTiming.maxMembers
+                == (nodes > LimitTiming.maxMembers
                     ? [.tooManyMembers] : nodes >= 20 ? [.slowLink] : [])
         )
         #expect(simulation.admissions.count > 15_000)

@@ -5,9 +5,9 @@ import Routing
 /// Suspends each request until the `forward_auth` service has responded to a subrequest about it.
 final class ForwardAuthFilter: HTTPFilter {
     private let service: ForwardAuthService
-    private let authVerdictConverter: AuthToFilterResultConverter
+    private let authVerdictConverter: AuthVerdictHandler
 
-    init(_ service: ForwardAuthService, verdictHandler: AuthToFilterResultConverter) {
+    init(_ service: ForwardAuthService, verdictHandler: AuthVerdictHandler) {
         self.service = service
         self.authVerdictConverter = verdictHandler
     }

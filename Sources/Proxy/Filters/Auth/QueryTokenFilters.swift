@@ -4,7 +4,7 @@ import Routing
 /// Moves a token from the query to the request's ``ExtractedQueryAuthToken``, so that backends never see it.
 ///
 /// Browsers cannot set headers on WebSockets, server-sent events or downloads, but URLs are widely logged.
-final class QueryAuthTokenExtractionFilter: HTTPFilter {
+final class QueryTokenFilter: HTTPFilter {
     let phases: FilterPhases = .extractCredentials
     private let tokenParameterName: [UInt8]
 
@@ -22,7 +22,7 @@ final class QueryAuthTokenExtractionFilter: HTTPFilter {
 }
 
 /// Keeps the token parameters of all routes out of a listener's logs and traces, whichever route a request takes.
-final class QueryAuthTokenRedactionFilter: HTTPFilter {
+final class TokenRedactionFilter: HTTPFilter {
     let phases: FilterPhases = .redactedQueryParameters
     private let tokenParameterNames: Set<[UInt8]>
 

@@ -27,7 +27,7 @@ final class MirrorSender {
     /// Its bytes count toward the event loop's buffer limit until it ends.
     func send(_ requestCopy: MirrorRequestBuffer, now: UInt64) {
         guard !self.sendOrDropUnlessAwaitingQuota(requestCopy, now: now) else { return }
-        let waiter = ClusterConnectionQuotaWaiter(in: self.pool, tried: TriedBackends(), now: now) {
+        let waiter = QuotaWaiter(in: self.pool, tried: TriedBackends(), now: now) {
             self.sendOrDropUnlessAwaitingQuota(requestCopy, now: self.pool.worker.now)
         } onFailure: {
             self.drop(requestCopy)
@@ -122,7 +122,7 @@ final class MirrorSender {
         case .responded(let status): failure = .status(status)
         case .failed(let reason): failure = reason
         }
-        let fingerprint = ClientAndPathHash.make(clientAddress: request.clientAddress, requestHead: request.bytes)
+        let fingerprint = RequestFingerprint.make(clientAddress: request.clientAddress, requestHead: request.bytes)
         self.pool.recordFailure(failure, backend: backend, requestFingerprint: fingerprint)
     }
 

@@ -3,13 +3,13 @@ import Routing
 /// Admits a route's requests by their OIDC session cookie, or else by their bearer token.
 final class OIDCSessionFilter: HTTPFilter {
     let authenticator: OIDCAuthenticator
-    private let bearerTokenFilter: BasicOrJWTAuthFilter?
-    private let authVerdictConverter: AuthToFilterResultConverter
+    private let bearerTokenFilter: CredentialFilter?
+    private let authVerdictConverter: AuthVerdictHandler
 
-    init(_ authenticator: OIDCAuthenticator, verdictHandler: AuthToFilterResultConverter) {
+    init(_ authenticator: OIDCAuthenticator, verdictHandler: AuthVerdictHandler) {
         self.authenticator = authenticator
         self.bearerTokenFilter = authenticator.jwtAuthenticator.map {
-            BasicOrJWTAuthFilter($0, verdictHandler: verdictHandler)
+            CredentialFilter($0, verdictHandler: verdictHandler)
         }
         self.authVerdictConverter = verdictHandler
     }

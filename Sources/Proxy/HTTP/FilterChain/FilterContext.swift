@@ -54,7 +54,7 @@ struct FilterContext {
     // MARK: The request
 
     /// When the request's head was complete, in monotonic nanoseconds.
-    var receivedAt: UInt64 { self.exchange.timingsAndOutcome.startedAt }
+    var receivedAt: UInt64 { self.exchange.stats.startedAt }
 
     var method: HTTPWire.Method { self.exchange.method }
 
@@ -74,7 +74,7 @@ struct FilterContext {
     func pool(at index: Int) -> PerLoopPoolState { self.exchange.snapshot.pool(at: index) }
 
     func observeRequestBody(with observer: any RequestBodyObserver) {
-        self.exchange.ensureRarelyUsedState().requestBodyObservers.append(observer)
+        self.exchange.ensureExtras().requestBodyObservers.append(observer)
     }
 
     /// Sends an internal subrequest, such as an auth check, to the pool that `router` selects.
@@ -95,11 +95,11 @@ struct FilterContext {
 
     /// Adds header changes that apply to the request's response, whether it comes from a backend or from Apus.
     func changeResponseHeaders(_ changes: ResponseHeaderChanges) {
-        self.exchange.ensureRarelyUsedState().responseHeaderChanges.append(changes)
+        self.exchange.ensureExtras().responseHeaderChanges.append(changes)
     }
 
     /// Sets the detail that the access log shows for a rejected request.
     func setErrorDetail(_ detail: String) {
-        self.exchange.ensureRarelyUsedState().errorDetail = InvalidResponseError(detail)
+        self.exchange.ensureExtras().errorDetail = InvalidResponseError(detail)
     }
 }

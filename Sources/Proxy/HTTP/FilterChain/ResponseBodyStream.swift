@@ -58,15 +58,15 @@ struct ResponseBodyStream {
 
     /// The filter that transforms the body, if any.
     var filter: (any ResponseBodyFilter)? {
-        get { self.exchange.rarelyUsedState?.bodyFilter }
-        nonmutating set { self.exchange.ensureRarelyUsedState().bodyFilter = newValue }
+        get { self.exchange.extras?.bodyFilter }
+        nonmutating set { self.exchange.ensureExtras().bodyFilter = newValue }
     }
 
     /// Whether `source` still supplies the response body.
     ///
     /// False once the exchange has ended or been reused.
     func isStillSupplied(by source: any ResponseBodySource) -> Bool {
-        self.exchange.rarelyUsedState?.bodySource === source
+        self.exchange.extras?.bodySource === source
     }
 
     /// Queues bytes for the client.
@@ -75,7 +75,7 @@ struct ResponseBodyStream {
     /// Sends part of a file, without copying it where the transport allows that.
     func send(_ file: OpenFile, _ range: Range<Int>) -> Connection.SendFileResult {
         let result = self.exchange.connection.send(file, range)
-        if case .sent(let count) = result { self.exchange.timingsAndOutcome.bytesOut &+= UInt64(count) }
+        if case .sent(let count) = result { self.exchange.stats.bytesOut &+= UInt64(count) }
         return result
     }
 
@@ -90,7 +90,7 @@ struct ResponseBodyStream {
         exchange.setDeadline(now: self.worker.now)
         guard exchange.isClientWritable else { return }
         exchange.upstream?.resumeReading()
-        exchange.rarelyUsedState?.bodySource?.sendMore(to: self)
+        exchange.extras?.bodySource?.sendMore(to: self)
     }
 
     /// Ends the exchange after the body's last byte.

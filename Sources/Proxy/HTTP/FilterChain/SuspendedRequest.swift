@@ -30,7 +30,7 @@ final class SuspendedRequest: @unchecked Sendable {
     /// Whether the request is still suspended.
     ///
     /// False if the client has disconnected, after which the exchange may be reused.
-    var isSuspended: Bool { self.exchange.rarelyUsedState?.suspensionReason?.suspendedRequest === self }
+    var isSuspended: Bool { self.exchange.extras?.suspensionReason?.suspendedRequest === self }
 
     var bufferedBytes: Int { self.head.readableBytes }
 
@@ -55,7 +55,7 @@ final class SuspendedRequest: @unchecked Sendable {
         guard self.isSuspended else { return }
         let exchange = self.exchange
         let (connection, now) = (exchange.connection, exchange.worker.now)
-        exchange.rarelyUsedState?.suspensionReason = nil
+        exchange.extras?.suspensionReason = nil
         exchange.worker.requestBufferUsage.bufferedBytes -= self.bufferedBytes
         // Reset the event loop's CPU budget for route matching, since other requests used it while this one was suspended.
         exchange.worker.routeMatchBudget.reset()
@@ -66,11 +66,11 @@ final class SuspendedRequest: @unchecked Sendable {
             let result = makeFilterResult(exchange.requestView(raw), FilterContext(exchange))
             let destination = RequestPipeline(exchange, raw).proceed(from: self.pipelinePosition, with: result)
             if exchange.identity.headers !== identity {
-                RequestMetricsAndLogRecorder.updateIdentityInAccessLog(exchange, raw)
+                ExchangeRecorder.updateIdentityInAccessLog(exchange, raw)
             }
             return destination
         }
-        if let dryRun = exchange.explainCommandDryRun { return dryRun.recordDestination(of: exchange, destination) }
+        if let dryRun = exchange.dryRun { return dryRun.recordDestination(of: exchange, destination) }
         exchange.start(destination, now: now)
         // Forward the body bytes that arrived while the request was suspended.
         if connection.exchange === exchange, exchange.stateMachine.request == .receivingBody {

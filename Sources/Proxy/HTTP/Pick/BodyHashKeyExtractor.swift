@@ -15,17 +15,17 @@ enum BodyHashKeyExtractor {
         let (key, bodyKeys) = sources.firstAvailableHashKey(in: exchange.requestView(rawHead))
         exchange.pickContext.hashKey = key
         if !bodyKeys.isEmpty, !exchange.requestBodyReader.isComplete {
-            exchange.ensureRarelyUsedState().bodyHashKeySources = bodyKeys
+            exchange.ensureExtras().bodyHashKeySources = bodyKeys
         }
     }
 
     /// The number of body bytes to search for the hash key, or 0 if the key does not depend on the body.
-    static func maxBodyBytesToSearch(_ exchangeState: RarelyUsedExchangeState) -> Int {
+    static func maxBodyBytesToSearch(_ exchangeState: ExchangeExtras) -> Int {
         exchangeState.bodyHashKeySources.reduce(0) { max($0, $1.maxScannedBodyBytes) }
     }
 
     /// Sets the hash key from the buffered body, if the body contains a key.
-    static func setHashKeyFromBody(_ exchange: Exchange, _ exchangeState: RarelyUsedExchangeState) {
+    static func setHashKeyFromBody(_ exchange: Exchange, _ exchangeState: ExchangeExtras) {
         let length = self.maxBodyBytesToSearch(exchangeState)
         guard length > 0, var input = exchange.connection.input.unprocessedBytes else { return }
         var (reader, payload) = (exchange.requestBodyReader, ByteBuffer())

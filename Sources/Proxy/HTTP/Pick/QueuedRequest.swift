@@ -21,13 +21,13 @@ final class QueuedRequest: PoolWaiter {
 
     /// Returns the request's waiter, which is created when the request first has to wait.
     static func findOrCreate(for exchange: Exchange) -> QueuedRequest {
-        let extras = exchange.ensureRarelyUsedState()
+        let extras = exchange.ensureExtras()
         let waiter = extras.queuedRequest ?? QueuedRequest(exchange)
         extras.queuedRequest = waiter
         return waiter
     }
 
-    var arrivalTime: UInt64 { self.exchange.timingsAndOutcome.startedAt }
+    var arrivalTime: UInt64 { self.exchange.stats.startedAt }
     var triedBackends: TriedBackends { self.exchange.pickContext.triedBackends }
 
     func retryBackendPick() -> Bool {

@@ -26,17 +26,17 @@ enum RequestBuffering {
     /// Whether the body is read before a backend is picked, for buffering, routing or hashing.
     static func buffersBody(of exchange: Exchange, _ pool: PerLoopPoolState) -> Bool {
         (pool.settings.buffersRequests && !exchange.requestBodyReader.isComplete)
-            || exchange.rarelyUsedState?.bufferedBodyBytes ?? 0 > 0
-            || exchange.rarelyUsedState?.bodyHashKeySources.isEmpty == false
+            || exchange.extras?.bufferedBodyBytes ?? 0 > 0
+            || exchange.extras?.bodyHashKeySources.isEmpty == false
     }
 
     /// Starts buffering the request body, or returns false if it is to be forwarded immediately.
     static func beginIfNeeded(_ exchange: Exchange, for pool: PerLoopPoolState) -> Bool {
-        let hashesBody = exchange.rarelyUsedState?.bodyHashKeySources.isEmpty == false
+        let hashesBody = exchange.extras?.bodyHashKeySources.isEmpty == false
         guard pool.settings.buffersRequests || hashesBody, exchange.stateMachine.request == .receivingBody else {
             return false
         }
-        let extras = exchange.ensureRarelyUsedState()
+        let extras = exchange.ensureExtras()
         // Scan the body again from the start, since the load balancing hash key may need more of it than routing
         // inspected.
         if hashesBody { RequestBodyBasedRouting.releaseBodyMemory(extras, of: exchange.worker) }
@@ -50,7 +50,7 @@ enum RequestBuffering {
     ///
     /// Returns false if more are needed or the exchange has ended.
     static func tryFinishBufferingBody(_ exchange: Exchange) -> Bool {
-        guard let extras = exchange.rarelyUsedState, case .body(var body)? = extras.suspensionReason,
+        guard let extras = exchange.extras, case .body(var body)? = extras.suspensionReason,
             let pool = exchange.pool,
             var rest = exchange.connection.input.unprocessedBytes
         else { return false }
@@ -101,7 +101,7 @@ enum RequestBuffering {
     ///
     /// Many applications, such as WSGI and CGI ones, cannot read chunked requests.
     static func convertToContentLength(of exchange: Exchange) {
-        guard let extras = exchange.rarelyUsedState, extras.bufferedBodyBytes > 0,
+        guard let extras = exchange.extras, extras.bufferedBodyBytes > 0,
             exchange.stateMachine.request == .receivingBody,
             exchange.requestBodyReader.remainingContentLength == nil,
             var rest = exchange.connection.input.unprocessedBytes

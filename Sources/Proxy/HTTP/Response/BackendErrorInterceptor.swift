@@ -50,7 +50,7 @@ extension Exchange {
         now: UInt64
     ) {
         let head = self.parser.response
-        self.timingsAndOutcome.responseStartedAt = now
+        self.stats.responseStartedAt = now
         if let backend = self.backend { pool.recordOutcome(status: head.status, backend: backend, of: self) }
         // A connection with a partly sent request cannot be reused.
         if self.stateMachine.request == .complete, let attempt = self.attempt.take() {

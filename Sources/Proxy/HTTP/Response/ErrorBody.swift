@@ -40,7 +40,7 @@ struct ErrorBody {
         let builtIn =
             customPagesOnly
             ? [] : LocalResponseFormat.allCases.filter { format in !custom.contains { $0.format == format } }
-        let notes = exchange.rarelyUsedState?.errorPageContext
+        let notes = exchange.extras?.errorPageContext
         let accept = notes?.acceptHeader ?? Self.acceptHeader(of: exchange)
         let format = accept.withUnsafeBytes {
             LocalResponseFormat.negotiate(acceptHeader: $0, among: custom.map(\.format) + builtIn)
@@ -52,7 +52,7 @@ struct ErrorBody {
             phrase: "\(reasonPhrase)",
             reason: reason.map { "\($0.name)" } ?? "",
             time: exchange.worker.rfc3339Timestamp(),
-            requestID: exchange.rarelyUsedState?.renderedTemplates?.requestID ?? ""
+            requestID: exchange.extras?.renderedTemplates?.requestID ?? ""
         )
         if let page = custom.first(where: { $0.format == format }) {
             self.contentType = page.contentType

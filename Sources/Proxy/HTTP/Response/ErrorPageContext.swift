@@ -23,11 +23,11 @@ struct ErrorPageContext {
         guard isNeeded else { return }
         var values: [SavedTemplateVariable] = []
         if let pages = rules?.errorPages, !pages.variables.isEmpty {
-            var requestID = exchange.rarelyUsedState?.renderedTemplates?.requestID ?? ""
+            var requestID = exchange.extras?.renderedTemplates?.requestID ?? ""
             if requestID.isEmpty, pages.variables.contains(.requestID) {
                 requestID = RequestID.make(for: exchange.requestView(rawHead))
                 // Store the request ID so that the error page and the access log agree.
-                let extras = exchange.ensureRarelyUsedState()
+                let extras = exchange.ensureExtras()
                 extras.renderedTemplates = extras.renderedTemplates ?? RouteInterpolationTemplates.Expansion()
                 extras.renderedTemplates?.requestID = requestID
             }
@@ -40,7 +40,7 @@ struct ErrorPageContext {
         }
         let accept = exchange.parser.joinedValues(of: "accept", in: rawHead)
         if !accept.isEmpty || !values.isEmpty {
-            exchange.ensureRarelyUsedState().errorPageContext = ErrorPageContext(
+            exchange.ensureExtras().errorPageContext = ErrorPageContext(
                 acceptHeader: accept,
                 templateValues: values
             )

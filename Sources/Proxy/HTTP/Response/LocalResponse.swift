@@ -113,7 +113,7 @@ struct LocalResponse {
             guard case .complete(let length) = parser.parseResponse(raw, limits: limits, requestMethod: .head) else {
                 return (0, status)
             }
-            if let changed = RuleBasedResponseHeadRewriter.rewrittenHead(of: exchange, rules, raw) {
+            if let changed = ResponseRewriter.rewrittenHead(of: exchange, rules, raw) {
                 changed.withUnsafeBytes { Self.writeRewrittenHead($0, parser, connection, changes, to: &output) }
                 return (length, parser.response.status)
             }
@@ -158,7 +158,7 @@ extension Exchange {
             self.writeToClient(response)
             return self.finish(nil, now: now)
         }
-        self.ensureRarelyUsedState().bodySource = body
+        self.ensureExtras().bodySource = body
         self.responseBodyReader = BodyReader(RequestFraming.length(UInt64(body.remainingLength)))
         self.writeToClient(response, body: ResponseBodyStream(self))
         body.sendMore(to: ResponseBodyStream(self))

@@ -97,7 +97,7 @@ enum ResponseHeadWriter {
 
     /// Returns the response header changes of the route and the filters.
     static func headerEdits(for exchange: Exchange) -> HeaderEdits? {
-        guard let extras = exchange.rarelyUsedState else { return exchange.routeSettings?.responseChanges }
+        guard let extras = exchange.extras else { return exchange.routeSettings?.responseChanges }
         return extras.responseHeaderChanges.combinedEdits(
             after: extras.renderedTemplates?.responseChanges ?? exchange.routeSettings?.responseChanges
         )

@@ -19,7 +19,7 @@ struct ResponseHeaderChanges {
 }
 
 /// The response header changes that a request collects in addition to those configured for its route.
-struct PerRequestResponseHeaderChanges {
+struct PendingHeaderChanges {
     /// The header changes from the route's filters, or from the listener's filters if no route has matched yet.
     var filterChainChanges: ResponseHeaderChanges?
     private var appendedChanges: ResponseHeaderChanges?

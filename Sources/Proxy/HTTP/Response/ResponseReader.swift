@@ -64,7 +64,7 @@ enum ResponseReader {
             return .invalid(failure)
         }
         if exchange.stateMachine.response == .receivingBody, exchange.responseBodyReader.isComplete,
-            exchange.rarelyUsedState?.bodyFilter?.hasPendingWork != true
+            exchange.extras?.bodyFilter?.hasPendingWork != true
         {
             exchange.writeFinalResponseBytes(output)
             return .complete
@@ -196,8 +196,8 @@ enum ResponseReader {
         case .forward(let close):
             self.commitToResponse(exchange, head, rawHead, pool: pool, now: now)
             exchange.isCloseDelimited = exchange.isHTTP10 && isUnframed
-            if let changed = RuleBasedResponseHeadRewriter.rewrittenHead(of: exchange, policy, rawHead) {
-                exchange.timingsAndOutcome.status = exchange.parser.response.status
+            if let changed = ResponseRewriter.rewrittenHead(of: exchange, policy, rawHead) {
+                exchange.stats.status = exchange.parser.response.status
                 changed.withUnsafeBytes {
                     ResponseHeadWriter.write(exchange, $0, close: close, pool: pool, to: &output)
                 }
@@ -223,12 +223,12 @@ enum ResponseReader {
         pool: PerLoopPoolState,
         now: UInt64
     ) {
-        exchange.timingsAndOutcome.status = head.status
-        exchange.timingsAndOutcome.responseStartedAt = now
+        exchange.stats.status = head.status
+        exchange.stats.responseStartedAt = now
         exchange.responseBodyReader = BodyReader(head.framing)
         if head.framing == .chunked { self.configureTrailerForwarding(of: exchange, rawHead) }
         if let backend = exchange.backend { pool.recordOutcome(status: head.status, backend: backend, of: exchange) }
-        if let extras = exchange.rarelyUsedState { RetryHandler.releaseRetryPermit(extras, pool: pool) }
+        if let extras = exchange.extras { RetryHandler.releaseRetryPermit(extras, pool: pool) }
     }
 
     /// Decides which trailers of a chunked response are forwarded.
@@ -238,7 +238,7 @@ enum ResponseReader {
         rules.receiverKeepsTrailersSeparate = exchange.connection.stream != nil
         exchange.responseBodyReader.setTrailerRules(rules)
         guard exchange.parser.response.listsHopByHopHeaders else { return }
-        exchange.ensureRarelyUsedState().droppedResponseTrailers = exchange.parser.namesListedInConnectionHeader(
+        exchange.ensureExtras().droppedResponseTrailers = exchange.parser.namesListedInConnectionHeader(
             in: rawHead
         )
     }
@@ -254,7 +254,7 @@ enum ResponseReader {
         isHeadSent: Bool,
         into output: inout ByteBuffer
     ) -> InvalidResponseError? {
-        let bodyFilter = exchange.rarelyUsedState?.bodyFilter
+        let bodyFilter = exchange.extras?.bodyFilter
         guard exchange.stateMachine.response != .pending, !exchange.responseBodyReader.isComplete,
             bodyFilter != nil
                 || !exchange.responseBodyReader.copyRemainingBodyIfComplete(
@@ -267,7 +267,7 @@ enum ResponseReader {
         let isPlain = exchange.isHTTP10 || exchange.stateMachine.isTunnel || bodyFilter != nil
         let encoding: BodyReader.Encoding =
             isPlain ? .plain : exchange.responseBodyReader.isCloseDelimited ? .chunked : .asReceived
-        let hopNames = exchange.rarelyUsedState?.droppedResponseTrailers ?? HeaderNameSet()
+        let hopNames = exchange.extras?.droppedResponseTrailers ?? HeaderNameSet()
         let result = exchange.responseBodyReader.read(&bytes, as: encoding, hopByHopNames: hopNames) { chunk in
             if let bodyFilter {
                 bodyFilter.add(chunk)
@@ -289,7 +289,7 @@ enum ResponseReader {
         if !isHeadSent {
             // The response head and the body read so far have not been sent yet, so discard them with `output`.
             exchange.stateMachine.unsentResponseDiscarded()
-            exchange.timingsAndOutcome.status = 0
+            exchange.stats.status = 0
         } else if output.readableBytes > 0 {
             exchange.writeToClient(output)
         }

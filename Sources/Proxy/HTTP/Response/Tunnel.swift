@@ -24,7 +24,7 @@ enum Tunnel {
     }
 
     /// Whether the request sent to the backend asks for a protocol upgrade.
-    static func isUpgradeRequested(by exchange: Exchange) -> Bool { exchange.rarelyUsedState?.upgradeProtocol != nil }
+    static func isUpgradeRequested(by exchange: Exchange) -> Bool { exchange.extras?.upgradeProtocol != nil }
 
     /// Whether an upgrade request fell back to HTTP/1.1 because its HTTP/2 backend lacks extended CONNECT.
     ///
@@ -46,7 +46,7 @@ enum Tunnel {
     /// Returns the protocol accepted by the just-parsed response, or nil if it is not the requested one.
     static func acceptedUpgradeProtocol(of exchange: Exchange, _ rawHead: UnsafeRawBufferPointer) -> [UInt8]? {
         let parser = exchange.parser
-        guard let protocolName = exchange.rarelyUsedState?.upgradeProtocol,
+        guard let protocolName = exchange.extras?.upgradeProtocol,
             protocolName.withUnsafeBytes({ parser.responseUpgrades(to: $0, in: rawHead) }),
             exchange.connection.stream?.isUpgradeAccepted(by: parser, in: rawHead) != false
         else { return nil }
@@ -115,17 +115,17 @@ extension Exchange {
         self.stateMachine.tunnelOpened()
         self.upstream?.allowHalfClosure()
         self.requestBodyReader = BodyReader(ResponseFraming.untilClose)
-        let protocolName = String(decoding: self.rarelyUsedState?.upgradeProtocol ?? [], as: UTF8.self).lowercased()
+        let protocolName = String(decoding: self.extras?.upgradeProtocol ?? [], as: UTF8.self).lowercased()
         self.responseBodyReader =
             protocolName == "websocket" ? .webSocketReader : BodyReader(ResponseFraming.untilClose)
         self.releaseReplayBuffers()
-        if let extras = self.rarelyUsedState { RetryHandler.releaseRetryPermit(extras, pool: pool) }
-        self.timingsAndOutcome.status = 101
-        self.timingsAndOutcome.responseStartedAt = now
+        if let extras = self.extras { RetryHandler.releaseRetryPermit(extras, pool: pool) }
+        self.stats.status = 101
+        self.stats.responseStartedAt = now
         if let backend = self.backend { pool.recordSuccess(backend: backend) }
         // Count the 101 response now, because the tunnel may stay open for days.
         pool.metrics.countResponse(status: 101)
-        pool.metrics.requestDurations.record(nanoseconds: now &- self.timingsAndOutcome.startedAt)
+        pool.metrics.requestDurations.record(nanoseconds: now &- self.stats.startedAt)
         self.connection.listener.metrics.openTunnels += 1
         if self.span != nil { ExchangeTracing.tunnelOpened(for: self) }
     }

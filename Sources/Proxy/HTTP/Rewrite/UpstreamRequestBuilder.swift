@@ -18,7 +18,7 @@ enum UpstreamRequestBuilder {
     {
         let upgrade = exchange.parser.request.hasUpgrade ? Tunnel.requestedProtocol(of: exchange, rawHead) : nil
         if let upgrade {
-            exchange.ensureRarelyUsedState().upgradeProtocol = upgrade
+            exchange.ensureExtras().upgradeProtocol = upgrade
             exchange.stateMachine.upgradeRequested()
         } else if Tunnel.isExtendedConnect(exchange) {
             return .rejection(RequestRejection(.notImplemented))
@@ -43,7 +43,7 @@ enum UpstreamRequestBuilder {
                 of: exchange.requestView(rawHead),
                 in: $0,
                 of: pool,
-                countsSession: exchange.explainCommandDryRun == nil
+                countsSession: exchange.dryRun == nil
             )
         }
         var forwarding = routeOptions
@@ -53,7 +53,7 @@ enum UpstreamRequestBuilder {
         forwarding.handlesExpectContinue =
             exchange.parser.request.expectsContinue && RequestBuffering.buffersBody(of: exchange, pool)
         if exchange.parser.request.usesNTLMOrNegotiateAuth {
-            exchange.ensureRarelyUsedState().usesConnectionBasedAuth = true
+            exchange.ensureExtras().usesConnectionBasedAuth = true
         }
         exchange.requestHead = UpstreamRequestHeadWriter.write(
             exchange,
@@ -66,9 +66,9 @@ enum UpstreamRequestBuilder {
         if exchange.parser.request.framing == .chunked {
             self.configureTrailerForwarding(of: exchange, rawHead, for: pool)
         }
-        if let plan = RetryHandler.policy(for: exchange, pool), exchange.explainCommandDryRun == nil {
+        if let plan = RetryHandler.policy(for: exchange, pool), exchange.dryRun == nil {
             exchange.stateMachine.apply(plan.rules)
-            pool.retryBudget.requestBegan(now: exchange.timingsAndOutcome.startedAt)
+            pool.retryBudget.requestBegan(now: exchange.stats.startedAt)
         }
         if !exchange.filterStates.activeStates.isEmpty { self.notifyFilters(of: exchange, rawHead) }
         return .pool(forwarding)
@@ -123,7 +123,7 @@ enum UpstreamRequestBuilder {
         exchange.requestBodyReader.setTrailerRules(rules)
         let identity = exchange.identityHeaders?.ignoredClientHeaderNames ?? HeaderNameSet()
         guard exchange.parser.request.listsHopByHopHeaders || !identity.isEmpty else { return }
-        exchange.ensureRarelyUsedState().droppedRequestTrailers = exchange.parser.namesListedInConnectionHeader(
+        exchange.ensureExtras().droppedRequestTrailers = exchange.parser.namesListedInConnectionHeader(
             in: rawHead
         )
         .union(

@@ -99,7 +99,7 @@ enum UpstreamRequestHeadWriter {
                 rewrite.viaHeaderValue = via[exchange.version].bytes
             }
             if let route = exchange.routeSettings { rewrite.changes = route.requestChanges }
-            if let written = exchange.rarelyUsedState?.renderedTemplates?.requestChanges { rewrite.changes = written }
+            if let written = exchange.extras?.renderedTemplates?.requestChanges { rewrite.changes = written }
             if let changes = forwarding.requestChanges { rewrite.changes = changes }
             rewrite.dropsExpectHeader = forwarding.handlesExpectContinue
             if forwarding.hasTrafficSplitCookie { rewrite.proxyCookieNameToRemove = TrafficSplitCookie.nameBytes }

@@ -12,16 +12,16 @@ struct MatchedRoute {
     func renderTemplates(for exchange: Exchange, _ rawHead: UnsafeRawBufferPointer) {
         guard let templates = self.actions.templates else { return }
         let request = exchange.requestView(rawHead)
-        let known = exchange.rarelyUsedState?.renderedTemplates?.requestID
+        let known = exchange.extras?.renderedTemplates?.requestID
         let requestID = templates.needsRequestID ? known ?? RequestID.make(for: request) : ""
         var rendered = templates.expand(request, requestID: requestID)
         rendered.requestID = rendered.requestID ?? known
-        exchange.ensureRarelyUsedState().renderedTemplates = rendered
+        exchange.ensureExtras().renderedTemplates = rendered
     }
 
     /// Resolves the matched route to a pool, a local response or a rejection.
     func destination(for exchange: Exchange, _ rawHead: UnsafeRawBufferPointer) -> RequestDestination {
-        if let rendered = exchange.rarelyUsedState?.renderedTemplates {
+        if let rendered = exchange.extras?.renderedTemplates {
             if rendered.isRejected { return .rejection(RequestRejection(.malformedRequest)) }
             if let response = rendered.response { return .response(response) }
         }
@@ -39,7 +39,7 @@ struct MatchedRoute {
             // A pool name that depends on the authenticated user is known only now, after the filters have run, and may match no pool.
             let request = exchange.requestView(rawHead)
             guard
-                exchange.explainCommandDryRun?.readsUnknownIdentityHeader(
+                exchange.dryRun?.readsUnknownIdentityHeader(
                     request,
                     during: { _ = pool.poolIndex(for: request) }
                 ) != true,
@@ -74,7 +74,7 @@ struct MatchedRoute {
             return (WeightedSplit.remixHashKey(key), cookie != nil)
         }
         let number = WeightedSplit.remixHashKey(HashKeySource.clientAddressHashKey(request.client.address))
-        exchange.ensureRarelyUsedState().responseHeaderChanges.prepend(
+        exchange.ensureExtras().responseHeaderChanges.prepend(
             ResponseHeaderChanges(addedHeaders: TrafficSplitCookie.setCookieHeaders(number, for: request))
         )
         FilterContext(exchange).forbidSharedCaching()

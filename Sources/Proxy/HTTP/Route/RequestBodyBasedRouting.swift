@@ -15,7 +15,7 @@ enum RequestBodyBasedRouting {
             spentMatchBudget: exchange.worker.routeMatchBudget.usedNanoseconds
         )
         inspector.handlesExpectContinue = parser.request.expectsContinue
-        exchange.ensureRarelyUsedState().suspensionReason = .route(inspector)
+        exchange.ensureExtras().suspensionReason = .route(inspector)
         exchange.worker.requestBufferUsage.bufferedBytes += inspector.bufferedBytes
         return .suspended
     }
@@ -46,7 +46,7 @@ enum RequestBodyBasedRouting {
     static func scanBody(_ receivedBytes: ByteBuffer, of exchange: Exchange) -> (
         RoutingBodyInspector, RoutingBodyInspector.Progress
     )? {
-        guard let extras = exchange.rarelyUsedState, var inspector = extras.takeBodyInspector() else { return nil }
+        guard let extras = exchange.extras, var inspector = extras.takeBodyInspector() else { return nil }
         let before = inspector.bufferedBytes
         let progress = inspector.scan(input: receivedBytes)
         exchange.worker.requestBufferUsage.bufferedBytes += inspector.bufferedBytes - before
@@ -56,7 +56,7 @@ enum RequestBodyBasedRouting {
 
     /// Stops counting a request body that was buffered for routing against the memory limit, once it has been
     /// forwarded.
-    static func releaseBodyMemory(_ exchangeState: RarelyUsedExchangeState, of worker: Worker) {
+    static func releaseBodyMemory(_ exchangeState: ExchangeExtras, of worker: Worker) {
         worker.requestBufferUsage.bufferedBytes -= exchangeState.bufferedBodyBytes
         exchangeState.bufferedBodyBytes = 0
     }
@@ -70,8 +70,8 @@ enum RequestBodyBasedRouting {
         // The scanned body bytes stay in the client connection's input buffer until they are forwarded, so they still
         // count as buffered.
         let waiting = inspector.scannedBytes
-        exchange.rarelyUsedState?.suspensionReason = nil
-        exchange.rarelyUsedState?.bufferedBodyBytes = waiting
+        exchange.extras?.suspensionReason = nil
+        exchange.extras?.bufferedBodyBytes = waiting
         exchange.worker.requestBufferUsage.bufferedBytes -= inspector.bufferedBytes - waiting
         return inspector.head.withUnsafeReadableBytes { raw -> RequestDestination? in
             guard case .complete = exchange.parser.parseRequest(raw, limits: inspector.headLimits) else { return nil }

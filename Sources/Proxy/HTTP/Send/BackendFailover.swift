@@ -76,7 +76,7 @@ enum BackendFailover {
         let isBroken = error != nil || (exchange.stateMachine.request == .receivingBody && !upstream.isWritable)
         let isWhole =
             exchange.responseBodyReader.isComplete || (exchange.responseBodyReader.isCloseDelimited && !isBroken)
-        if isWhole, let bodyFilter = exchange.rarelyUsedState?.bodyFilter {
+        if isWhole, let bodyFilter = exchange.extras?.bodyFilter {
             bodyFilter.backendClosed()
             return .wait
         }
@@ -114,7 +114,7 @@ enum BackendFailover {
         pool.recoveryQueue?.didLastConnectSucceed = false
         // Do not count connect errors again for a request that is already waiting for a backend to recover.
         let isKnown =
-            exchange.rarelyUsedState?.queuedRequest?.recoveryWait != nil
+            exchange.extras?.queuedRequest?.recoveryWait != nil
             && exchange.stateMachine.canWaitForBackendRecovery
         if action != .retryOnNewConnection, !isKnown, let cause {
             pool.recordFailure(cause, backend: failed, requestFingerprint: exchange.clientAndPathHash)
@@ -146,11 +146,11 @@ enum BackendFailover {
         backend: PerLoopBackendState,
         isHedge: Bool = false
     ) {
-        exchange.timingsAndOutcome.retries += 1
+        exchange.stats.retries += 1
         backend.counts.retries &+= 1
         if exchange.span != nil { ExchangeTracing.recordRetry(failure, of: backend, in: exchange, isHedge: isHedge) }
         guard exchange.accessLogLine != nil else { return }
-        exchange.ensureRarelyUsedState().failedAttemptsLogValue.appendFailedAttempt(
+        exchange.ensureExtras().failedAttemptsLogValue.appendFailedAttempt(
             failure,
             backendName: backend.shared.name
         )
@@ -196,7 +196,7 @@ enum BackendFailover {
     /// Fails the exchange because the backend's response is malformed beyond repair.
     static func rejectInvalidResponse(_ exchange: Exchange, _ failure: InvalidResponseError) -> Step {
         if let pool = exchange.pool, Tunnel.isHTTP1Fallback(exchange, pool: pool) { return .fail(.notImplemented) }
-        exchange.ensureRarelyUsedState().errorDetail = failure
+        exchange.ensureExtras().errorDetail = failure
         return self.backendFailed(exchange, .invalidResponse)
     }
 

@@ -21,16 +21,16 @@ enum RequestBodyForwarder {
             return .awaitingBackend
         }
         guard var bytes = connection.input.unprocessedBytes.take() else { return .awaitingBackend }
-        let hopNames = exchange.rarelyUsedState?.droppedRequestTrailers ?? HeaderNameSet()
+        let hopNames = exchange.extras?.droppedRequestTrailers ?? HeaderNameSet()
         let result = exchange.requestBodyReader.read(&bytes, as: .asReceived, hopByHopNames: hopNames) { chunk in
             self.bufferForReplay(chunk, of: exchange)
-            if let extras = exchange.rarelyUsedState {
+            if let extras = exchange.extras {
                 for observer in extras.requestBodyObservers { observer.bodyForwarded(chunk, FilterContext(exchange)) }
             }
             upstream.enqueue(chunk)
         }
         exchange.attempt?.needsFlush = true
-        if let extras = exchange.rarelyUsedState, extras.bufferedBodyBytes > 0 {
+        if let extras = exchange.extras, extras.bufferedBodyBytes > 0 {
             RequestBodyBasedRouting.releaseBodyMemory(extras, of: exchange.worker)
         }
         if bytes.readableBytes > 0 { connection.input.unprocessedBytes = bytes }
@@ -47,7 +47,7 @@ enum RequestBodyForwarder {
 
     /// Tells the body's observers, once, that the whole request has been received.
     static func notifyObserversIfComplete(_ exchange: Exchange) {
-        guard exchange.stateMachine.request == .complete, let extras = exchange.rarelyUsedState else { return }
+        guard exchange.stateMachine.request == .complete, let extras = exchange.extras else { return }
         while let observer = extras.requestBodyObservers.popLast() { observer.requestEnded(FilterContext(exchange)) }
     }
 
@@ -78,7 +78,7 @@ extension Exchange {
             RequestTimer.startAttemptTimer(for: self, timeout: timeout, now: now)
         }
         if upstream.proxyHeader != nil { UpstreamProxyProtocol.sendHeaderIfNeeded(upstream) }
-        if self.rarelyUsedState?.usesConnectionBasedAuth == true { self.connection.pin(upstream) }
+        if self.extras?.usesConnectionBasedAuth == true { self.connection.pin(upstream) }
         if let head = self.requestHead, self.stateMachine.request == .complete, self.replayBody == nil {
             upstream.send(head)
         } else {

@@ -21,7 +21,7 @@ enum RequestHedging {
     static func begin(_ exchange: Exchange) {
         guard let attempt = exchange.attempt.take() else { return }
         let backend = attempt.backend
-        exchange.ensureRarelyUsedState().hedgedFirstAttempt = consume attempt
+        exchange.ensureExtras().hedgedFirstAttempt = consume attempt
         BackendFailover.recordRetry(of: exchange, after: .timeout, backend: backend, isHedge: true)
     }
 
@@ -35,7 +35,7 @@ enum RequestHedging {
         receiving receivedBytes: inout ByteBuffer,
         from upstream: UpstreamConnection
     ) -> Bool {
-        guard let extras = exchange.rarelyUsedState, extras.hedgedFirstAttempt != nil, let pool = exchange.pool else {
+        guard let extras = exchange.extras, extras.hedgedFirstAttempt != nil, let pool = exchange.pool else {
             return true
         }
         let now = exchange.worker.now
@@ -121,7 +121,7 @@ enum RequestHedging {
         mayRetrySameBackend: Bool = false,
         now: UInt64
     ) -> Bool {
-        guard let extras = exchange.rarelyUsedState, extras.hedgedFirstAttempt != nil, let pool = exchange.pool,
+        guard let extras = exchange.extras, extras.hedgedFirstAttempt != nil, let pool = exchange.pool,
             self.keepEarlierAttemptUnlessTimedOut(extras, of: exchange, pool: pool, now: now)
         else { return false }
         if let backend = exchange.backend {
@@ -142,7 +142,7 @@ enum RequestHedging {
         after failure: BackendFailure,
         now: UInt64
     ) -> Bool {
-        guard let extras = exchange.rarelyUsedState, extras.hedgedFirstAttempt?.connection === upstream,
+        guard let extras = exchange.extras, extras.hedgedFirstAttempt?.connection === upstream,
             let pool = exchange.pool
         else {
             return false
@@ -155,13 +155,13 @@ enum RequestHedging {
 
     /// Cancels a hedged request's earlier attempt, if any, and closes its connection.
     static func cancelEarlierAttempt(of exchange: Exchange) {
-        guard let extras = exchange.rarelyUsedState, let earlier = extras.hedgedFirstAttempt.take() else { return }
+        guard let extras = exchange.extras, let earlier = extras.hedgedFirstAttempt.take() else { return }
         earlier.abandon()
     }
 
     /// Returns whether a hedged request's earlier attempt is still within the response timeout, and cancels it if not.
     private static func keepEarlierAttemptUnlessTimedOut(
-        _ exchangeState: RarelyUsedExchangeState,
+        _ exchangeState: ExchangeExtras,
         of exchange: Exchange,
         pool: PerLoopPoolState,
         now: UInt64
@@ -179,10 +179,10 @@ enum RequestHedging {
 
     /// Ends hedging and makes the first attempt the exchange's current attempt again.
     private static func restoreEarlierAttempt(_ exchange: Exchange) {
-        guard let extras = exchange.rarelyUsedState, let earlier = extras.hedgedFirstAttempt.take() else { return }
+        guard let extras = exchange.extras, let earlier = extras.hedgedFirstAttempt.take() else { return }
         exchange.releaseBackends()
         exchange.backend = earlier.backend
-        exchange.timingsAndOutcome.requestSentAt = earlier.requestSentAt
+        exchange.stats.requestSentAt = earlier.requestSentAt
         exchange.attempt = consume earlier
         exchange.stateMachine.fellBackToEarlierAttempt()
     }
@@ -194,7 +194,7 @@ enum RequestHedging {
         guard case .attached = exchange.stateMachine.upstream else { return }
         let whole = RetryHandler.responseTimeout(for: exchange, pool)
         let limit = RetryHandler.attemptTimeout(for: exchange, pool)
-        let waited = min(now &- exchange.timingsAndOutcome.requestSentAt, whole)
+        let waited = min(now &- exchange.stats.requestSentAt, whole)
         let time = waited < limit ? limit - waited : min(limit, whole - waited)
         exchange.connection.setDeadline(.exchange, now: now, after: time)
     }

@@ -30,7 +30,7 @@ enum RetryHandler {
     /// This applies to requests that a backend may already have processed.
     static func acquireRetryPermit(for exchange: Exchange, pool: PerLoopPoolState, now: UInt64) -> Bool {
         guard self.policy(for: exchange, pool) != nil else { return true }
-        let extras = exchange.ensureRarelyUsedState()
+        let extras = exchange.ensureExtras()
         let slots = pool.shared.retrySlots
         // A request holds a single slot in the retry concurrency limit for all of its retries.
         let isHeld = extras.retryPermits.contains(slots)
@@ -45,7 +45,7 @@ enum RetryHandler {
 
     /// Stops counting the request against the pool's limit on concurrent retries, which applies only until the response
     /// starts.
-    static func releaseRetryPermit(_ exchangeState: RarelyUsedExchangeState, pool: PerLoopPoolState) {
+    static func releaseRetryPermit(_ exchangeState: ExchangeExtras, pool: PerLoopPoolState) {
         exchangeState.retryPermits.release(pool.shared.retrySlots)
     }
 
@@ -100,7 +100,7 @@ enum RetryHandler {
             return nil
         }
         let whole = self.responseTimeout(for: exchange, pool)
-        let waited = now &- exchange.timingsAndOutcome.requestSentAt
+        let waited = now &- exchange.stats.requestSentAt
         guard waited < whole else { return nil }
         let hedges = self.policy(for: exchange, pool)?.isHedgingEnabled == true
         // Do not hedge a request tied to its backend by a sticky session or connection-based authentication: a backend
@@ -109,7 +109,7 @@ enum RetryHandler {
             exchange.pickContext.stickySession.map { $0.stickyBackend != nil && $0.stickyBackend === exchange.backend }
             ?? false
         let isPinned = hedges && (hasSession || exchange.upstream?.pinnedConnectionSet != nil)
-        if !exchange.hasPartialResponse, exchange.rarelyUsedState?.isHedged != true, !isPinned,
+        if !exchange.hasPartialResponse, exchange.extras?.isHedged != true, !isPinned,
             let tried = self.excludedBackendsIfRetryAllowed(of: exchange, pool: pool, now: now)
         {
             switch self.acquireUntriedBackend(for: exchange, tried: tried, pool: pool, now: now) {
@@ -149,10 +149,10 @@ enum RetryHandler {
         now: UInt64
     ) {
         // Exchange objects are reused, so save the send time to recognize this attempt later.
-        let (sentAt, retries) = (exchange.timingsAndOutcome.requestSentAt, exchange.timingsAndOutcome.retries)
-        _ = ClusterConnectionQuotaWaiter(in: pool, tried: tried, now: now) {
-            guard exchange.attempt != nil, exchange.timingsAndOutcome.requestSentAt == sentAt,
-                exchange.timingsAndOutcome.retries == retries,
+        let (sentAt, retries) = (exchange.stats.requestSentAt, exchange.stats.retries)
+        _ = QuotaWaiter(in: pool, tried: tried, now: now) {
+            guard exchange.attempt != nil, exchange.stats.requestSentAt == sentAt,
+                exchange.stats.retries == retries,
                 exchange.stateMachine.canFailOver, !exchange.hasPartialResponse
             else { return true }
             let now: UInt64 = pool.worker.now

@@ -4,7 +4,7 @@ import HTTPWire
 import Routing
 
 /// The peers that may connect to a listener, and those that are trusted to report client addresses.
-struct ListenerAcceptAndTrustPolicy: Sendable, Equatable {
+struct PeerPolicy: Sendable, Equatable {
     /// The peer addresses that may connect.
     ///
     /// If empty, all may.

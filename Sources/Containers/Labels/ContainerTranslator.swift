@@ -4,7 +4,7 @@ import ApusConfiguration
 ///
 /// Labels are validated like keys in a configuration file, and invalid ones are dropped individually. If a dropped
 /// label might restrict access, its route responds 503.
-struct ContainerRouteAndPoolBuilder {
+struct ContainerTranslator {
     /// The maximum number of labels per container.
     private static let maxLabelsPerContainer = 1_000
 

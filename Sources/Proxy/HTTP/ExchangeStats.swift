@@ -1,7 +1,7 @@
 /// The timings and results of an exchange, for metrics and the access log.
 ///
 /// Times are monotonic nanoseconds.
-struct ExchangeTimingsAndOutcome {
+struct ExchangeStats {
     /// When the request head was fully received, in monotonic nanoseconds.
     var startedAt: UInt64 = 0
     /// When the request was sent to the backend that responded, in monotonic nanoseconds.

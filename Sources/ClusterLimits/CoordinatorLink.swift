@@ -4,7 +4,7 @@ import Gossip
 ///
 /// Changes are numbered and repeated until they are acknowledged. A newer record replaces an undelivered one, so a high
 /// request rate puts more changes into each packet instead of sending more packets.
-struct ConnectionLimitCoordinatorLink<Record: ConnectionLimitWireRecord> {
+struct CoordinatorLink<Record: ConnectionLimitWireRecord> {
     enum Priority {
         /// The change does not trigger a packet, but is included in the next one that is sent.
         case low
@@ -15,7 +15,7 @@ struct ConnectionLimitCoordinatorLink<Record: ConnectionLimitWireRecord> {
     }
 
     var peerClock: PeerClockEstimator
-    var packetRateLimiter: PacketOrWakeupRateLimiter
+    var packetRateLimiter: SendBudget
     /// Whether all of the peer's connection limit records have been received at least once.
     private(set) var hasReceivedAllPeerRecords: Bool = false
     /// The changes that the peer has not acknowledged, oldest first, including any superseded by a later change to the
@@ -34,7 +34,7 @@ struct ConnectionLimitCoordinatorLink<Record: ConnectionLimitWireRecord> {
 
     init(packetInterval: Microseconds, now: Microseconds) {
         peerClock = PeerClockEstimator(now: now)
-        packetRateLimiter = PacketOrWakeupRateLimiter(interval: packetInterval, burst: 32)
+        packetRateLimiter = SendBudget(interval: packetInterval, burst: 32)
     }
 
     /// The time at which ``nextPacket(now:)`` will next return a packet, or `Int.max` if there is nothing to send.
@@ -43,7 +43,7 @@ struct ConnectionLimitCoordinatorLink<Record: ConnectionLimitWireRecord> {
     /// Whether the peer has recently confirmed a packet, and no connection limit update has gone unacknowledged for too long.
     func isHealthy(now: Microseconds) -> Bool {
         now - min(peerClock.lastEchoedSendTime, awaitedAcknowledgment?.since ?? now)
-            < ConnectionLimitProtocolTiming.unreachableTimeout
+            < LimitTiming.unreachableTimeout
     }
 
     mutating func scheduleImmediateSend() { nextSendAt = 0 }
@@ -72,7 +72,7 @@ struct ConnectionLimitCoordinatorLink<Record: ConnectionLimitWireRecord> {
         if !message.entries.isEmpty {
             nextSendAt = min(
                 nextSendAt,
-                max(now + ConnectionLimitProtocolTiming.acknowledgmentDelay, packetRateLimiter.bucketHalfFullAt)
+                max(now + LimitTiming.acknowledgmentDelay, packetRateLimiter.bucketHalfFullAt)
             )
         }
         guard message.prerequisiteClaimOrGrantSequence <= receivedChangeVersion else { return [] }
@@ -99,7 +99,7 @@ struct ConnectionLimitCoordinatorLink<Record: ConnectionLimitWireRecord> {
 
     private var retransmitTimeout: Microseconds {
         2 * peerClock.smoothedRoundTrip
-            + (2 * ConnectionLimitProtocolTiming.acknowledgmentDelay + packetRateLimiter.tokenRefillInterval)
+            + (2 * LimitTiming.acknowledgmentDelay + packetRateLimiter.tokenRefillInterval)
             << min(retransmitCount / 2, 4)
     }
 

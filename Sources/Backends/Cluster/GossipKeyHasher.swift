@@ -2,7 +2,7 @@ import Balancing
 package import Gossip
 
 /// The hashes that identify pools and backends in gossip packets.
-package enum PoolAndBackendKeyHasher {
+package enum GossipKeyHasher {
     /// Returns the hash that identifies a pool in gossip.
     ///
     /// It differs from the backend hashes, whose input joins two names with a NUL, a byte that no pool name contains.

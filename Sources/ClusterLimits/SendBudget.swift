@@ -1,5 +1,5 @@
 /// A token bucket that caps the rate of packets or wakeups.
-package struct PacketOrWakeupRateLimiter: Sendable {
+package struct SendBudget: Sendable {
     /// The time it takes to refill one token, which sets the maximum sustained rate.
     package var tokenRefillInterval: Microseconds
     private let burst: Int

@@ -4,7 +4,7 @@ import HTTPWire
 /// Translates an HTTP/1.1 head serialized by the proxy into a list of HTTP/2 or HTTP/3 headers.
 ///
 /// The proxy's HTTP/1.1 parser has already validated the head, so only the proxy's exact output format is accepted.
-struct HTTP1HeadToHeaderListTranslator {
+struct HeaderListEncoder {
     /// How the body is delimited.
     enum Framing: Equatable {
         /// The head has neither Content-Length nor chunked encoding.

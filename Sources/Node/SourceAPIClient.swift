@@ -7,7 +7,7 @@ import NIOPosix
 ///
 /// The node has no event loops yet at the first request, and reading thousands of objects must not stall its other
 /// work.
-final class DockerOrKubernetesHTTPClient: Sendable {
+final class SourceAPIClient: Sendable {
     private let caFile: String?
     private let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
     /// The underlying HTTP client, or nil until the CA file has been loaded.

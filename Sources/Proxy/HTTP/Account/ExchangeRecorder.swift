@@ -6,7 +6,7 @@ import Routing
 import Tracing
 
 /// Records requests in metrics and the access log.
-enum RequestMetricsAndLogRecorder {
+enum ExchangeRecorder {
     static func beginLogLine(of exchange: Exchange, in log: PerLoopAccessLogBuffer) -> ByteBuffer {
         let connection = exchange.connection
         var line = exchange.worker.buffers.take()
@@ -25,7 +25,7 @@ enum RequestMetricsAndLogRecorder {
     {
         var line = self.beginLogLine(of: exchange, in: log)
         let version = exchange.connection.stream?.clientInfo.version
-        let requestID = exchange.rarelyUsedState?.renderedTemplates?.requestID
+        let requestID = exchange.extras?.renderedTemplates?.requestID
         RequestHeadEdit.withRedactedHead(rawHead, of: exchange) {
             log.writeRequestFields(&line, exchange.requestView($0), version: version, requestID: requestID)
         }
@@ -34,7 +34,7 @@ enum RequestMetricsAndLogRecorder {
 
     /// Rewrites the log fields that depend on the authenticated identity, which was unknown when the line began.
     static func updateIdentityInAccessLog(_ exchange: Exchange, _ rawHead: UnsafeRawBufferPointer) {
-        guard let log = exchange.rarelyUsedState?.accessLog ?? exchange.worker.accessLog,
+        guard let log = exchange.extras?.accessLog ?? exchange.worker.accessLog,
             var line = exchange.accessLogLine.take()
         else { return }
         log.updateIdentityFields(&line, exchange.requestView(rawHead))
@@ -51,7 +51,7 @@ enum RequestMetricsAndLogRecorder {
     static func finishLogLine(
         _ line: consuming ByteBuffer,
         of exchange: Exchange,
-        _ lazyState: RarelyUsedExchangeState?,
+        _ lazyState: ExchangeExtras?,
         _ reason: LocalResponseReason?,
         trace: TraceContext?,
         now: UInt64
@@ -59,7 +59,7 @@ enum RequestMetricsAndLogRecorder {
         let worker = exchange.worker
         guard let log = lazyState?.accessLog ?? worker.accessLog else { return }
         var line = line
-        var record = exchange.timingsAndOutcome
+        var record = exchange.stats
         record.grpcStatus = exchange.connection.stream?.grpcStatus
         log.finishLine(
             &line,
@@ -80,7 +80,7 @@ enum RequestMetricsAndLogRecorder {
     /// Calls `onComplete` on the request's active filter states, and deactivates them.
     static func notifyFiltersOfCompletion(of exchange: Exchange, _ reason: LocalResponseReason?) {
         let completed = CompletedRequest(
-            status: exchange.timingsAndOutcome.status,
+            status: exchange.stats.status,
             error: reason,
             wasBackendPicked: exchange.backend != nil
         )
@@ -112,16 +112,16 @@ enum RequestMetricsAndLogRecorder {
         if exchange.stateMachine.isTunnel {
             listener.metrics.openTunnels -= 1
         } else {
-            if exchange.timingsAndOutcome.status != 0 {
-                pool.metrics.countResponse(status: exchange.timingsAndOutcome.status)
+            if exchange.stats.status != 0 {
+                pool.metrics.countResponse(status: exchange.stats.status)
             }
-            pool.metrics.requestDurations.record(nanoseconds: now &- exchange.timingsAndOutcome.startedAt)
-            exchange.backend?.recordDuration(nanoseconds: now &- exchange.timingsAndOutcome.startedAt)
-            if reason == nil, 100..<500 ~= exchange.timingsAndOutcome.status {
+            pool.metrics.requestDurations.record(nanoseconds: now &- exchange.stats.startedAt)
+            exchange.backend?.recordDuration(nanoseconds: now &- exchange.stats.startedAt)
+            if reason == nil, 100..<500 ~= exchange.stats.status {
                 exchange.backend?.counts.lastSuccessTime = now
             }
         }
         pool.metrics.requestBytes &+= exchange.requestBodyReader.payloadBytes
-        pool.metrics.responseBytes &+= exchange.timingsAndOutcome.bytesOut
+        pool.metrics.responseBytes &+= exchange.stats.bytesOut
     }
 }

@@ -4,7 +4,7 @@ import NIOCore
 import Routing
 
 /// Converts the result of any authentication method into a ``FilterResult``.
-struct AuthToFilterResultConverter: Sendable {
+struct AuthVerdictHandler: Sendable {
     private static let authorizationHeader = RequestHeaderLookup("authorization")
 
     /// The names of the identity headers that the route sends to backends.

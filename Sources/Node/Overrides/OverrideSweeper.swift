@@ -8,7 +8,7 @@ import ServiceLifecycle
 import Synchronization
 
 /// Removes the overrides of backends that service discovery no longer lists.
-final class BackendOverrideCleanupService: Service {
+final class OverrideSweeper: Service {
     private static let cleanupInterval = Duration.seconds(1)
 
     private let discovery: Discovery
@@ -58,7 +58,7 @@ final class BackendOverrideCleanupService: Service {
         for (pool, overrides) in Dictionary(grouping: ending, by: \.subject.pool) {
             let left = self.discovery.backendsMissingFromDiscovery(Set(overrides.map(\.subject.backend)), of: pool)
             for subject in overrides.map(\.subject) where left.contains(subject.backend) {
-                gone[subject] = PoolAndBackendKeyHasher.backendKey(subject.backend, inPool: pool)
+                gone[subject] = GossipKeyHasher.backendKey(subject.backend, inPool: pool)
             }
         }
         return gone

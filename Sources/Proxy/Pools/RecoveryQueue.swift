@@ -6,7 +6,7 @@ import EventLoops
 /// The oldest request tries to connect every 100 ms. If the connection survives until the next tick, all requests
 /// proceed. An unreachable backend therefore gets few connection attempts, however many requests wait. Confined to its
 /// event loop.
-final class RequestsAwaitingBackendRecovery: TimerWheelEntry {
+final class RecoveryQueue: TimerWheelEntry {
     /// The nanoseconds between two attempts to connect to a backend while requests wait for one to recover.
     private static let retryInterval: UInt64 = 100_000_000
 
@@ -61,7 +61,7 @@ extension PerLoopPoolState {
         guard hasWaitedBefore || outage.isWithinRestartGracePeriod(now: now),
             outage.tryAddWaiter(limit: self.settings.maxQueuedRequests - self.shared.queuedRequestCount)
         else { return false }
-        let queue = self.recoveryQueue ?? RequestsAwaitingBackendRecovery(of: self)
+        let queue = self.recoveryQueue ?? RecoveryQueue(of: self)
         self.recoveryQueue = queue
         queue.insert(waiter)
         return true

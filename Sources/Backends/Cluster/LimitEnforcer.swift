@@ -8,7 +8,7 @@ import NIOCore
 /// Enforces `max_connections` across the cluster by driving ``ConnectionLimitStateMachine``.
 ///
 /// Confined to the control event loop.
-final class ClusterConnectionLimitEnforcer: @unchecked Sendable {
+final class LimitEnforcer: @unchecked Sendable {
     private struct LimitedPool {
         let supervisor: PoolSupervisor
         let limits: [LocalConnectionLimit]
@@ -24,7 +24,7 @@ final class ClusterConnectionLimitEnforcer: @unchecked Sendable {
     /// The pools that have signaled a change in their demand for connection slots, which has yet to be processed.
     private var changedPools: Set<PoolKey> = []
     /// Caps how often the event loops of a saturated pool wake the control loop.
-    private var controlLoopWakeBudget = PacketOrWakeupRateLimiter(interval: 500, burst: 64)
+    private var controlLoopWakeBudget = SendBudget(interval: 500, burst: 64)
     private var timer: (at: Microseconds, task: Scheduled<Void>)?
     private var loggedApproximateReason: InexactConnectionLimitReason?
 
@@ -45,7 +45,7 @@ final class ClusterConnectionLimitEnforcer: @unchecked Sendable {
     /// Registers a pool's connection limits, which must happen before the event loops see `backendList`.
     func register(_ supervisor: PoolSupervisor, backendList: PoolBackendList) {
         guard supervisor.sharedPool.isClustered else { return }
-        let pool: PoolKey = PoolAndBackendKeyHasher.poolKey(supervisor.sharedPool.settings.name)
+        let pool: PoolKey = GossipKeyHasher.poolKey(supervisor.sharedPool.settings.name)
         var previous: LimitedPool? = self.pools[pool]
         previous?.holdTime.restartMeasurementWindow()
         self.unregisterPool(pool)

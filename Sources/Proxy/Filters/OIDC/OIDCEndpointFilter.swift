@@ -4,10 +4,10 @@ import NIOCore
 import Routing
 
 /// Removes the OIDC cookies from all requests of a listener, and serves the callback and logout paths.
-final class OIDCCookieAndEndpointFilter: HTTPFilter {
+final class OIDCEndpointFilter: HTTPFilter {
     let phases: FilterPhases = [.extractCredentials, .request, .redactedQueryParameters]
     private let authenticators: OIDCAuthenticatorSet
-    private let authVerdictConverter = AuthToFilterResultConverter(identityHeaderNames: HeaderNameSet())
+    private let authVerdictConverter = AuthVerdictHandler(identityHeaderNames: HeaderNameSet())
 
     init(_ authenticators: OIDCAuthenticatorSet) { self.authenticators = authenticators }
 

@@ -1,7 +1,7 @@
 import CQUIC
 
 /// A certificate chain and private key for QUIC's TLS library.
-package final class QUICCertificateAndKey {
+package final class QUICIdentity {
     let handle: OpaquePointer
 
     /// Loads DER certificates and a DER key; nil if they are invalid.

@@ -9,12 +9,12 @@ import Routing
 ///
 /// Direct responses, body inspection, retries and upgrades use it. It holds only state that outlives a phase;
 /// anything else is passed as an argument.
-final class RarelyUsedExchangeState {
+final class ExchangeExtras {
     /// The route's templates rendered for this request, if it has any.
     var renderedTemplates: RouteInterpolationTemplates.Expansion?
     /// The request data saved for error pages, or nil if they can be rendered from the head sent to the backend.
     var errorPageContext: ErrorPageContext?
-    var responseHeaderChanges = PerRequestResponseHeaderChanges()
+    var responseHeaderChanges = PendingHeaderChanges()
     /// Produces the body of a streamed local response.
     var bodySource: (any ResponseBodySource)?
     /// Transforms the response body.

@@ -7,11 +7,11 @@ import Routing
 /// Implements `basic_auth` and `jwt`: admits requests with a valid password or token.
 ///
 /// A request whose credential is not cached is suspended while another thread verifies it.
-final class BasicOrJWTAuthFilter: HTTPFilter {
+final class CredentialFilter: HTTPFilter {
     let authenticator: any Authenticator
-    private let authVerdictConverter: AuthToFilterResultConverter
+    private let authVerdictConverter: AuthVerdictHandler
 
-    init(_ authenticator: any Authenticator, verdictHandler: AuthToFilterResultConverter) {
+    init(_ authenticator: any Authenticator, verdictHandler: AuthVerdictHandler) {
         self.authenticator = authenticator
         self.authVerdictConverter = verdictHandler
     }

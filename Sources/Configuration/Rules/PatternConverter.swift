@@ -1,5 +1,5 @@
 /// Converts other proxies' globs and search regexes to Apus's full-match patterns.
-package enum GlobAndRegexConverter {
+package enum PatternConverter {
     /// Suggests a replacement for a path with `*`, which Apus takes literally; nil if it has none.
     static func suggestedMatch(forGlobPath path: String) -> String? {
         guard path.contains("*") else { return nil }

@@ -4,7 +4,7 @@ import NIOCore
 import Routing
 
 /// Applies `response_rules` to the heads of backend and local responses.
-enum RuleBasedResponseHeadRewriter {
+enum ResponseRewriter {
     /// Returns the just-parsed head with the rules applied, or nil if none matches.
     ///
     /// If a head is returned, the parser's state describes that head.

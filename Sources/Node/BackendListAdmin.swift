@@ -6,7 +6,7 @@ import Discovery
 import Gossip
 
 /// Executes and lists the commands that add backends to pools or remove them.
-struct AddRemoveBackendCommandHandler: Sendable {
+struct BackendListAdmin: Sendable {
     let cluster: ClusterService
     /// Provides each pool's backends as they are before operators add or remove any.
     let discovery: Discovery

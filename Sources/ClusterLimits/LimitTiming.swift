@@ -2,7 +2,7 @@
 package typealias Microseconds = Int
 
 /// The intervals and packet rates of the protocol that enforces cluster-wide connection limits.
-package enum ConnectionLimitProtocolTiming {
+package enum LimitTiming {
     static let heartbeatInterval: Microseconds = 100_000
     /// The time without a completed round trip after which a member or the connection limit coordinator counts as unreachable.
     ///

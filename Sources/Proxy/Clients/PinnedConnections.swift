@@ -5,7 +5,7 @@ import HTTPWire
 ///
 /// The backend attributes every request on them to that user, so no other client connection may use them. Confined to
 /// its event loop.
-final class ClientPinnedBackendConnections {
+final class PinnedConnections {
     /// The client that owns the connections.
     ///
     /// A downstream proxy may carry many clients on one connection.
@@ -43,14 +43,14 @@ final class ClientPinnedBackendConnections {
 
 extension ClientConnection {
     /// The backend connections that NTLM or similar authentication has pinned to the current request's client, if any.
-    var pinnedConnections: ClientPinnedBackendConnections? {
+    var pinnedConnections: PinnedConnections? {
         let login = self.pinnedConnectionsOfLastClient
         return login?.clientAddress == self.client.address ? login : nil
     }
 
     /// The backend connections pinned by NTLM or similar authentication to the latest client on this connection, or on
     /// this stream's parent connection.
-    private var pinnedConnectionsOfLastClient: ClientPinnedBackendConnections? {
+    private var pinnedConnectionsOfLastClient: PinnedConnections? {
         get {
             if let stream = self.stream {
                 stream.clientInfo.dedicatedUpstreams.pinnedConnections
@@ -76,7 +76,7 @@ extension ClientConnection {
             return
         }
         let (previous, login) = (
-            self.pinnedConnectionsOfLastClient, ClientPinnedBackendConnections(of: self.client.address)
+            self.pinnedConnectionsOfLastClient, PinnedConnections(of: self.client.address)
         )
         self.pinnedConnectionsOfLastClient = login
         login.add(upstream)

@@ -5,7 +5,7 @@ import NIOCore
 ///
 /// UDP sessions, mirrored requests and attempts after `per_try_timeout` use it. They may wait for that share, but give
 /// up if the limit itself is reached.
-final class ClusterConnectionQuotaWaiter: PoolWaiter {
+final class QuotaWaiter: PoolWaiter {
     let triedBackends: TriedBackends
     let arrivalTime: UInt64
     var preferredBackend: PerLoopBackendState? { nil }

@@ -3,7 +3,7 @@ import Routing
 /// The timings and results of a TCP stream, for metrics and the access log.
 ///
 /// Times are monotonic nanoseconds.
-struct TCPStreamTimingsAndOutcome {
+struct TCPStreamStats {
     /// When the client connected, in monotonic nanoseconds.
     var startedAt: UInt64 = 0
     /// When the backend connection was established, in monotonic nanoseconds, or 0 if it never was.

@@ -1,5 +1,5 @@
 /// The URL of an auth or mirror service.
-struct AuthOrMirrorServiceURL: Equatable {
+struct ServiceURL: Equatable {
     var isHTTPS: Bool
     var host: String
     var port: Int

@@ -4,7 +4,7 @@ import Synchronization
 ///
 /// Pointing at the counter, and not at the object that owns it, keeps reference counting off the request path; the
 /// ``BackendSelectionTable`` holds the objects. Sendable because the pointer never changes and points to an atomic.
-struct PackedBackendLoadAndWeight: @unchecked Sendable {
+struct WeightedLoad: @unchecked Sendable {
     let inFlightCounter: UnsafeMutablePointer<Atomic<Int>>
     /// 1 / weight, or infinity without a weight.
     let reciprocalWeight: Float

@@ -5,7 +5,7 @@ import Files
 ///
 /// Requests for the same file in one iteration share a lookup. A client's next request still sees a changed file,
 /// because it is read in a later iteration.
-final class EventLoopIterationFileCache: SocketEventSource {
+final class LoopFileCache: SocketEventSource {
     private struct Key: Hashable {
         let fileServer: ObjectIdentifier
         let path: [UInt8]

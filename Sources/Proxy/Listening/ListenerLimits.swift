@@ -5,7 +5,7 @@ import HTTPWire
 import Routing
 
 /// A listener's limits on the size and duration of requests and connections, with times in nanoseconds.
-struct ListenerLimitsAndTimeouts: Sendable {
+struct ListenerLimits: Sendable {
     let headLimits: HeadLimits
     let maxBodySize: UInt64
     let requestHeadTimeout: UInt64

@@ -1,6 +1,6 @@
 import ApusConfiguration
 
-extension ContainerRouteAndPoolBuilder {
+extension ContainerTranslator {
     /// The maximum number of validation passes.
     ///
     /// Dropping invalid labels can expose further errors, which need another pass.

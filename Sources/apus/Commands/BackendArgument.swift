@@ -3,7 +3,7 @@ import ArgumentParser
 /// The argument `POOL/BACKEND`.
 ///
 /// Pool names cannot contain `/`, so it is split at the first one.
-struct PoolAndBackendArgument: ExpressibleByArgument, Equatable, CustomStringConvertible {
+struct BackendArgument: ExpressibleByArgument, Equatable, CustomStringConvertible {
     var pool: String
     var backend: String
 
