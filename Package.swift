@@ -40,6 +40,178 @@ func modules(_ own: [Target.Dependency], and others: [Target.Dependency]) -> [Ta
     own + others
 }
 
+let systemLibraries: [Target] = libraries.map {
+    .systemLibrary(name: $0.module, pkgConfig: $0.pkgConfig, providers: [.apt([$0.debian])])
+}
+
+/// The modules, by their directory in `Sources`.
+let groups: KeyValuePairs<String, [Target]> = [
+    "Balancer": [
+        .target(name: "Balancing", dependencies: ["Base"]),
+        .target(name: "ClusterLimits", dependencies: ["Balancing", "Gossip"]),
+        .target(name: "Health", dependencies: ["Base"]),
+        .target(
+            name: "Backends",
+            dependencies: modules(
+                [
+                    "ApusConfiguration", "Balancing", "Base", "ClientLimits", "ClusterLimits", "Cryptography",
+                    "EventLoops", "Gossip", "Health", "HTTPClient", "HTTPWire", "Multiplexing", "Routing", "TLS",
+                ],
+                and: nio + tls + logging
+            )
+        ),
+    ],
+    "Clustering": [
+        .target(name: "Gossip", dependencies: ["Base", "Cryptography"]),
+        .target(
+            name: "Cluster",
+            dependencies: modules(["Base", "Cryptography", "Gossip"], and: nio + logging + lifecycle)
+        ),
+        .target(name: "SharedTables", dependencies: ["Base"]),
+        .target(name: "Rollouts", dependencies: ["ApusConfiguration", "Base", "Cryptography", "Statistics"]),
+    ],
+    "DataPlane": [
+        .target(
+            name: "Proxy",
+            dependencies: modules(
+                [
+                    "ApusConfiguration", "Auth", "Backends", "Balancing", "Base", "Certificates", "ClientLimits",
+                    "CLinux", "Cryptography", "Encoders", "EventLoops", "Files", "Gossip", "Health", "HTTPClient",
+                    "HTTPWire", "Logs", "Multiplexing", "Routing", "SharedTables", "Statistics", "Systemd", "TLS",
+                    "Tracing",
+                ],
+                and: nio + tls + logging
+            )
+        ),
+        .target(name: "HTTPWire", dependencies: ["Base"]),
+        .target(name: "Multiplexing", dependencies: ["Base", "CNGHTTP2", "CQUIC", "Cryptography", "HTTPWire"]),
+        .target(
+            name: "EventLoops",
+            dependencies: modules(
+                ["ApusConfiguration", "Base", "CLinux", "Files", "HTTPWire", "Systemd"],
+                and: nio + tls
+            )
+        ),
+        .target(
+            name: "Routing",
+            dependencies: ["ApusConfiguration", "Balancing", "Base", "CPCRE2", "Files", "HTTPWire"]
+        ),
+        .target(
+            name: "Auth",
+            dependencies: ["ApusConfiguration", "Base", "CCrypt", "Cryptography", "HTTPWire"]
+        ),
+        .target(
+            name: "ClientLimits",
+            dependencies: ["ApusConfiguration", "Balancing", "Base", "HTTPWire", "Routing", "SharedTables"]
+        ),
+        .target(name: "Encoders", dependencies: ["CISAL", "CZlib", "CZstd", "HTTPWire"]),
+        .target(name: "Files", dependencies: ["ApusConfiguration", "Base", "CLinux", "Cryptography", "HTTPWire"]),
+        .target(
+            name: "TLS",
+            dependencies: modules(["ApusConfiguration", "Base", "Cryptography", "HTTPWire"], and: nio + tls + logging)
+        ),
+        .target(name: "Tracing", dependencies: ["Base"]),
+    ],
+    "ControlPlane": [
+        .target(
+            name: "Node",
+            dependencies: modules(
+                [
+                    "ApusConfiguration", "Backends", "Base", "Certificates", "ClientLimits", "Cluster", "Containers",
+                    "Control", "Cryptography", "Discovery", "EventLoops", "Files", "Gossip", "Health", "HTTPClient",
+                    "HTTPWire", "Kubernetes", "Logs", "Proxy", "Rollouts", "Routing", "SharedTables", "Statistics",
+                    "Systemd", "TLS",
+                ],
+                and: nio + logging + lifecycle
+            )
+        ),
+        .target(
+            name: "Control",
+            dependencies: modules(
+                [
+                    "ApusConfiguration", "Base", "CVersion", "HTTPWire", "Dashboard", "Rollouts", "Statistics",
+                    "Systemd",
+                ],
+                and: nio + nioHTTP + logging + lifecycle
+            )
+        ),
+        .target(name: "Dashboard", resources: dashboardFiles.map { .embedInCode("Files/\($0)") }),
+        // Not plain "Configuration": swift-configuration has a module of that name.
+        .target(
+            name: "ApusConfiguration",
+            dependencies: ["Base", "CPCRE2", "CYAML"]
+        ),
+        .target(
+            name: "Discovery",
+            dependencies: modules(["ApusConfiguration", "Base", "CAres", "CLinux"], and: logging)
+        ),
+        .target(
+            name: "Certificates",
+            dependencies: modules(
+                ["ApusConfiguration", "Base", "Cryptography", "EventLoops", "HTTPClient", "HTTPWire", "TLS"],
+                and: nio + tls + logging
+            )
+        ),
+        .target(name: "Statistics", dependencies: ["Base"]),
+    ],
+    "Translators": [
+        .target(name: "Import", dependencies: ["ApusConfiguration", "Base"]),
+        .target(name: "Kubernetes", dependencies: ["ApusConfiguration", "Base", "Import"]),
+        .target(name: "Containers", dependencies: ["ApusConfiguration", "Base", "Discovery"]),
+    ],
+    "CLI": [
+        .executableTarget(
+            name: "apus",
+            dependencies: modules(
+                [
+                    "Auth", "ApusConfiguration", "Base", "Control", "Demo", "HTTPWire", "Import", "Kubernetes",
+                    "Node", "Rollouts",
+                    "Statistics", "Terminal",
+                ],
+                and: nio + logging + arguments
+            )
+        ),
+        .target(
+            name: "Demo",
+            dependencies: modules(
+                ["ApusConfiguration", "Base", "Control", "HTTPWire", "Statistics", "Terminal"],
+                and: nio
+            )
+        ),
+        .target(name: "Terminal", dependencies: ["Base"]),
+    ],
+    "Support": [
+        .target(name: "Base"),
+        .target(name: "Cryptography", dependencies: ["CGnuTLS", "CNettle"]),
+        .target(
+            name: "HTTPClient",
+            dependencies: modules(
+                ["ApusConfiguration", "Base", "EventLoops", "HTTPWire", "TLS"],
+                and: nio + tls + logging
+            )
+        ),
+        .target(name: "Logs", dependencies: modules(["Base", "CLinux"], and: logging)),
+        .target(name: "Systemd", dependencies: ["Base", "CLinux", "CSystemd"]),
+    ],
+    "Support/C": [
+        .systemLibrary(name: "CLinux"),
+        .target(name: "CVersion"),
+        // Linked statically, so that the package installs on Debian 12 without backports.
+        .target(
+            name: "CQUIC",
+            linkerSettings: [":libngtcp2_crypto_gnutls.a", ":libngtcp2.a", ":libnghttp3.a", "gnutls"].map {
+                .linkedLibrary($0)
+            }
+        ),
+    ] + systemLibraries,
+]
+
+for (group, targets) in groups {
+    for target in targets {
+        target.path = "Sources/\(group)/\(target.name == "ApusConfiguration" ? "Configuration" : target.name)"
+    }
+}
+
 let package = Package(
     name: "apus",
     platforms: [.macOS(.v15)],
@@ -55,149 +227,6 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-nio-ssl", .upToNextMinor(from: "2.37.0")),
     ],
     targets: [
-        .systemLibrary(name: "CLinux"),
-        .target(name: "CVersion"),
-        // Linked statically, so that the package installs on Debian 12 without backports.
-        .target(
-            name: "CQUIC",
-            linkerSettings: [":libngtcp2_crypto_gnutls.a", ":libngtcp2.a", ":libnghttp3.a", "gnutls"].map {
-                .linkedLibrary($0)
-            }
-        ),
-        .target(name: "Base"),
-        .target(name: "Systemd", dependencies: ["Base", "CLinux", "CSystemd"]),
-        .target(name: "Logs", dependencies: modules(["Base", "CLinux"], and: logging)),
-        .target(name: "HTTPWire", dependencies: ["Base"]),
-        .target(name: "Balancing", dependencies: ["Base"]),
-        .target(name: "Health", dependencies: ["Base"]),
-        .target(name: "Tracing", dependencies: ["Base"]),
-        .target(name: "Statistics", dependencies: ["Base"]),
-        .target(name: "SharedTables", dependencies: ["Base"]),
-        .target(name: "Rollouts", dependencies: ["ApusConfiguration", "Base", "Cryptography", "Statistics"]),
-        .target(name: "Dashboard", resources: dashboardFiles.map { .embedInCode("Files/\($0)") }),
-        .target(name: "Cryptography", dependencies: ["CGnuTLS", "CNettle"]),
-        .target(
-            name: "Auth",
-            dependencies: ["ApusConfiguration", "Base", "CCrypt", "Cryptography", "HTTPWire"]
-        ),
-        .target(name: "Multiplexing", dependencies: ["Base", "CNGHTTP2", "CQUIC", "Cryptography", "HTTPWire"]),
-        .target(name: "Encoders", dependencies: ["CISAL", "CZlib", "CZstd", "HTTPWire"]),
-        .target(name: "Gossip", dependencies: ["Base", "Cryptography"]),
-        .target(name: "ClusterLimits", dependencies: ["Balancing", "Gossip"]),
-        // Not plain "Configuration": swift-configuration has a module of that name.
-        .target(
-            name: "ApusConfiguration",
-            dependencies: ["Base", "CPCRE2", "CYAML"],
-            path: "Sources/Configuration"
-        ),
-        .target(name: "Import", dependencies: ["ApusConfiguration", "Base"]),
-        .target(name: "Kubernetes", dependencies: ["ApusConfiguration", "Base", "Import"]),
-        .target(name: "Files", dependencies: ["ApusConfiguration", "Base", "CLinux", "Cryptography", "HTTPWire"]),
-        .target(
-            name: "Discovery",
-            dependencies: modules(["ApusConfiguration", "Base", "CAres", "CLinux"], and: logging)
-        ),
-        .target(name: "Containers", dependencies: ["ApusConfiguration", "Base", "Discovery"]),
-        .target(
-            name: "EventLoops",
-            dependencies: modules(
-                ["ApusConfiguration", "Base", "CLinux", "Files", "HTTPWire", "Systemd"],
-                and: nio + tls
-            )
-        ),
-        .target(
-            name: "TLS",
-            dependencies: modules(["ApusConfiguration", "Base", "Cryptography", "HTTPWire"], and: nio + tls + logging)
-        ),
-        .target(
-            name: "HTTPClient",
-            dependencies: modules(
-                ["ApusConfiguration", "Base", "EventLoops", "HTTPWire", "TLS"],
-                and: nio + tls + logging
-            )
-        ),
-        .target(
-            name: "Certificates",
-            dependencies: modules(
-                ["ApusConfiguration", "Base", "Cryptography", "EventLoops", "HTTPClient", "HTTPWire", "TLS"],
-                and: nio + tls + logging
-            )
-        ),
-        .target(
-            name: "Routing",
-            dependencies: ["ApusConfiguration", "Balancing", "Base", "CPCRE2", "Files", "HTTPWire"]
-        ),
-        .target(
-            name: "ClientLimits",
-            dependencies: ["ApusConfiguration", "Balancing", "Base", "HTTPWire", "Routing", "SharedTables"]
-        ),
-        .target(
-            name: "Backends",
-            dependencies: modules(
-                [
-                    "ApusConfiguration", "Balancing", "Base", "ClientLimits", "ClusterLimits", "Cryptography",
-                    "EventLoops", "Gossip", "Health", "HTTPClient", "HTTPWire", "Multiplexing", "Routing", "TLS",
-                ],
-                and: nio + tls + logging
-            )
-        ),
-        .target(
-            name: "Proxy",
-            dependencies: modules(
-                [
-                    "ApusConfiguration", "Auth", "Backends", "Balancing", "Base", "Certificates", "ClientLimits",
-                    "CLinux", "Cryptography", "Encoders", "EventLoops", "Files", "Gossip", "Health", "HTTPClient",
-                    "HTTPWire", "Logs", "Multiplexing", "Routing", "SharedTables", "Statistics", "Systemd", "TLS",
-                    "Tracing",
-                ],
-                and: nio + tls + logging
-            )
-        ),
-        .target(
-            name: "Cluster",
-            dependencies: modules(["Base", "Cryptography", "Gossip"], and: nio + logging + lifecycle)
-        ),
-        .target(
-            name: "Control",
-            dependencies: modules(
-                [
-                    "ApusConfiguration", "Base", "CVersion", "HTTPWire", "Dashboard", "Rollouts", "Statistics",
-                    "Systemd",
-                ],
-                and: nio + nioHTTP + logging + lifecycle
-            )
-        ),
-        .target(
-            name: "Node",
-            dependencies: modules(
-                [
-                    "ApusConfiguration", "Backends", "Base", "Certificates", "ClientLimits", "Cluster", "Containers",
-                    "Control", "Cryptography", "Discovery", "EventLoops", "Files", "Gossip", "Health", "HTTPClient",
-                    "HTTPWire", "Kubernetes", "Logs", "Proxy", "Rollouts", "Routing", "SharedTables", "Statistics",
-                    "Systemd", "TLS",
-                ],
-                and: nio + logging + lifecycle
-            )
-        ),
-        .target(name: "Terminal", dependencies: ["Base"]),
-        .target(
-            name: "Demo",
-            dependencies: modules(
-                ["ApusConfiguration", "Base", "Control", "HTTPWire", "Statistics", "Terminal"],
-                and: nio
-            )
-        ),
-        .executableTarget(
-            name: "apus",
-            dependencies: modules(
-                [
-                    "Auth", "ApusConfiguration", "Base", "Control", "Demo", "HTTPWire", "Import", "Kubernetes",
-                    "Node", "Rollouts",
-                    "Statistics", "Terminal",
-                ],
-                and: nio + logging + arguments
-            )
-        ),
         // Shared test support: random inputs and configurations, samples, HTTP/2 frames, a virtual network, and
         // recorded output of releases.
         .target(
@@ -379,9 +408,7 @@ let package = Package(
     ],
     swiftLanguageModes: [.v6]
 )
-package.targets += libraries.map {
-    .systemLibrary(name: $0.module, pkgConfig: $0.pkgConfig, providers: [.apt([$0.debian])])
-}
+package.targets.insert(contentsOf: groups.flatMap(\.value), at: 0)
 
 // Build options for Apus developers. A normal build needs none of them.
 

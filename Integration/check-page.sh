@@ -163,7 +163,7 @@ start_recorded_pages() {
     "$APUS" ban 192.0.2.7 --for 1h --reason scraping --admin "unix:$WORK/b.sock" >/dev/null
     for kind in cluster top bans; do admin b "/v1/$kind" >"$WORK/answers/$kind.json"; done
     for kind in hostile large same; do
-        start "$kind" python3 "$SUPPORT/recorded_page.py" "$APUS_ROOT/Sources/Dashboard/Files" "$WORK/answers" "$kind"
+        start "$kind" python3 "$SUPPORT/recorded_page.py" "$APUS_ROOT/Sources/ControlPlane/Dashboard/Files" "$WORK/answers" "$kind"
         wait_until 5 test -s "$WORK/$kind.log" || die "the dashboard server did not start"
         RECORDED+=("127.0.0.1:$(cat "$WORK/$kind.log")")
     done

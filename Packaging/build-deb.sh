@@ -6,7 +6,7 @@
 # --output    where the packages go; default .build-deb, which keeps only the latest build
 # --version   the package's version, if it differs from the binary's, as for a build between releases or an upgrade test
 #
-# The binary takes its version from the checked-out tag, or else from Sources/CVersion.
+# The binary takes its version from the checked-out tag, or else from Sources/Support/C/CVersion.
 # If the environment variable APUS names a binary, that binary is packaged. Otherwise the script builds one.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../Integration/lib.sh

@@ -173,7 +173,7 @@ use_http3_nginx() {
 
 # GETs over HTTP/3: compare_http3 PATH CONNECTIONS STREAMS
 compare_http3() {
-    local NGINX client=$APUS_ROOT/Tests/CQUICClient own=$APUS_ROOT/Sources/CQUIC
+    local NGINX client=$APUS_ROOT/Tests/CQUICClient own=$APUS_ROOT/Sources/Support/C/CQUIC
     use_http3_nginx
     build_program http3_load -Wno-attributes -Wno-missing-field-initializers -I"$client/include" -I"$own/include" "$client/client.c" "$own/tls.c" \
         -lngtcp2_crypto_gnutls -lngtcp2 -lnghttp3 -lgnutls

@@ -1,4 +1,4 @@
-// Compares what Sources/CLinux/shim.h says of Linux with the system's own headers, for whatever processor it is compiled.
+// Compares what Sources/Support/C/CLinux/shim.h says of Linux with the system's own headers, for whatever processor it is compiled.
 #define _GNU_SOURCE
 #include <linux/filter.h>
 #include <malloc.h>
@@ -8,7 +8,7 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 
-#include "../../Sources/CLinux/shim.h"
+#include "../../Sources/Support/C/CLinux/shim.h"
 
 #define SAME_SIZE(own, system) _Static_assert(sizeof(own) == sizeof(system), #own " has another size than " #system)
 #define SAME_PLACE(own, field, system, other) \

@@ -16,7 +16,7 @@ from probe import POOL, Location, Parser, expectation
 
 HERE = pathlib.Path(__file__).resolve().parent
 OUTPUT = HERE / "apus.schema.json"
-LEGACY_NAMES = re.findall(r'"(\w+)": "(\w+)"', (HERE / "../../Sources/Configuration/Reading/LegacyConfigurationNames.swift").read_text())
+LEGACY_NAMES = re.findall(r'"(\w+)": "(\w+)"', (HERE / "../../Sources/ControlPlane/Configuration/Reading/LegacyConfigurationNames.swift").read_text())
 
 # Neither a key nor a keyword; in capitals, it is valid wherever any name is, even as an HTTP method.
 UNKNOWN = "ZZZZQQQQ"

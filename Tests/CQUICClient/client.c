@@ -3,7 +3,7 @@
 #include <netinet/in.h>
 #include <stdio.h>
 
-#include "../../Sources/CQUIC/libraries.h"
+#include "../../Sources/Support/C/CQUIC/libraries.h"
 
 /// Bytes for a stream, which are kept until that is closed.
 typedef struct piece {

@@ -2,8 +2,8 @@ import Testing
 
 @Suite("Separation of the HTTP core from its filters")
 struct FilterIsolationTests {
-    private let core = SourceTree.repository.sources.filter { $0.path.hasPrefix("Sources/Proxy/HTTP/") }
-    private let filters = SourceTree.repository.sources.filter { $0.path.hasPrefix("Sources/Proxy/Filters/") }
+    private let core = SourceTree.repository.sources.filter { $0.path.hasPrefix("Sources/DataPlane/Proxy/HTTP/") }
+    private let filters = SourceTree.repository.sources.filter { $0.path.hasPrefix("Sources/DataPlane/Proxy/Filters/") }
 
     private static func identifiers(in file: SourceTree.File) -> Set<String> {
         Set(file.swift.code.flatMap { $0.split { !$0.isLetter && !$0.isNumber }.map(String.init) })

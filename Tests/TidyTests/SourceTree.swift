@@ -4,14 +4,17 @@ import FoundationEssentials
 struct SourceTree: Sendable {
     /// One text file.
     struct File: Sendable {
-        /// The path from the repository root, such as `Sources/Proxy/Router.swift`.
+        /// The path from the repository root, such as `Sources/DataPlane/Proxy/Router.swift`.
         let path: String
         let text: String
         /// The scanned Swift source; empty for other files.
         let swift: SwiftText
 
-        /// The module or test target: the second component of the path.
-        var target: String { path.split(separator: "/").dropFirst().first.map(String.init) ?? "" }
+        /// The module or test target. In `Sources`, a module's directory is inside that of its group.
+        var target: String {
+            let depth = path.hasPrefix("Sources/Support/C/") ? 3 : path.hasPrefix("Sources/") ? 2 : 1
+            return path.split(separator: "/").dropFirst(depth).first.map(String.init) ?? ""
+        }
         /// The last component of the path.
         var name: String { path.split(separator: "/").last.map(String.init) ?? path }
     }
