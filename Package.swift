@@ -236,8 +236,11 @@ let package = Package(
         ),
         // Separate from TestSupport, because the fuzzer links that module without the testing library.
         .target(name: "TestTraits", dependencies: ["Base"], path: "Tests/TestTraits"),
-        .testTarget(name: "SystemdTests", dependencies: ["Systemd"]),
-        .testTarget(name: "LogsTests", dependencies: modules(["Base", "Logs", "TestSupport"], and: logging)),
+        .testTarget(name: "SystemdTests", dependencies: ["Systemd", "TestTraits"]),
+        .testTarget(
+            name: "LogsTests",
+            dependencies: modules(["Base", "Logs", "TestSupport", "TestTraits"], and: logging)
+        ),
         .testTarget(name: "BaseTests", dependencies: ["Base", "TestSupport"]),
         .testTarget(name: "HTTPWireTests", dependencies: ["Base", "HTTPWire", "TestSupport"]),
         .target(name: "CQUICClient", dependencies: ["CQUIC"], path: "Tests/CQUICClient"),
@@ -326,7 +329,7 @@ let package = Package(
             dependencies: modules(
                 [
                     "ApusConfiguration", "Backends", "Balancing", "Base", "ClientLimits", "Cryptography", "EventLoops",
-                    "Gossip", "Health", "HTTPClient", "HTTPWire", "Logs", "Routing", "TestSupport", "TLS",
+                    "Gossip", "Health", "HTTPClient", "HTTPWire", "Logs", "Routing", "TestSupport", "TLS", "TestTraits",
                 ],
                 and: nio + nioEmbedded + tls + logging
             )
@@ -344,7 +347,10 @@ let package = Package(
         ),
         .testTarget(
             name: "ClusterTests",
-            dependencies: modules(["Base", "Cluster", "Gossip", "TestSupport"], and: nio + logging + lifecycle)
+            dependencies: modules(
+                ["Base", "Cluster", "Gossip", "TestSupport", "TestTraits"],
+                and: nio + logging + lifecycle
+            )
         ),
         // Runs whole nodes and clusters, with their peers, for end-to-end tests.
         .target(
@@ -360,7 +366,7 @@ let package = Package(
             dependencies: modules(
                 [
                     "ApusConfiguration", "Auth", "Base", "Control", "Cryptography", "EventLoops", "Harness", "Node",
-                    "Proxy", "Routing", "Statistics", "Systemd", "TestSupport",
+                    "Proxy", "Routing", "Statistics", "Systemd", "TestSupport", "TestTraits",
                 ],
                 and: nio
             )
@@ -440,22 +446,23 @@ if isOn("APUS_STRICT") {
     for target in swiftTargets { target.swiftSettings?.append(.unsafeFlags(["-warnings-as-errors"])) }
 }
 
-// In the debug build for tests and the demo, optimize the modules that run long simulations, but keep assertions.
-if isOn("APUS_TESTED") {
+// In debug builds, optimize the modules that run long simulations, but keep assertions. APUS_DEBUG=1 turns this off.
+if !isOn("APUS_DEBUG"), !isOn("APUS_FUZZ") {
     let simulating = [
         "Balancing", "Certificates", "CertificatesTests", "ClusterLimits", "Gossip", "Multiplexing", "HTTPWire",
         "Health", "Simulation",
         "TestSupport",
     ]
     for target in swiftTargets where simulating.contains(target.name) {
-        target.swiftSettings?.append(.unsafeFlags(["-O", "-assert-config", "Debug"]))
+        target.swiftSettings?.append(.unsafeFlags(["-O", "-assert-config", "Debug"], .when(configuration: .debug)))
     }
-    // SwiftPM discovers XCTest tests through the index store, so index only the test modules. Indexing the rest serves
-    // only editors and takes a tenth of the build time.
-    if let index = Context.environment["APUS_TEST_INDEX"], !index.isEmpty {
-        for target in swiftTargets where target.type == .test {
-            target.swiftSettings?.append(.unsafeFlags(["-index-store-path", index]))
-        }
+}
+
+// SwiftPM discovers XCTest tests through the index store, so index only the test modules. Indexing the rest serves
+// only editors and takes a tenth of the build time.
+if let index = Context.environment["APUS_TEST_INDEX"], !index.isEmpty {
+    for target in swiftTargets where target.type == .test {
+        target.swiftSettings?.append(.unsafeFlags(["-index-store-path", index]))
     }
 }
 

@@ -38,6 +38,7 @@ build_package() {
 
 step "randomized parser tests, ten minutes" try_parsers
 step "cluster simulations, 10,000 seeds" simulate_clusters
+step "plain swift test" swift test --package-path "$APUS_ROOT"
 step "fuzzing" "$APUS_ROOT/Integration/fuzz.sh"
 step "data plane tests under AddressSanitizer" test_with_sanitizer
 needed_step "release build" build_apus

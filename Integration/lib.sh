@@ -259,7 +259,7 @@ build_apus() {
     log "building apus for release; SwiftPM counts the steps below"
     (
         use_quick_clang
-        unset APUS_TESTED
+        unset APUS_TEST_INDEX
         export APUS_VERSION=${APUS_VERSION-$(tagged_version)}
         # The build's working directory is also recorded in the binary.
         cd "$APUS_ROOT"
@@ -288,8 +288,8 @@ prepare_debug_build() {
         -Xswiftc -num-threads -Xswiftc 2
     )
     DEBUG_PRODUCTS=$(swift build "${DEBUG_FLAGS[@]}" --show-bin-path)
-    # Package.swift reads these.
-    export APUS_TESTED=1 APUS_TEST_INDEX=$DEBUG_PRODUCTS/index/store
+    # Package.swift reads this.
+    export APUS_TEST_INDEX=$DEBUG_PRODUCTS/index/store
 }
 
 # As root, restarts the script in a network namespace with only the loopback interface. Chromium aborts its requests whenever an

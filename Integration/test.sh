@@ -34,8 +34,7 @@ run_tests() {
 }
 
 # Tests with sockets mostly wait, and have timeouts. The other tests are CPU-bound, so they run concurrently at the lowest priority, and
-# their output is printed last. Tests with sockets have limited parallelism, because a cluster member counts as failed after half a second
-# of silence, and a backend fails its health check after one second.
+# their output is printed last. SocketsTrait limits how many test functions run at once, and the options below also limit their cases.
 SOCKETS='^(Node|Protocol|Proxy|Backends|EventLoops|Control|Discovery|Logs|Systemd|apus)Tests\.'
 log "building the tests; SwiftPM counts the steps below"
 swift build "${DEBUG_FLAGS[@]}" --build-tests

@@ -2,6 +2,7 @@ import Base
 import Gossip
 import HTTPWire
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
@@ -10,7 +11,7 @@ import Testing
 @testable import Routing
 
 /// Keys and cookies that must stay compatible between releases.
-@Suite("Key compatibility across releases")
+@Suite("Key compatibility across releases", .sockets)
 struct ReleasedKeyTests {
     @Test("the gossip keys of pools, backends and buckets are unchanged", arguments: Release.allCases)
     func packets(release: Release) throws {

@@ -3,11 +3,12 @@ import Gossip
 import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Backends added and removed by operators", .timeLimit(.minutes(3)))
+@Suite("Backends added and removed by operators", .gossip, .timeLimit(.minutes(3)))
 struct BackendListEntryTests {
     private let one = BackendOverride.Subject(pool: "web", backend: "10.0.0.1:80", property: .presence)
     private let two = BackendOverride.Subject(pool: "web", backend: "[fd00::2]:80", property: .presence)

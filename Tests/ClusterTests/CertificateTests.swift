@@ -1,11 +1,12 @@
 import Gossip
 import NIOConcurrencyHelpers
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Certificates between members", .timeLimit(.minutes(3)))
+@Suite("Certificates between members", .gossip, .timeLimit(.minutes(3)))
 struct CertificateTests {
     @Test("members with the cluster key can fetch certificates and are notified of changes")
     func exchange() async throws {

@@ -1,10 +1,11 @@
 import Gossip
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Nodes behind address translation", .timeLimit(.minutes(3)))
+@Suite("Nodes behind address translation", .gossip, .timeLimit(.minutes(3)))
 struct ClusterConversionTests {
     @Test("nodes that know only each other's NAT addresses form a stable cluster")
     func advertise() async throws {

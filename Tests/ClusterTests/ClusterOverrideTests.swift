@@ -1,9 +1,10 @@
 import Gossip
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Backend overrides in a cluster", .timeLimit(.minutes(3)))
+@Suite("Backend overrides in a cluster", .gossip, .timeLimit(.minutes(3)))
 struct ClusterOverrideTests {
     private let weight = BackendOverride.Subject(pool: "api", backend: "10.0.0.1:80", property: .weight)
     private let drain = BackendOverride.Subject(pool: "api", backend: "10.0.0.1:80", property: .drain)

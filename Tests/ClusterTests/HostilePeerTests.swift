@@ -1,10 +1,11 @@
 import Gossip
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Attackers", .timeLimit(.minutes(3)))
+@Suite("Attackers", .gossip, .timeLimit(.minutes(3)))
 struct HostilePeerTests {
     /// The state that only members may change.
     private func state(_ node: TestNode) async -> [String] {

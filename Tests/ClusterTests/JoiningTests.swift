@@ -1,11 +1,12 @@
 import Gossip
 import NIOConcurrencyHelpers
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Joining", .timeLimit(.minutes(3)))
+@Suite("Joining", .gossip, .timeLimit(.minutes(3)))
 struct JoiningTests {
     @Test("a lone node joins immediately and sees itself")
     func alone() async throws {

@@ -1,10 +1,11 @@
 import Gossip
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Keys", .timeLimit(.minutes(3)))
+@Suite("Keys", .gossip, .timeLimit(.minutes(3)))
 struct KeyTests {
     @Test("a node with the wrong key cannot join and stays unknown")
     func wrongKey() async throws {

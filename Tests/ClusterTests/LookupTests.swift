@@ -1,11 +1,12 @@
 import Base
 import Gossip
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Seeds by name", .timeLimit(.minutes(3)))
+@Suite("Seeds by name", .gossip, .timeLimit(.minutes(3)))
 struct LookupTests {
     /// Creates a node whose DNS results the test controls.
     private func node(

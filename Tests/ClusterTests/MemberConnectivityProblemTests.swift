@@ -1,9 +1,10 @@
 import Gossip
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Member connectivity diagnostics")
+@Suite("Member connectivity diagnostics", .gossip)
 struct MemberConnectivityProblemTests {
     /// The problems that node `own` at 192.0.2.1 reports for members at 192.0.2.2 and up.
     private func problems(_ others: [(name: String, isTCPOnly: Bool)]) throws -> [String] {

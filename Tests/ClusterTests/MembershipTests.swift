@@ -1,11 +1,12 @@
 import Gossip
 import NIOConcurrencyHelpers
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Membership changes", .timeLimit(.minutes(3)))
+@Suite("Membership changes", .gossip, .timeLimit(.minutes(3)))
 struct MembershipTests {
     @Test("a node that shuts down is marked as left, not dead")
     func leave() async throws {

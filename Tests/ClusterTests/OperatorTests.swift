@@ -1,10 +1,11 @@
 import Gossip
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Operator commands", .timeLimit(.minutes(2)))
+@Suite("Operator commands", .gossip, .timeLimit(.minutes(2)))
 struct OperatorTests {
     @Test("only a dead member can be forgotten, and all nodes remove it")
     func forget() async throws {

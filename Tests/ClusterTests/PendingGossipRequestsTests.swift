@@ -1,10 +1,11 @@
 import NIOCore
 import NIOPosix
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite struct PendingGossipRequestsTests {
+@Suite(.gossip) struct PendingGossipRequestsTests {
     private let loop = MultiThreadedEventLoopGroup.singleton.next()
 
     @Test func callers_share_a_request_until_it_completes() async throws {

@@ -1,10 +1,11 @@
 import Gossip
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Seed diagnostics", .timeLimit(.minutes(3)))
+@Suite("Seed diagnostics", .gossip, .timeLimit(.minutes(3)))
 struct SeedDiagnosticsTests {
     private static let lookup = SeedResolver.Options(retryInterval: .milliseconds(200), gracePeriod: .milliseconds(500))
 

@@ -1,11 +1,12 @@
 import Gossip
 import NIOCore
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Seeds", .timeLimit(.minutes(3)))
+@Suite("Seeds", .gossip, .timeLimit(.minutes(3)))
 struct SeedTests {
     private let host = Loopback.host()
 

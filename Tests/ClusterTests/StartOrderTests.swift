@@ -1,9 +1,10 @@
 import Gossip
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Starting in any order", .timeLimit(.minutes(3)))
+@Suite("Starting in any order", .gossip, .timeLimit(.minutes(3)))
 struct StartOrderTests {
     @Test(
         "three nodes that list each other as seeds join in any start order",

@@ -1,11 +1,12 @@
 import Gossip
 import NIOCore
 import NIOPosix
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Limits of transfers over TCP", .timeLimit(.minutes(3)))
+@Suite("Limits of transfers over TCP", .gossip, .timeLimit(.minutes(3)))
 struct TransferTests {
     private var hasty: GossipSettings {
         var settings = TestNode.gossip

@@ -1,10 +1,11 @@
 import ApusConfiguration
 import Synchronization
+import TestTraits
 import Testing
 
 @testable import Control
 
-@Suite("Adding and removing backends")
+@Suite("Adding and removing backends", .sockets)
 struct AddRemoveBackendCommandTests {
     private static let addition = BackendListOverrideReport(
         pool: "web",

@@ -1,9 +1,10 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Control
 
-@Suite("Admin API access control", .timeLimit(.minutes(3)))
+@Suite("Admin API access control", .sockets, .timeLimit(.minutes(3)))
 struct AdminAccessPolicyTests {
     /// A request without connection-level headers.
     struct Request: Sendable {

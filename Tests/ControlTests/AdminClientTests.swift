@@ -2,11 +2,12 @@ import ApusConfiguration
 import NIOCore
 import NIOPosix
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Control
 
-@Suite("Admin API client")
+@Suite("Admin API client", .sockets)
 struct AdminClientTests {
     @Test("a missing socket is reported as unreachable")
     func unreachable() async throws {

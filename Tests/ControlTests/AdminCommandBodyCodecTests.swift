@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Control
 
-@Suite("Bodies and paths of commands")
+@Suite("Bodies and paths of commands", .sockets)
 struct AdminCommandBodyCodecTests {
     private static let path = BackendAdminAPIPath(pool: "a", backend: "b")
 

@@ -1,10 +1,11 @@
 import ApusConfiguration
 import Synchronization
+import TestTraits
 import Testing
 
 @testable import Control
 
-@Suite("Certificates over the admin endpoint")
+@Suite("Certificates over the admin endpoint", .sockets)
 struct CertificateCommandTests {
     private static let certificates = [
         CertificateReport(

@@ -5,11 +5,12 @@ import NIOEmbedded
 import NIOHTTP1
 import NIOPosix
 import Synchronization
+import TestTraits
 import Testing
 
 @testable import Control
 
-@Suite("Slow and idle control clients", .timeLimit(.minutes(3)))
+@Suite("Slow and idle control clients", .sockets, .timeLimit(.minutes(3)))
 struct ClientLimitsTests {
     /// Sends until the server closes the connection, and returns the system error.
     private func sendUntilClosed(

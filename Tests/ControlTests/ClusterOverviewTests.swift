@@ -1,10 +1,11 @@
 import ApusConfiguration
 import Statistics
+import TestTraits
 import Testing
 
 @testable import Control
 
-@Suite("Dashboard routes", .timeLimit(.minutes(3)))
+@Suite("Dashboard routes", .sockets, .timeLimit(.minutes(3)))
 struct ClusterOverviewTests {
     private static let report: NodeReport = {
         var (backend, pool, report) = (BackendReport(), PoolReport(), NodeReport())
@@ -147,7 +148,7 @@ struct ClusterOverviewTests {
     }
 }
 
-@Suite("Dashboard proxy", .timeLimit(.minutes(3)))
+@Suite("Dashboard proxy", .sockets, .timeLimit(.minutes(3)))
 struct DashboardProxyTests {
     @Test("the link grants access, and dashboard requests are forwarded")
     func relay() async throws {

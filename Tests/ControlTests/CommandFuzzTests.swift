@@ -6,7 +6,7 @@ import Testing
 
 @testable import Control
 
-@Suite("Admin API fuzz tests", DedicatedThreadsTrait.cpuBound)
+@Suite("Admin API fuzz tests", .sockets, DedicatedThreadsTrait.cpuBound)
 struct CommandFuzzTests {
     private static let names = [
         "api", "one", "10.0.1.10:8000", "unix:/run/a.sock", "[::1]:80", "a b", "ä", "%2F", "/", "%", "\n", "?", "#",

@@ -1,6 +1,7 @@
 import ApusConfiguration
 import Statistics
 import Synchronization
+import TestTraits
 import Testing
 
 @testable import Control
@@ -40,7 +41,7 @@ private final class Commands: Sendable {
     }
 }
 
-@Suite("Commands over the admin endpoint")
+@Suite("Commands over the admin endpoint", .sockets)
 struct CommandServerTests {
     @Test("a command reaches the handler intact, and the response has the backend")
     func override() async throws {

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Control
 
-@Suite("Connectivity report formatting")
+@Suite("Connectivity report formatting", .sockets)
 struct ConnectivityFormattingTests {
     private func report(
         _ names: [String],

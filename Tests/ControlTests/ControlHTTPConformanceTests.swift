@@ -2,11 +2,12 @@ import ApusConfiguration
 import Base
 import Glibc
 import Synchronization
+import TestTraits
 import Testing
 
 @testable import Control
 
-@Suite("HTTP conformance of the control server", .timeLimit(.minutes(3)))
+@Suite("HTTP conformance of the control server", .sockets, .timeLimit(.minutes(3)))
 struct ControlHTTPConformanceTests {
     /// Records the commands that the node receives.
     private final class Commands: Sendable {

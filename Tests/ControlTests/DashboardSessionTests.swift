@@ -1,9 +1,10 @@
 import NIOHTTP1
+import TestTraits
 import Testing
 
 @testable import Control
 
-@Suite("Dashboard session")
+@Suite("Dashboard session", .sockets)
 struct DashboardSessionTests {
     private let cookie = ("Cookie", "other=1; apus=secret")
 

@@ -1,9 +1,10 @@
 import FoundationEssentials
+import TestTraits
 import Testing
 
 @testable import Control
 
-@Suite("JSON encoding")
+@Suite("JSON encoding", .sockets)
 struct JSONWriterTests {
     /// Has every value type that reports use, with unsorted keys.
     private struct Everything: Encodable {

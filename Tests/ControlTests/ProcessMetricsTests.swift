@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Control
 
-@Suite("Process metrics")
+@Suite("Process metrics", .sockets)
 struct ProcessMetricsTests {
     @Test("a process name may contain spaces and parentheses")
     func oddName() throws {

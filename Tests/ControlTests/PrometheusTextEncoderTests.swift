@@ -1,9 +1,10 @@
 import Statistics
+import TestTraits
 import Testing
 
 @testable import Control
 
-@Suite("Prometheus text")
+@Suite("Prometheus text", .sockets)
 struct PrometheusTextEncoderTests {
     @Test("a family has its help, its type and a line for each sample")
     func family() {

@@ -1,11 +1,12 @@
 import Base
 import Statistics
+import TestTraits
 import Testing
 
 @testable import Control
 
 /// The report that release `673456c` sends to other members and returns from `/v1/cluster`.
-@Suite("Backward compatibility of reports")
+@Suite("Backward compatibility of reports", .sockets)
 struct ReleasedReportTests {
     private static let packed = """
         d80406040402f40364019f00000003617069116c656173745f636f6e6e656374696f6e7303d80406040402f403640237\

@@ -1,10 +1,11 @@
 import ApusConfiguration
 import Synchronization
+import TestTraits
 import Testing
 
 @testable import Control
 
-@Suite("Reload over the admin endpoint")
+@Suite("Reload over the admin endpoint", .sockets)
 struct ReloadServerTests {
     private func sendRequest(_ outcome: ReloadOutcome) async throws -> Result<
         AdminClient.ReloadResponse, AdminClientError

@@ -1,9 +1,10 @@
 import Statistics
+import TestTraits
 import Testing
 
 @testable import Control
 
-@Suite("JSON shapes that scripts rely on")
+@Suite("JSON shapes that scripts rely on", .sockets)
 struct ReportShapeTests {
     @Test("/v1/status has every key, with null for missing values")
     func status() throws {

@@ -2,11 +2,12 @@ import ApusConfiguration
 import Glibc
 import Logging
 import ServiceLifecycle
+import TestTraits
 import Testing
 
 @testable import Control
 
-@Suite("Control server lifecycle", .timeLimit(.minutes(3)))
+@Suite("Control server lifecycle", .sockets, .timeLimit(.minutes(3)))
 struct ServerLifecycleTests {
     @Test("the bound address has the port that the kernel chose", arguments: ["127.0.0.1", "::1"])
     func boundPort(host: String) async throws {

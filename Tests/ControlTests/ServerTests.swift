@@ -1,9 +1,10 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Control
 
-@Suite("Admin and health endpoints")
+@Suite("Admin and health endpoints", .sockets)
 struct ServerTests {
     @Test("a ready node's probe returns 200 and lists every check", arguments: ["/readyz", "/health"])
     func ready(path: String) async throws {

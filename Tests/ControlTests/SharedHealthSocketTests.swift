@@ -5,11 +5,12 @@ import NIOCore
 import NIOEmbedded
 import NIOPosix
 import Synchronization
+import TestTraits
 import Testing
 
 @testable import Control
 
-@Suite("A health socket that the instances of a host share")
+@Suite("A health socket that the instances of a host share", .sockets)
 struct SharedHealthSocketTests {
     /// A listening socket of 127.0.0.1 that is closed at the end.
     private final class Listener: Sendable {

@@ -1,10 +1,11 @@
 import ApusConfiguration
 import Statistics
+import TestTraits
 import Testing
 
 @testable import Control
 
-@Suite("Text for terminals")
+@Suite("Text for terminals", .sockets)
 struct TextTests {
     @Test("columns are as wide as their widest cell")
     func table() {

@@ -1,9 +1,10 @@
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Control
 
-@Suite("Token files")
+@Suite("Token files", .sockets)
 struct TokenFileTests {
     @Test(
         "tokens are read one per line, with any line ending",

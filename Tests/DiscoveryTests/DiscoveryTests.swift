@@ -1,12 +1,13 @@
 import Base
 import Logging
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
 @testable import Discovery
 
 /// Pools whose backends come, go and move.
-@Suite("Backend discovery")
+@Suite("Backend discovery", .sockets)
 struct DiscoveryTests {
     /// A running discovery with its mock DNS and the backend lists that it reports.
     private struct Running {

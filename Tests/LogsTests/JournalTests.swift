@@ -1,11 +1,12 @@
 import Glibc
 import Logging
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Logs
 
-@Suite("Journal messages") struct JournalTests {
+@Suite("Journal messages", .sockets) struct JournalTests {
     /// A mock journal, which is a Unix datagram socket.
     private final class Journal {
         private let socket: CInt

@@ -1,9 +1,10 @@
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Logs
 
-@Suite("Log outputs") struct LogOutputTests {
+@Suite("Log outputs", .sockets) struct LogOutputTests {
     private let directory: PrivateDirectory
 
     init() throws { self.directory = try PrivateDirectory() }

@@ -1,10 +1,11 @@
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Logs
 
 /// Recovery from a write that fails in the middle of a line, as on a full disk.
-@Suite("A log that cannot be written for a while") struct LogWriterTests {
+@Suite("A log that cannot be written for a while", .sockets) struct LogWriterTests {
     /// A sink that returns scripted write results.
     private final class ScriptedSink: LogSink {
         var script: [LogWriteResult]

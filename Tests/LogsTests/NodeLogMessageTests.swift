@@ -1,9 +1,10 @@
 import Logging
+import TestTraits
 import Testing
 
 @testable import Logs
 
-@Suite("Diagnostic log messages") struct NodeLogMessageTests {
+@Suite("Diagnostic log messages", .sockets) struct NodeLogMessageTests {
     private static let message = NodeLogMessage(
         level: .notice,
         loggerLabel: "apus",

@@ -2,11 +2,12 @@ import Base
 import Glibc
 import Logging
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Logs
 
-@Suite("Messages for a syslog server") struct SyslogTests {
+@Suite("Messages for a syslog server", .sockets) struct SyslogTests {
     /// A mock syslog server.
     private final class Server: Sendable {
         let socket: CInt

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Reloading the access log")
+@Suite("Reloading the access log", .sockets)
 struct AccessLogReloadTests {
     private func yaml(_ backend: Backend, _ log: String) -> String {
         """

@@ -1,10 +1,11 @@
 import FoundationEssentials
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Access log")
+@Suite("Access log", .sockets)
 struct AccessLogTests {
     /// The documented fields of a line.
     private struct Line: Decodable {

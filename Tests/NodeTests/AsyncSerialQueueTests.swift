@@ -1,9 +1,10 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 @testable import Node
 
-@Suite("Async serial queue")
+@Suite("Async serial queue", .sockets)
 struct AsyncSerialQueueTests {
     @Test("operations never overlap")
     func alone() async {

@@ -1,10 +1,11 @@
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// A slow client or backend must not increase the node's memory use.
-@Suite("Back-pressure", .serialized)
+@Suite("Back-pressure", .sockets, .serialized)
 struct BackPressureTests {
     private static let total = 64 << 20
     /// The receive buffer of the side that does not read.

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Backend health checks")
+@Suite("Backend health checks", .sockets)
 struct BackendHealthTests {
     /// A backend whose status for `/health` and other paths the test controls.
     private final class SwitchableBackend: Sendable {

@@ -1,9 +1,10 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// Backends that are used only when the rest of their pool fails.
-@Suite("Backup backends of a node")
+@Suite("Backup backends of a node", .sockets)
 struct BackupBackendTests {
     @Test("the first request that finds no primary backend goes to the backup, without a health check")
     func atOnce() async throws {

@@ -1,9 +1,10 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Balancing through the node")
+@Suite("Balancing through the node", .sockets)
 struct BalancingTests {
     private func yaml(_ pool: String, _ backends: [String]) -> String {
         """

@@ -1,10 +1,11 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// One client requesting a URL that always fails must not eject an otherwise healthy backend.
-@Suite("Broken pages")
+@Suite("Broken pages", .sockets)
 struct BrokenPageTests {
     /// How a backend fails on `/broken`.
     enum FailureMode: String, CaseIterable {

@@ -1,9 +1,10 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite struct ByteStreamTests {
+@Suite(.sockets) struct ByteStreamTests {
     @Test("a closed stream does not use its descriptor, which another test may have by then")
     func closed() throws {
         let backend = try Backend.responding()

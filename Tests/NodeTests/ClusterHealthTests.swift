@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Shared health check results")
+@Suite("Shared health check results", .sockets)
 struct ClusterHealthTests {
     /// Responds with 200, or with 404 for unknown paths.
     private func backend() throws -> Backend {

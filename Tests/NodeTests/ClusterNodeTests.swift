@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Nodes of a cluster")
+@Suite("Nodes of a cluster", .sockets)
 struct ClusterNodeTests {
     private func pools(_ backends: [Backend], _ more: String = "algorithm: round_robin") -> String {
         let list = backends.enumerated().map { "{name: b\($0), address: \"\($1.address)\"}" }

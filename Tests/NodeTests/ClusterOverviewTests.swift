@@ -1,10 +1,11 @@
 import FoundationEssentials
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// Tests `/v1/cluster`.
-@Suite("Cluster overview")
+@Suite("Cluster overview", .sockets)
 struct ClusterOverviewTests {
     private struct OverviewBody: Decodable {
         struct Traffic: Decodable {

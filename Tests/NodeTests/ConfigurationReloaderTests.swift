@@ -1,10 +1,11 @@
 import Node
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Reload")
+@Suite("Reload", .sockets)
 struct ConfigurationReloaderTests {
     private func yaml(_ backends: [String], listener: String = "", pool: String = "algorithm: round_robin") -> String {
         """

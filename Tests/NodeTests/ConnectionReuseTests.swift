@@ -1,9 +1,10 @@
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Upstream keep-alive connections")
+@Suite("Upstream keep-alive connections", .sockets)
 struct ConnectionReuseTests {
     @Test("requests from different clients reuse a pooled connection")
     func reuse() async throws {

@@ -1,10 +1,11 @@
 import Node
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// A node whose containers add pools and routes while it runs.
-@Suite("Containers") struct ContainerTests {
+@Suite("Containers", .sockets) struct ContainerTests {
     private static let yaml = """
         listeners: {web: {address: "127.0.0.1:0"}}
         admin: {address: "127.0.0.1:0"}

@@ -1,10 +1,11 @@
 import ApusConfiguration
 import Node
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Credential files that load but cannot work")
+@Suite("Credential files that load but cannot work", .sockets)
 struct CredentialFileTests {
     private func warnings(for text: String, as file: (String) -> ReferencedFile) throws -> [String] {
         let directory = try PrivateDirectory()

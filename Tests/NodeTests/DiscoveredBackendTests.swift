@@ -1,11 +1,12 @@
 import ApusConfiguration
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// Backends discovered at runtime through DNS and files.
-@Suite("Backend discovery")
+@Suite("Backend discovery", .sockets)
 struct DiscoveredBackendTests {
     /// Two backends on the same port of different addresses, which respond with their names.
     private struct Pair {

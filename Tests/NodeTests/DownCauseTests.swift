@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Why a backend is down")
+@Suite("Why a backend is down", .sockets)
 struct DownCauseTests {
     /// Polls `/v1/pools` until the first backend's down reason matches, and returns it.
     private func reason(_ node: RunningNode, until isWanted: (String) -> Bool = { _ in true }) async throws -> String {

@@ -1,11 +1,12 @@
 import ApusConfiguration
 import Glibc
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Graceful shutdown")
+@Suite("Graceful shutdown", .sockets)
 struct DrainTests {
     /// A dedicated address, so that no other test takes the port of a closed listener.
     private let host = unusedLoopbackAddress()

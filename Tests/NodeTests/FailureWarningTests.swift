@@ -1,9 +1,10 @@
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Warnings about failures")
+@Suite("Warnings about failures", .sockets)
 struct FailureWarningTests {
     private func waitForWarning(of node: RunningNode, with words: String...) throws {
         try node.warnings.wait("a warning with \(words)") { lines in

@@ -1,9 +1,10 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// Backends that a node fetches from a URL while it runs.
-@Suite("Backends from a URL")
+@Suite("Backends from a URL", .sockets)
 struct FetchedBackendTests {
     /// A list server with a replaceable response.
     ///

@@ -1,9 +1,10 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Header forwarding")
+@Suite("Header forwarding", .sockets)
 struct ForwardedHeaderTests {
     /// Sends a request and returns it as the backend received it.
     private func received(_ text: String, at listener: String = "127.0.0.1:0") async throws -> Message {

@@ -1,11 +1,12 @@
 import ApusConfiguration
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// Backends whose host name has several addresses, the first of which is down.
-@Suite("Backends named by host")
+@Suite("Backends named by host", .sockets)
 struct HostNameTests {
     private let deadHost = unusedLoopbackAddress()
     private var hosts: HostsFile { HostsFile(text: "\(deadHost) app other\n127.0.0.1 localhost app\n") }

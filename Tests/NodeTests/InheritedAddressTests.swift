@@ -1,11 +1,12 @@
 import ApusConfiguration
 import EventLoops
 import Systemd
+import TestTraits
 import Testing
 
 @testable import Node
 
-@Suite("Addresses that systemd holds")
+@Suite("Addresses that systemd holds", .sockets)
 struct InheritedAddressTests {
     @Test("a listener uses the systemd socket at its address, unless another listener names that socket")
     func listeners() throws {

@@ -1,10 +1,11 @@
 import ApusConfiguration
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Listeners and backends of every kind")
+@Suite("Listeners and backends of every kind", .sockets)
 struct ListenerTests {
     private func yaml(listener: String = "127.0.0.1:0", backend: String) -> String {
         """

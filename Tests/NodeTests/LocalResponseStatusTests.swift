@@ -1,10 +1,11 @@
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// Triggers each locally generated status through its real cause.
-@Suite("Local responses")
+@Suite("Local responses", .sockets)
 struct LocalResponseStatusTests {
     /// Checks the headers common to all local responses.
     static func expect(

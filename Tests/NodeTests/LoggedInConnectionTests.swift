@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Connection-based authentication such as NTLM")
+@Suite("Connection-based authentication such as NTLM", .sockets)
 struct LoggedInConnectionTests {
     /// A backend that responds with the connection's authenticated user, or with 401.
     ///

@@ -1,9 +1,10 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// A node reports its pools in batches.
-@Suite("Many pools") struct ManyPoolsTests {
+@Suite("Many pools", .sockets) struct ManyPoolsTests {
     @Test("each pool has separate counters, summed over the event loops")
     func counts() async throws {
         let backend = try Backend.responding()

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Commands about members")
+@Suite("Commands about members", .sockets)
 struct MemberCommandTests {
     private static let path = "/v1/members/two"
 

@@ -1,3 +1,4 @@
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
@@ -5,7 +6,7 @@ import Testing
 @testable import Node
 
 /// The effective configuration when containers extend the file.
-@Suite("The file and containers together") struct MergedConfigurationTests {
+@Suite("The file and containers together", .sockets) struct MergedConfigurationTests {
     private static let file = """
         listeners: {web: {address: "127.0.0.1:0", pool: own}}
         pools: {own: {backends: ["10.0.0.1:80"]}}

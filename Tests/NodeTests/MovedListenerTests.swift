@@ -1,10 +1,11 @@
 import ApusConfiguration
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Listeners that change address on the same port")
+@Suite("Listeners that change address on the same port", .sockets)
 struct MovedListenerTests {
     private func yaml(_ address: String, backend: Backend) -> String {
         """

@@ -1,10 +1,11 @@
 import ApusConfiguration
 import Node
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Admin and metrics access")
+@Suite("Admin and metrics access", .sockets)
 struct OperatorAccessTests {
     private func yaml(_ backend: Backend, _ rest: String) -> String {
         """

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Backend overrides and node drain")
+@Suite("Backend overrides and node drain", .sockets)
 struct OperatorTests {
     private func yaml(_ backends: [Backend], _ pool: String = "algorithm: round_robin") -> String {
         let list = backends.enumerated().map { "{name: b\($0), address: \"\($1.address)\"}" }

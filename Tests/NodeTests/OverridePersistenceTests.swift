@@ -1,9 +1,10 @@
 import FoundationEssentials
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Override persistence")
+@Suite("Override persistence", .sockets)
 struct OverridePersistenceTests {
     @Test(
         "the response waits until the override is on disk, and reports a write failure",

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Pool health")
+@Suite("Pool health", .sockets)
 struct PoolHealthTests {
     private func yaml(_ backends: [String], pool: String, node: String = "") -> String {
         """

@@ -1,11 +1,12 @@
 import FoundationEssentials
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// Starts the current build with a released node's state files and its clients' cookies.
-@Suite("Upgrading from a released node's state")
+@Suite("Upgrading from a released node's state", .sockets)
 struct ReleasedStateTests {
     private struct Pools: Decodable {
         struct Pool: Decodable {

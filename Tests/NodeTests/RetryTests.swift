@@ -1,10 +1,11 @@
 import ApusConfiguration
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Default retries")
+@Suite("Default retries", .sockets)
 struct RetryTests {
     /// A backend that drops its first connection on the second request.
     ///

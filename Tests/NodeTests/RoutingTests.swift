@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Routing over the wire")
+@Suite("Routing over the wire", .sockets)
 struct RoutingTests {
     /// Sends requests through routes, and returns the pool name or status of each.
     private func route(_ routes: [String], _ requests: [String], listener: String = "") async throws -> [String] {

@@ -1,12 +1,13 @@
 import ApusConfiguration
 import Node
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// Backends that operators add and remove while nodes run.
-@Suite("Backends that operators add and remove")
+@Suite("Backends that operators add and remove", .sockets)
 struct RuntimeBackendListTests {
     private static let list = "/v1/pools/main/backends"
 

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Cluster-wide slow start")
+@Suite("Cluster-wide slow start", .sockets)
 struct SharedSlowStartTests {
     private let checks = "health_check: {path: /health, interval: 50ms, timeout: 9s, unhealthy_threshold: 1}"
 

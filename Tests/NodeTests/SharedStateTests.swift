@@ -1,10 +1,11 @@
 import ApusConfiguration
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Bans and blocklists under failures")
+@Suite("Bans and blocklists under failures", .sockets)
 struct SharedStateTests {
     private func withNodes(listener: String = "", _ body: (RunningCluster) async throws -> Void) async throws {
         let backend = try Backend.responding()

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Node
 
-@Suite struct StatisticsSamplerTests {
+@Suite(.sockets) struct StatisticsSamplerTests {
     @Test func expensiveStatisticsAreSampledLessOften() {
         let costs: [Duration] = [.zero, .milliseconds(10), .milliseconds(150), .seconds(9)]
         let ages: [Duration] = [.milliseconds(900), .milliseconds(900), .seconds(3), .seconds(5)]

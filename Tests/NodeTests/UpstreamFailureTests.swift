@@ -1,12 +1,13 @@
 import ApusConfiguration
 import Glibc
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// Triggers 502, 503 and 504 through their real causes.
-@Suite("Backends that fail")
+@Suite("Backends that fail", .sockets)
 struct UpstreamFailureTests {
     private typealias Local = LocalResponseStatusTests
 

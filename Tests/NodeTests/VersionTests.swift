@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("HTTP/1.0 and unusual targets")
+@Suite("HTTP/1.0 and unusual targets", .sockets)
 struct VersionTests {
     @Test("an HTTP/1.0 connection closes after the response")
     func http10() async throws {

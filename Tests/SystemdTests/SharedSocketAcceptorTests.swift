@@ -1,12 +1,13 @@
 import Dispatch
 import Glibc
 import Synchronization
+import TestTraits
 import Testing
 
 @testable import Systemd
 
 /// Serialized, because these tests block their threads.
-@Suite("Accepting from a shared socket", .serialized)
+@Suite("Accepting from a shared socket", .sockets, .serialized)
 struct SharedSocketAcceptorTests {
     /// A listening socket of 127.0.0.1, closed at the end.
     private final class Listener {

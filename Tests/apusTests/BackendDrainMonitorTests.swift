@@ -1,10 +1,11 @@
 import Control
 import Statistics
+import TestTraits
 import Testing
 
 @testable import apus
 
-@Suite("Waiting for a drained backend")
+@Suite("Waiting for a drained backend", .sockets)
 struct BackendDrainMonitorTests {
     private func backend(_ state: BackendReport.State, local: Int = 0, cluster: Int) -> BackendReport {
         var backend = BackendReport()

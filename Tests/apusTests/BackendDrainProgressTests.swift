@@ -1,9 +1,10 @@
 import Statistics
+import TestTraits
 import Testing
 
 @testable import apus
 
-@Suite("Drain progress messages")
+@Suite("Drain progress messages", .sockets)
 struct BackendDrainProgressTests {
     private func text(inFlight: Int, keepsSessions: Bool = false, sessions: Int? = nil, end: Int? = nil) -> String {
         var backend = BackendReport()

@@ -5,7 +5,7 @@ import Testing
 
 @testable import apus
 
-@Suite("Command line parsing", DedicatedThreadsTrait.cpuBound)
+@Suite("Command line parsing", .sockets, DedicatedThreadsTrait.cpuBound)
 struct CommandLineTests {
     @Test(
         "POOL/BACKEND is parsed",

@@ -8,7 +8,7 @@ import Testing
 
 @testable import apus
 
-@Suite("Loading the configuration file from the host", DedicatedThreadsTrait.cpuBound)
+@Suite("Loading the configuration file from the host", .sockets, DedicatedThreadsTrait.cpuBound)
 struct ConfigurationFileArgumentsTests {
     /// Writes files to a directory and loads its `apus.yaml`.
     private func load(_ files: [String: String], in directory: borrowing PrivateTemporaryDirectory) throws

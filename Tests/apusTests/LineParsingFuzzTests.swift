@@ -8,7 +8,7 @@ import Testing
 @testable import apus
 
 /// Fuzzes the demo's line protocols and the parsing of systemd unit files.
-@Suite("Line parser fuzz tests", DedicatedThreadsTrait.cpuBound)
+@Suite("Line parser fuzz tests", .sockets, DedicatedThreadsTrait.cpuBound)
 struct LineParsingFuzzTests {
     @Test("demo lines round-trip, and mutated lines do not crash")
     func demo() async throws {

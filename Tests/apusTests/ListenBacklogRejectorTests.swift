@@ -6,7 +6,7 @@ import Testing
 @testable import Demo
 @testable import apus
 
-@Suite("Clients of a host whose instances cannot start", DedicatedThreadsTrait.blocking)
+@Suite("Clients of a host whose instances cannot start", .sockets, DedicatedThreadsTrait.blocking)
 struct ListenBacklogRejectorTests {
     /// Returns a socket listening on an ephemeral port, and its address.
     private func listener() throws -> (socket: CInt, address: sockaddr_in) {

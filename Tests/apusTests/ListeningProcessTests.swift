@@ -5,7 +5,7 @@ import Testing
 
 @testable import apus
 
-@Suite("Finding the process that holds an address", DedicatedThreadsTrait.cpuBound)
+@Suite("Finding the process that holds an address", .sockets, DedicatedThreadsTrait.cpuBound)
 struct ListeningProcessTests {
     @Test(arguments: [("127.0.0.1", true), ("0.0.0.0", true), ("::", true), ("127.9.9.9", false), ("fd00::9", false)])
     func onlyOverlappingAddressesConflict(host: String, conflicts: Bool) throws {

@@ -1,10 +1,11 @@
 import Control
 import FoundationEssentials
+import TestTraits
 import Testing
 
 @testable import apus
 
-@Suite("Waiting for nodes after a rollout")
+@Suite("Waiting for nodes after a rollout", .sockets)
 struct RolloutConvergenceMonitorTests {
     /// Polls once a second, and returns the number of the final poll.
     ///

@@ -1,11 +1,12 @@
 import ApusConfiguration
 import Base
 import Glibc
+import TestTraits
 import Testing
 
 @testable import apus
 
-@Suite("Reading systemd units")
+@Suite("Reading systemd units", .sockets)
 struct SocketUnitTests {
     private func write(_ text: String, to path: String) throws {
         let file = try #require(fopen(path, "w"))

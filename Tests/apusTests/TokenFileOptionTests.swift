@@ -2,11 +2,12 @@ import ApusConfiguration
 import ArgumentParser
 import Control
 import Glibc
+import TestTraits
 import Testing
 
 @testable import apus
 
-@Suite("The token that commands send")
+@Suite("The token that commands send", .sockets)
 struct TokenFileOptionTests {
     private func withFile(_ text: String, _ body: (String) throws -> Void) throws {
         var template = Array("/tmp/apus-token-XXXXXX".utf8CString)

@@ -1,11 +1,12 @@
 import Control
 import Statistics
 import Terminal
+import TestTraits
 import Testing
 
 @testable import apus
 
-@Suite("The view of apus top")
+@Suite("The view of apus top", .sockets)
 struct TopCommandViewTests {
     private func member(_ name: String, _ state: MemberReport.State, inFlight: Int, rate: Double) -> MemberReport {
         MemberReport(

@@ -1,4 +1,5 @@
 import Control
+import TestTraits
 import Testing
 
 @testable import apus
@@ -55,7 +56,7 @@ extension StatusReport {
     }
 }
 
-@Suite("Members that an override does not reach")
+@Suite("Members that an override does not reach", .sockets)
 struct UnreachableMembersTests {
     private let own = MemberReport.fixture("a", isOwn: true)
 

@@ -1,10 +1,11 @@
 import NIOCore
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Backends
 
-@Suite struct GRPCHealthResponseTests {
+@Suite(.sockets) struct GRPCHealthResponseTests {
     /// Returns the outcome of a response with this message and these trailers.
     private func outcome(_ message: [UInt8], _ fields: String = "grpc-status: 0\r\n") -> GRPCHealthCodec.Outcome? {
         var response = GRPCHealthCodec()

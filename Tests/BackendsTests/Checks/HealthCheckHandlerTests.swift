@@ -1,11 +1,12 @@
 import NIOCore
 import NIOEmbedded
 import NIOSSL
+import TestTraits
 import Testing
 
 @testable import Backends
 
-@Suite struct HealthCheckHandlerTests {
+@Suite(.sockets) struct HealthCheckHandlerTests {
     /// The results that a handler reported.
     private final class Outcome {
         var ends: [Int?] = []

@@ -1,12 +1,13 @@
 import NIOCore
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
 @testable import Backends
 
 /// Body matching in HTTP health checks.
-@Suite struct HealthCheckResponseReaderTests {
+@Suite(.sockets) struct HealthCheckResponseReaderTests {
     /// Returns the outcome of a response that arrives in these chunks, optionally followed by a close.
     private func outcome(
         of chunks: [String],

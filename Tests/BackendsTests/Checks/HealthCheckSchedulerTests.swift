@@ -3,13 +3,14 @@ import Health
 import NIOCore
 import NIOPosix
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
 @testable import Backends
 @testable import EventLoops
 
-@Suite(.timeLimit(.minutes(3))) struct HealthCheckSchedulerTests {
+@Suite(.sockets, .timeLimit(.minutes(3))) struct HealthCheckSchedulerTests {
     private let eventLoop = MultiThreadedEventLoopGroup.singleton.next()
 
     private func checker(

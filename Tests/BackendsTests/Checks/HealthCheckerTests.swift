@@ -4,12 +4,13 @@ import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
 @testable import Backends
 
-@Suite(.timeLimit(.minutes(3))) struct HealthCheckerTests {
+@Suite(.sockets, .timeLimit(.minutes(3))) struct HealthCheckerTests {
     private let group = MultiThreadedEventLoopGroup.singleton
 
     // MARK: Outcomes

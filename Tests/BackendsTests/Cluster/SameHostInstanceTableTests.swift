@@ -1,9 +1,10 @@
 import Gossip
+import TestTraits
 import Testing
 
 @testable import Backends
 
-@Suite("The instances of a host")
+@Suite("The instances of a host", .sockets)
 struct SameHostInstanceTableTests {
     private static let own = MemberIdentity(name: "a", epoch: 1)
 

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Backends
 
-@Suite("Accept roles on shared sockets")
+@Suite("Accept roles on shared sockets", .sockets)
 struct SharedSocketAcceptStateTests {
     private static let second: UInt64 = 1_000_000_000
     private static let millisecond: UInt64 = 1_000_000

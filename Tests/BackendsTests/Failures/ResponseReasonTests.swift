@@ -2,12 +2,13 @@ import ApusConfiguration
 import Glibc
 import HTTPWire
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import Backends
 @testable import Routing
 
-@Suite struct ResponseReasonTests {
+@Suite(.sockets) struct ResponseReasonTests {
     /// The error types that RFC 9209, section 2.3, registers.
     private static let registered: Set<String> = [
         "dns_timeout", "dns_error", "destination_not_found", "destination_unavailable", "destination_ip_prohibited",

@@ -5,6 +5,7 @@ import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
@@ -13,7 +14,7 @@ import Testing
 @testable import Logs
 @testable import TLS
 
-@Suite(.timeLimit(.minutes(3))) struct HTTPClientTests {
+@Suite(.sockets, .timeLimit(.minutes(3))) struct HTTPClientTests {
     private let client: HTTPClient
 
     init() throws {

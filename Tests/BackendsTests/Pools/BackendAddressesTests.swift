@@ -1,12 +1,13 @@
 import Glibc
 import NIOCore
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
 @testable import Backends
 
-@Suite struct BackendAddressesTests {
+@Suite(.sockets) struct BackendAddressesTests {
     private let ports = [1, 2, 3]
 
     private func address(_ port: Int) throws -> SocketAddress { try SocketAddress(ipAddress: "127.0.0.1", port: port) }

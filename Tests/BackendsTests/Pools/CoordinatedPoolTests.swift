@@ -4,6 +4,7 @@ import Gossip
 import Logging
 import NIOEmbedded
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
@@ -12,7 +13,7 @@ import Testing
 @testable import Routing
 
 /// How a pool uses members' load reports across membership and configuration changes.
-@Suite struct CoordinatedPoolTests {
+@Suite(.sockets) struct CoordinatedPoolTests {
     private func supervisor(_ backends: String, _ keys: String, previous: PoolSupervisor? = nil) throws
         -> PoolSupervisor
     {

@@ -1,5 +1,6 @@
 import Health
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
@@ -7,7 +8,7 @@ import Testing
 @testable import Routing
 
 /// The interaction of passive ejection and active health checks.
-@Suite struct EjectedBackendTests {
+@Suite(.sockets) struct EjectedBackendTests {
     private func supervisor() throws -> PoolSupervisor {
         let supervisor = try Sample.supervisor(
             """

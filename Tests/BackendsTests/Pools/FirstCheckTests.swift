@@ -1,12 +1,13 @@
 import Health
 import NIOConcurrencyHelpers
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
 @testable import Backends
 
-@Suite("First health checks after startup")
+@Suite("First health checks after startup", .sockets)
 struct FirstCheckTests {
     /// The supervisor of a pool with two backends that others check, too.
     private func supervisor() throws -> PoolSupervisor {

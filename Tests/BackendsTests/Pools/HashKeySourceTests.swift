@@ -2,6 +2,7 @@ import Balancing
 import HTTPWire
 import NIOCore
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
@@ -9,7 +10,7 @@ import Testing
 @testable import EventLoops
 @testable import Routing
 
-@Suite struct HashKeySourceTests {
+@Suite(.sockets) struct HashKeySourceTests {
     private func key(
         _ source: HashKeySource,
         line: String = "GET /a?b HTTP/1.1",

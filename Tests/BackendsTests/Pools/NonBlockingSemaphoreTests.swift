@@ -1,9 +1,10 @@
 import Synchronization
+import TestTraits
 import Testing
 
 @testable import Backends
 
-@Suite struct NonBlockingSemaphoreTests {
+@Suite(.sockets) struct NonBlockingSemaphoreTests {
     /// The most slots that were taken at a time.
     private final class Peak: Sendable {
         let value = Atomic<Int>(0)

@@ -3,11 +3,12 @@ import Health
 import NIOConcurrencyHelpers
 import Synchronization
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Backends
 
-@Suite struct SharedPoolStateTests {
+@Suite(.sockets) struct SharedPoolStateTests {
     /// The queue occupancy as counted by admitted requests.
     private final class Counts: Sendable {
         let inside = Atomic<Int>(0)

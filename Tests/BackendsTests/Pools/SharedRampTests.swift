@@ -1,11 +1,12 @@
 import Health
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
 @testable import Backends
 
-@Suite("Slow start shared between members")
+@Suite("Slow start shared between members", .sockets)
 struct SharedRampTests {
     /// What the supervisor handed to the event loops.
     private final class Published {

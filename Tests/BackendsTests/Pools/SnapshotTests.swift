@@ -1,12 +1,13 @@
 import Health
 import NIOCore
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
 @testable import Backends
 
-@Suite("Snapshots of a pool whose backends change")
+@Suite("Snapshots of a pool whose backends change", .sockets)
 struct SnapshotTests {
     private final class Published {
         var snapshots: [PoolSnapshot] = []

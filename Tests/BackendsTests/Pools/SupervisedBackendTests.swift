@@ -2,12 +2,13 @@ import ApusConfiguration
 import Gossip
 import Health
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Backends
 @testable import Routing
 
-@Suite("Backend state")
+@Suite("Backend state", .sockets)
 struct SupervisedBackendTests {
     private static let keys = "health_check: {path: /health, interval: 1h}, passive_health: {max_ejected_percent: 100}"
     private static let drain = BackendOverride(

@@ -1,12 +1,13 @@
 import Health
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
 @testable import Backends
 
 /// Backends that other members marked down before the local threshold was reached.
-@Suite struct UnverifiedDownBackendTests {
+@Suite(.sockets) struct UnverifiedDownBackendTests {
     private func supervisor(backends: Int) throws -> PoolSupervisor {
         let list = (1...backends).map { "\"127.0.0.1:\($0)\"" }.joined(separator: ", ")
         let supervisor = try Sample.supervisor(

@@ -1,9 +1,10 @@
 import Cryptography
+import TestTraits
 import Testing
 
 @testable import Backends
 
-@Suite struct StickyCookieSignerTests {
+@Suite(.sockets) struct StickyCookieSignerTests {
     private static let secret = SymmetricKey(data: Array(0..<32).map { UInt8($0) })
     private let key = StickyCookieSigner(secret: secret, pool: "api", cookie: "apus")
 

@@ -4,12 +4,13 @@ import Gossip
 import HTTPWire
 import Routing
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
 @testable import Backends
 
-@Suite struct StickyCookieTableTests {
+@Suite(.sockets) struct StickyCookieTableTests {
     private static let now: UInt32 = 1_000_000
 
     private static func ring(_ seeds: UInt8...) throws -> KeyRing {

@@ -1,11 +1,12 @@
 import Base
 import Gossip
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Addresses")
+@Suite("Addresses", .gossip)
 struct AddressTests {
     private func peer(_ ip: String, _ port: Int = 7_946) throws -> PeerAddress {
         try #require(PeerAddress(try SocketAddress(ipAddress: ip, port: port)))
@@ -182,7 +183,7 @@ struct AddressTests {
     }
 }
 
-@Suite("Seed table")
+@Suite("Seed table", .gossip)
 struct SeedAddressTableTests {
     private typealias Failure = BlockingHostResolver.Failure
 

@@ -3,11 +3,12 @@ import Dispatch
 import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Seed lookup", .timeLimit(.minutes(3)))
+@Suite("Seed lookup", .gossip, .timeLimit(.minutes(3)))
 struct SeedResolverTests {
     private let seeds = [ClusterSettings.Seed(host: "a", port: 1)]
 

@@ -1,10 +1,11 @@
 import Gossip
 import Logging
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Deduplicating log")
+@Suite("Deduplicating log", .gossip)
 struct DeduplicatingLogTests {
     @Test("an ongoing error is logged at its start, hourly, and at its end with a count")
     func ongoingError() {

@@ -1,9 +1,10 @@
 import Gossip
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Gossip log messages")
+@Suite("Gossip log messages", .gossip)
 struct GossipLogEventTests {
     @Test("an exceeded limit and a wrong clock are logged with a remedy")
     func remedies() throws {

@@ -1,11 +1,12 @@
 import Base
 import Gossip
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Override file format")
+@Suite("Override file format", .gossip)
 struct BackendOverrideFileContentsTests {
     private func overrides(_ generator: inout FuzzInputGenerator) -> [BackendOverride] {
         let names = ["", "api", "10.0.1.10:8000", "[::1]:80", "with space", "ü 100%\n", "%", "-", "a/../b"]

@@ -3,11 +3,12 @@ import Glibc
 import Gossip
 import NIOCore
 import NIOPosix
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Override files")
+@Suite("Override files", .gossip)
 struct BackendOverrideFileTests {
     private func backendOverride(_ backend: String, value: UInt32? = 1, time: UInt64 = 5) -> BackendOverride {
         BackendOverride(

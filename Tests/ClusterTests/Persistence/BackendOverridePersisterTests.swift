@@ -2,11 +2,12 @@ import Glibc
 import Gossip
 import NIOCore
 import NIOPosix
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Override persistence", .timeLimit(.minutes(3)))
+@Suite("Override persistence", .gossip, .timeLimit(.minutes(3)))
 struct BackendOverridePersisterTests {
     private func persister(
         _ directory: TestStateDirectory,

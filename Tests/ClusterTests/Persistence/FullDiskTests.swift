@@ -2,11 +2,12 @@ import Base
 import Glibc
 import Gossip
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Full disk", .timeLimit(.minutes(3)))
+@Suite("Full disk", .gossip, .timeLimit(.minutes(3)))
 struct FullDiskTests {
     private let weight = BackendOverride.Subject(pool: "api", backend: "10.0.0.1:80", property: .weight)
 

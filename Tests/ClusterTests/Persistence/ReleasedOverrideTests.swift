@@ -1,10 +1,11 @@
 import Gossip
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Overrides saved by earlier releases")
+@Suite("Overrides saved by earlier releases", .gossip)
 struct ReleasedOverrideTests {
     @Test("saved overrides keep their meaning and are rewritten compatibly", arguments: Release.allCases)
     func reading(release: Release) throws {

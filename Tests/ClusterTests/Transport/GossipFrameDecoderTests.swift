@@ -1,10 +1,11 @@
 import NIOCore
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Frames")
+@Suite("Frames", .gossip)
 struct GossipFrameDecoderTests {
     private func progress(_ buffer: inout GossipFrameDecoder, _ bytes: [UInt8]) -> GossipFrameDecoder.Progress {
         buffer.append(ByteBuffer(bytes: bytes))

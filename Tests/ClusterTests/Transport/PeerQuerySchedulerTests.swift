@@ -1,9 +1,10 @@
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import Cluster
 
-@Suite("Scheduling queries to members")
+@Suite("Scheduling queries to members", .gossip)
 struct PeerQuerySchedulerTests {
     private var scheduler = PeerQueryScheduler<String>(maxConnections: 64)
 

@@ -1,9 +1,10 @@
+import TestTraits
 import Testing
 
 @testable import Discovery
 
 /// Tests keeping a stale list after empty or failed lookups.
-@Suite("Cached lists")
+@Suite("Cached lists", .sockets)
 struct CachedDiscoveryResultTests {
     private static let start = ContinuousClock.now
     private static let hold = StaleDiscoveryResultPolicy(

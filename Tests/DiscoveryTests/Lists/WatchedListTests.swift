@@ -1,9 +1,10 @@
+import TestTraits
 import Testing
 
 @testable import Discovery
 
 /// Tests lookup scheduling.
-@Suite("Lookup scheduling")
+@Suite("Lookup scheduling", .sockets)
 struct WatchedListTests {
     private let start = ContinuousClock.now
     private let hold = StaleDiscoveryResultPolicy(

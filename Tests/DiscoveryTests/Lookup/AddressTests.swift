@@ -1,11 +1,12 @@
 import Base
 import Synchronization
+import TestTraits
 import Testing
 
 @testable import Discovery
 
 /// Tests A and AAAA lookups.
-@Suite struct AddressTests {
+@Suite(.sockets) struct AddressTests {
     @Test func bothFamiliesAreFoundWithTheShortestLifetime() async throws {
         let server = try TestNameServer { question, _ in
             switch question.type {

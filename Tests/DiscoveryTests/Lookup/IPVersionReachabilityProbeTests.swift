@@ -1,11 +1,12 @@
 import ApusConfiguration
 import Base
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Discovery
 
-@Suite("Address family probe")
+@Suite("Address family probe", .sockets)
 struct IPVersionReachabilityProbeTests {
     /// A socket of this host that refuses connections until it listens.
     private final class LocalSocket {

@@ -1,9 +1,10 @@
+import TestTraits
 import Testing
 
 @testable import Discovery
 
 /// Checks that resolv.conf(5) is parsed as the system resolver parses it.
-@Suite struct NameServerSettingsTests {
+@Suite(.sockets) struct NameServerSettingsTests {
     @Test func parsesResolvConf() {
         let text = """
             # one

@@ -1,10 +1,11 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Discovery
 
 /// Tests negative responses and failing servers.
-@Suite struct NegativeDNSResponseTests {
+@Suite(.sockets) struct NegativeDNSResponseTests {
     private let empty = "DNS has no address for this name"
 
     @Test(arguments: [0, 3])

@@ -1,9 +1,10 @@
+import TestTraits
 import Testing
 
 @testable import Discovery
 
 /// SRV records.
-@Suite struct ServiceTests {
+@Suite(.sockets) struct ServiceTests {
     private let name = "_http._tcp.app.test"
 
     @Test func recordsBringPortsWeightsPrioritiesAndAddresses() async throws {

@@ -1,10 +1,11 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Discovery
 
 /// Tests `/etc/hosts`, `/etc/resolv.conf` and the system resolver fallback.
-@Suite struct SystemFileTests {
+@Suite(.sockets) struct SystemFileTests {
     private static func server() throws -> TestNameServer {
         try TestNameServer { question, _ in
             question.name.hasSuffix("known.test") && question.type == 1

@@ -1,11 +1,12 @@
 import Base
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Discovery
 
 /// The system's resolver may hang.
-@Suite struct SystemResolverTests {
+@Suite(.sockets) struct SystemResolverTests {
     /// Holds threads until it is opened.
     private final class Gate: Sendable {
         private let ends: (CInt, CInt)

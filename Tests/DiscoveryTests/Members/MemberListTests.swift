@@ -4,7 +4,7 @@ import Testing
 @testable import Discovery
 
 /// Tests falling back to peers when a node's DNS servers fail.
-@Suite("Lists from peers", DedicatedThreadsTrait.cpuBound)
+@Suite("Lists from peers", .sockets, DedicatedThreadsTrait.cpuBound)
 struct MemberListTests {
     private static let start = ContinuousClock.now
     private static let hold = StaleDiscoveryResultPolicy(

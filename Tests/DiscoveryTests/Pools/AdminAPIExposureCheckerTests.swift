@@ -1,10 +1,11 @@
 import ApusConfiguration
 import Base
+import TestTraits
 import Testing
 
 @testable import Discovery
 
-@Suite("Backends that lead to the admin API")
+@Suite("Backends that lead to the admin API", .sockets)
 struct AdminAPIExposureCheckerTests {
     /// Whether a pool uses an address from its backend list; the host `app.test` resolves to 127.0.0.1.
     private func isUsed(

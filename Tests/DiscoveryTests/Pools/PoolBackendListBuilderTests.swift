@@ -5,7 +5,7 @@ import Testing
 
 @testable import Discovery
 
-@Suite("Pool composition", DedicatedThreadsTrait.cpuBound)
+@Suite("Pool composition", .sockets, DedicatedThreadsTrait.cpuBound)
 struct PoolBackendListBuilderTests {
     /// The lookup results for a test.
     private struct Known {

@@ -1,12 +1,13 @@
 import ApusConfiguration
 import Logging
 import Synchronization
+import TestTraits
 import Testing
 
 @testable import Discovery
 
 /// Lists of backends at URLs.
-@Suite("Backend lists from URLs")
+@Suite("Backend lists from URLs", .sockets)
 struct RemoteListTests {
     /// A mock HTTP server.
     private final class Server: Sendable {

@@ -8,7 +8,7 @@ import Testing
 
 @testable import EventLoops
 
-@Suite(DedicatedThreadsTrait.cpuBound) struct BodyReaderTests {
+@Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct BodyReaderTests {
     /// The result of feeding split input to a reader.
     struct ReadResult: Equatable {
         var output: [UInt8] = []

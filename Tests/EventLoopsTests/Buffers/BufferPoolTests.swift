@@ -1,9 +1,10 @@
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import EventLoops
 
-@Suite struct BufferPoolTests {
+@Suite(.sockets) struct BufferPoolTests {
     @Test func a_recycled_buffer_is_reused_empty() {
         var pool = BufferPool()
         var buffer = pool.take()

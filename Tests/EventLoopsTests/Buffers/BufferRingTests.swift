@@ -1,9 +1,10 @@
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import EventLoops
 
-@Suite("Buffer ring")
+@Suite("Buffer ring", .sockets)
 struct BufferRingTests {
     private func fill(_ ring: inout BufferRing, _ text: String) -> (bytes: ByteBuffer, memory: UnsafeRawPointer?) {
         var buffer = ring.take()

@@ -1,8 +1,9 @@
 import EventLoops
 import Glibc
+import TestTraits
 import Testing
 
-@Suite struct MemoryPageReleaserTests {
+@Suite(.sockets) struct MemoryPageReleaserTests {
     @Test func discardsOnlyThePagesEntirelyWithinTheBlock() {
         let page = Int(getpagesize())
         let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: 3 * page, alignment: page)

@@ -1,9 +1,10 @@
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import EventLoops
 
-@Suite struct TLSWriteQueueTests {
+@Suite(.sockets) struct TLSWriteQueueTests {
     /// Returns the chunk sizes produced for buffers of these sizes, and verifies their content.
     private func sizes(_ buffers: Int...) -> [Int] {
         var queue = TLSWriteQueue()

@@ -2,12 +2,13 @@ import ApusConfiguration
 import Glibc
 import NIOCore
 import NIOTLS
+import TestTraits
 import Testing
 
 @testable import EventLoops
 
 /// The timing of TCP ACKs.
-@Suite(.timeLimit(.minutes(3))) struct AcknowledgementTests {
+@Suite(.sockets, .timeLimit(.minutes(3))) struct AcknowledgementTests {
     private static func acknowledgesAtOnce(_ socket: CInt) -> Bool {
         var (value, length) = (CInt(0), socklen_t(MemoryLayout<CInt>.size))
         return getsockopt(socket, CInt(IPPROTO_TCP), TCP_QUICKACK, &value, &length) == 0 && value == 1

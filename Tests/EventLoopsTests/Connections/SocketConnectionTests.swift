@@ -4,12 +4,13 @@ import Base
 import Glibc
 import NIOCore
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import EventLoops
 
 /// Byte stream behavior on a TCP socket.
-@Suite(.timeLimit(.minutes(3))) struct SocketConnectionTests {
+@Suite(.sockets, .timeLimit(.minutes(3))) struct SocketConnectionTests {
     /// A byte pattern with a period long enough that no two buffers of a connection are equal.
     private static let period = ByteBuffer(
         bytes: (0..<65_536).map { UInt8(truncatingIfNeeded: $0 &* 31 &+ $0 >> 8) }

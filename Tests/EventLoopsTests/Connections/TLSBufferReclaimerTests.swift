@@ -1,6 +1,7 @@
 import Glibc
 import NIOConcurrencyHelpers
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import EventLoops
@@ -8,7 +9,7 @@ import Testing
 /// Releasing the pages of NIOSSL's buffers.
 ///
 /// A released page reads as zeros.
-@Suite(.timeLimit(.minutes(3))) struct TLSBufferReclaimerTests {
+@Suite(.sockets, .timeLimit(.minutes(3))) struct TLSBufferReclaimerTests {
     private static let size = 1 << 19
     private static let page = Int(getpagesize())
 

@@ -1,11 +1,12 @@
 import Glibc
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import EventLoops
 
 /// The batching of small writes while an event loop handles events.
-@Suite(.timeLimit(.minutes(3))) struct WriteBatcherTests {
+@Suite(.sockets, .timeLimit(.minutes(3))) struct WriteBatcherTests {
     /// An operation that may follow a batched write.
     enum FollowUp: CaseIterable, Sendable {
         case smallWrite, largeWrite, flushedWrite, close, closeWhenSent, endOutput, reset

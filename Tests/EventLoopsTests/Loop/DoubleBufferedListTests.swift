@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import EventLoops
 
-@Suite struct DoubleBufferedListTests {
+@Suite(.sockets) struct DoubleBufferedListTests {
     @Test func elements_appended_during_a_drain_go_to_the_next_batch() {
         var list = DoubleBufferedList<Int>()
         #expect(list.isEmpty && list.takeAll().isEmpty)

@@ -2,11 +2,12 @@ import CLinux
 import Glibc
 import NIOConcurrencyHelpers
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import EventLoops
 
-@Suite(.timeLimit(.minutes(3))) struct EpollEventLoopTests {
+@Suite(.sockets, .timeLimit(.minutes(3))) struct EpollEventLoopTests {
     @Test func tasks_run_on_its_thread_in_their_order() async throws {
         let loop = try EpollEventLoop.start()
         let seen = NIOLockedValueBox<[Int]>([])

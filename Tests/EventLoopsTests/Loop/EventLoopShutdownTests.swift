@@ -1,11 +1,12 @@
 import Dispatch
 import NIOConcurrencyHelpers
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import EventLoops
 
-@Suite("Event loop shutdown") struct EventLoopShutdownTests {
+@Suite("Event loop shutdown", .sockets) struct EventLoopShutdownTests {
     @Test("a task that is submitted during shutdown runs after the loop's current task")
     func lateTask() async throws {
         let loop = try EpollEventLoop.start()

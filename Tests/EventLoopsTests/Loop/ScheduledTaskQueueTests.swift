@@ -1,11 +1,12 @@
 import Balancing
 import Base
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import EventLoops
 
-@Suite struct ScheduledTaskQueueTests {
+@Suite(.sockets) struct ScheduledTaskQueueTests {
     @Test(arguments: 1...20 as ClosedRange<UInt64>)
     func tasks_run_in_deadline_order_despite_cancellations(seed: UInt64) {
         var random = FastRandomGenerator(seed: seed)

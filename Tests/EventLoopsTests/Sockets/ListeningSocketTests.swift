@@ -2,11 +2,12 @@ import ApusConfiguration
 import Glibc
 import NIOCore
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import EventLoops
 
-@Suite struct ListeningSocketTests {
+@Suite(.sockets) struct ListeningSocketTests {
     private let directory: TemporaryDirectory
 
     init() throws { self.directory = try TemporaryDirectory() }

@@ -1,11 +1,12 @@
 import ApusConfiguration
 import Glibc
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import EventLoops
 
-@Suite(.timeLimit(.minutes(3))) struct StreamSocketTests {
+@Suite(.sockets, .timeLimit(.minutes(3))) struct StreamSocketTests {
     /// A socket that is bound to a port of this host.
     private func bound(to host: String) throws -> (socket: CInt, address: SocketAddress) {
         let any = try SocketAddress(ipAddress: host, port: 0)

@@ -8,7 +8,7 @@ import Testing
 @testable import EventLoops
 
 /// Compares the timer wheel with a naive model that scans an array of deadlines.
-@Suite(DedicatedThreadsTrait.cpuBound) struct TimerWheelPropertyTests {
+@Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct TimerWheelPropertyTests {
     private final class Entry: TimerWheelEntry {
         var onReached: ((UInt64) -> Void)?
         override func deadlineReached(now: UInt64) { self.onReached?(now) }

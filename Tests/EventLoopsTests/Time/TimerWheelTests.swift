@@ -3,11 +3,12 @@ import Glibc
 import NIOCore
 import NIOEmbedded
 import NIOPosix
+import TestTraits
 import Testing
 
 @testable import EventLoops
 
-@Suite struct TimerWheelTests {
+@Suite(.sockets) struct TimerWheelTests {
     private static let tick = TimerWheel.tickNanoseconds
     private static let horizon = TimerWheel.slotCount * TimerWheel.tickNanoseconds
 

@@ -1,10 +1,11 @@
 import Base
 import Proxy
+import TestTraits
 import Testing
 
 @testable import Node
 
-@Suite("Rebalancing decisions")
+@Suite("Rebalancing decisions", .sockets)
 struct ConnectionRebalancingStateMachineTests {
     /// Simulates hosts with two instances each, and returns the number of released connections.
     ///

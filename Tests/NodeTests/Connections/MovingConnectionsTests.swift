@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Moving client connections to other nodes")
+@Suite("Moving client connections to other nodes", .sockets)
 struct MovingConnectionsTests {
     private static let request = RawHTTP2Peer.request("GET", "/")
 

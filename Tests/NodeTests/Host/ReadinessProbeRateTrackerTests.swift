@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Node
 
-@Suite("Probe interval estimation")
+@Suite("Probe interval estimation", .sockets)
 struct ReadinessProbeRateTrackerTests {
     private let start = ContinuousClock.now
 

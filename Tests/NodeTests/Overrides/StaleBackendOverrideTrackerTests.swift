@@ -1,9 +1,10 @@
 import Gossip
+import TestTraits
 import Testing
 
 @testable import Node
 
-@Suite("Overrides of backends that left service discovery") struct StaleBackendOverrideTrackerTests {
+@Suite("Overrides of backends that left service discovery", .sockets) struct StaleBackendOverrideTrackerTests {
     private static let subject = BackendOverride.Subject(pool: "web", backend: "10.0.0.1:80", property: .drain)
     private static let key = BackendKey(rawValue: 7)
 

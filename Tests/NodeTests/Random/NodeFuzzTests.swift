@@ -1,5 +1,6 @@
 import Routing
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
@@ -8,7 +9,7 @@ import Testing
 /// Fuzzes clustered nodes with random configurations on loopback.
 ///
 /// Enabled only in long runs.
-@Suite struct NodeFuzzTests {
+@Suite(.sockets) struct NodeFuzzTests {
     /// Keys that this test sets itself, and keys that need services it does not run: name servers, CAs, collectors,
     /// container engines, and TLS or PROXY protocol peers.
     private static let others: Set<String> = [

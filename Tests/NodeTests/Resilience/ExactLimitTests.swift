@@ -1,9 +1,10 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// With a limit of 1 no node holds a slot in advance, so each request here needs a grant from the limit coordinator.
-@Suite("Exact limits in a cluster")
+@Suite("Exact limits in a cluster", .sockets)
 struct ExactLimitTests {
     private static let waiting = #"apus_pool_waiting{pool="main"}"#
 

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Hedged requests")
+@Suite("Hedged requests", .sockets)
 struct HedgeTests {
     /// Two backends whose behavior depends on the attempt number, whichever is tried first.
     private static func backends(

@@ -1,10 +1,11 @@
 import ApusConfiguration
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Reloads, drains and stalls during in-flight requests")
+@Suite("Reloads, drains and stalls during in-flight requests", .sockets)
 struct InFlightChangeTests {
     /// A configuration with one pool, whose extra keys are given one per line.
     private func yaml(_ backends: [String], _ pool: String..., rest: String = "") -> String {

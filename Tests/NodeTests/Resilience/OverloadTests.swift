@@ -1,9 +1,10 @@
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Overload protection")
+@Suite("Overload protection", .sockets)
 struct OverloadTests {
     /// Runs a node with few connection slots.
     ///

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Pool-wide limits")
+@Suite("Pool-wide limits", .sockets)
 struct PoolLimitTests {
     /// Backends that hold requests for paths with `held` until the latch opens.
     private static func holding(_ latch: ThreadLatch) throws -> [Backend] {

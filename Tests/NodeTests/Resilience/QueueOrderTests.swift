@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Queues over several event loops")
+@Suite("Queues over several event loops", .sockets)
 struct QueueOrderTests {
     @Test("the oldest request is served first, whichever event loop it waits on")
     func oldestFirst() async throws {

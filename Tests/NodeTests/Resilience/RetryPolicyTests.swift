@@ -1,9 +1,10 @@
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Retries as configured")
+@Suite("Retries as configured", .sockets)
 struct RetryPolicyTests {
     private static let statuses = "on: [connect_failure, reset, 502, 503]"
     private static let admin = "admin: {address: \"127.0.0.1:0\"}"

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Error pages over the wire")
+@Suite("Error pages over the wire", .sockets)
 struct ErrorPageTests {
     private static let browser = "Accept: text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8"
     private static let program = "Accept: application/json"

@@ -2,9 +2,10 @@ import ApusConfiguration
 import Control
 import Node
 import Statistics
+import TestTraits
 import Testing
 
-@Suite("Explanations of a configuration file")
+@Suite("Explanations of a configuration file", .sockets)
 struct ExplainFileTests {
     private struct SecretFiles: ConfigurationEnvironment {
         func readFile(at path: String) throws(ConfigurationFileReadError) -> [UInt8] { Array("swordfish".utf8) }

@@ -1,12 +1,13 @@
 import ApusConfiguration
 import Control
 import Statistics
+import TestTraits
 import Testing
 
 @testable import Harness
 @testable import Node
 
-@Suite("Explanations of a running node")
+@Suite("Explanations of a running node", .sockets)
 struct ExplainTests {
     private static func yaml(_ backend: Backend, _ directory: PrivateDirectory) -> String {
         """

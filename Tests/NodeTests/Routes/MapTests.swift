@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Maps")
+@Suite("Maps", .sockets)
 struct MapTests {
     @Test("a host map selects pools and follows changes to its file")
     func pools() async throws {

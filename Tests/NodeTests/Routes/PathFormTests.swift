@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Path normalization")
+@Suite("Path normalization", .sockets)
 struct PathFormTests {
     private static let denied = "{match: {path_prefix: /admin}, respond: {status: 403}}"
 

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Redirects and fixed responses over the wire")
+@Suite("Redirects and fixed responses over the wire", .sockets)
 struct RedirectTests {
     private func location(_ redirect: String, _ request: String, match: String = "{}") async throws -> (Int, String?) {
         let backend = try Backend.responding()

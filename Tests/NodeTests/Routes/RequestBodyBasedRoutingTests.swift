@@ -1,9 +1,10 @@
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Routing by the body over the wire")
+@Suite("Routing by the body over the wire", .sockets)
 struct RequestBodyBasedRoutingTests {
     private static let byJSON = "{match: {body: {json_pointer: /user/plan, equals: gold, limit: 1KiB}}, pool: gold}"
 

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Response rules")
+@Suite("Response rules", .sockets)
 struct ResponseRuleTests {
     @Test("each rule modifies matching backend and local responses")
     func rules() async throws {

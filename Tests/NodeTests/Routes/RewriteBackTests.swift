@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Redirects and cookies after a rewrite, over the wire")
+@Suite("Redirects and cookies after a rewrite, over the wire", .sockets)
 struct RewriteBackTests {
     /// Returns the client's response when the backend sends the given headers.
     private func response(_ keys: String, _ headers: String) async throws -> Message {

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Rewrites and header changes over the wire")
+@Suite("Rewrites and header changes over the wire", .sockets)
 struct RewriteTests {
     /// Sends requests through one route and returns what the backend received.
     private func seen(_ route: String, _ requests: [String]) async throws -> [Message] {

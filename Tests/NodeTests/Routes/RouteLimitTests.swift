@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Timeouts and limits of routes over the wire")
+@Suite("Timeouts and limits of routes over the wire", .sockets)
 struct RouteLimitTests {
     @Test("a route's response timeout overrides the pool's")
     func responseTimeout() async throws {

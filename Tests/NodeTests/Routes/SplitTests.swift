@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Weighted splits over the wire")
+@Suite("Weighted splits over the wire", .sockets)
 struct SplitTests {
     private func texts(_ route: String, _ requests: [String]) async throws -> [String] {
         let pools: KeyValuePairs = [

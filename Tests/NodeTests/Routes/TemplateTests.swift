@@ -1,9 +1,10 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Request variables in route templates")
+@Suite("Request variables in route templates", .sockets)
 struct TemplateTests {
     /// Sends requests through one route, and returns the responses and what the backend received.
     private func exchange(

@@ -1,9 +1,10 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Stickiness by an application's cookie")
+@Suite("Stickiness by an application's cookie", .sockets)
 struct AppCookieTests {
     /// Backends that start a session on request and echo the cookies received.
     private func backends(_ count: Int) throws -> StickyBackends {

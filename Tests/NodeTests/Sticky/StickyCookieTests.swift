@@ -1,9 +1,10 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Sticky cookies set by the node")
+@Suite("Sticky cookies set by the node", .sockets)
 struct StickyCookieTests {
     @Test("a client with the cookie stays at its backend, on whatever connection")
     func stays() async throws {

@@ -1,9 +1,10 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Sticky sessions on draining backends")
+@Suite("Sticky sessions on draining backends", .sockets)
 struct StickyDrainTests {
     /// A cookie for `b0`.
     private func session(_ node: RunningNode) throws -> String {

@@ -1,9 +1,10 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Listeners with accept_from") struct AcceptFromTests {
+@Suite("Listeners with accept_from", .sockets) struct AcceptFromTests {
     @Test("other peers are disconnected without a response and counted", arguments: ["http", "tcp"])
     func otherPeers(kind: String) async throws {
         let backend = try Backend.responding()

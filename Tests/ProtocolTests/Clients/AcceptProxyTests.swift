@@ -1,9 +1,10 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Accepting the PROXY protocol")
+@Suite("Accepting the PROXY protocol", .sockets)
 struct AcceptProxyTests {
     private static let line = "PROXY TCP4 203.0.113.9 198.51.100.2 4711 80\r\n"
     private static let signature: [UInt8] = [13, 10, 13, 10, 0, 13, 10, 0x51, 0x55, 0x49, 0x54, 10]

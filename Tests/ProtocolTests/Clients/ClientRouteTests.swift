@@ -1,9 +1,10 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Routes by the client's address")
+@Suite("Routes by the client's address", .sockets)
 struct ClientRouteTests {
     private static let network = "{match: {client: [127.0.0.2, 203.0.113.0/24]}, pool: inside}"
 

@@ -1,9 +1,10 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("PROXY headers to backends")
+@Suite("PROXY headers to backends", .sockets)
 struct SendProxyTests {
     /// What a backend of a pool with `send_proxy` saw: for each connection its header, for each request the connection.
     private struct Seen: Sendable {

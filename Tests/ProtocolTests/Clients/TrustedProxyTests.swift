@@ -1,9 +1,10 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Trusted proxies")
+@Suite("Trusted proxies", .sockets)
 struct TrustedProxyTests {
     private static let forwardedHeaders = """
         X-Forwarded-For: 192.0.2.66, 203.0.113.9\r

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("UDP load balancing")
+@Suite("UDP load balancing", .sockets)
 struct DatagramBalancingTests {
     private static func metric(_ name: String, _ backend: String) -> String {
         "apus_backend_\(name){pool=\"main\",backend=\"\(backend)\"}"

@@ -1,10 +1,11 @@
 import FoundationEssentials
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Shutdown with UDP sessions")
+@Suite("Shutdown with UDP sessions", .sockets)
 struct DatagramEndTests {
     @Test("pending responses arrive, and then the host's other instance serves the clients")
     func handover() async throws {

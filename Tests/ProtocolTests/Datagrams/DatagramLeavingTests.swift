@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("UDP sessions of removed backends", .timeLimit(.minutes(3)))
+@Suite("UDP sessions of removed backends", .sockets, .timeLimit(.minutes(3)))
 struct DatagramLeavingTests {
     @Test("a session moves to the replacement after a reload, although the old backend still responds")
     func replaced() async throws {

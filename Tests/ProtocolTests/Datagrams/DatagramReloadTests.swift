@@ -1,11 +1,12 @@
 import ApusConfiguration
 import Glibc
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Reloading UDP listeners")
+@Suite("Reloading UDP listeners", .sockets)
 struct DatagramReloadTests {
     @Test("sessions stay at their backends while others come and go")
     func sessionsStay() async throws {

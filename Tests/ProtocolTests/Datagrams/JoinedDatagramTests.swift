@@ -1,9 +1,10 @@
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Coalesced datagrams")
+@Suite("Coalesced datagrams", .sockets)
 struct JoinedDatagramTests {
     /// Lets one call send several datagrams of this size.
     private static func split(_ socket: DatagramSocket, size: CInt) {

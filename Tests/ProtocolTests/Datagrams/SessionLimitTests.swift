@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("UDP session limit")
+@Suite("UDP session limit", .sockets)
 struct SessionLimitTests {
     private static func lost(_ reason: String) -> String {
         #"apus_udp_datagrams_lost_total{listener="dns",reason="\#(reason)"}"#

@@ -1,11 +1,12 @@
 import ApusConfiguration
 import Glibc
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("UDP sessions")
+@Suite("UDP sessions", .sockets)
 struct UDPSessionTests {
     private static let open = #"apus_listener_connections{listener="dns"}"#
 

@@ -1,9 +1,10 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Bodies")
+@Suite("Bodies", .sockets)
 struct BodyTests {
     /// Echoes the request body in five-byte chunks with an extension and trailers.
     private static func echoInChunks() throws -> Backend {

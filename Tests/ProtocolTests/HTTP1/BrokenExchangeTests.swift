@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Aborted exchanges")
+@Suite("Aborted exchanges", .sockets)
 struct BrokenExchangeTests {
     @Test("an early response to an unfinished upload reaches the client")
     func earlyResponse() async throws {

@@ -1,9 +1,10 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// The requirements that HTTP places on proxies.
-@Suite("Duties of an intermediary")
+@Suite("Duties of an intermediary", .sockets)
 struct HTTPIntermediaryTests {
     @Test("Via is extended only if the listener configures a name")
     func via() async throws {

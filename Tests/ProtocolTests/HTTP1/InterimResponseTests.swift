@@ -1,9 +1,10 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// 1xx, and requests that wait for one.
-@Suite("Interim responses")
+@Suite("Interim responses", .sockets)
 struct InterimResponseTests {
     private static let hints = "HTTP/1.1 103 Early Hints\r\nLink: </a.css>\r\nConnection: x-hop\r\nX-Hop: 1\r\n\r\n"
 

@@ -1,9 +1,10 @@
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Lenient response parsing")
+@Suite("Lenient response parsing", .sockets)
 struct LenientResponseTests {
     /// A nonconforming response, and whether its connection may be reused.
     struct LenientCase: CustomTestStringConvertible, Sendable {

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Pipelined requests")
+@Suite("Pipelined requests", .sockets)
 struct PipeliningTests {
     /// Responds to each request with its target.
     private static func echo() throws -> Backend {

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Rejected requests")
+@Suite("Rejected requests", .sockets)
 struct RejectedRequestTests {
     @Test("nothing of an ambiguous or malformed request reaches a backend")
     func nothingReachesBackend() async throws {

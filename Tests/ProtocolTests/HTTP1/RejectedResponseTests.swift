@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Rejected responses")
+@Suite("Rejected responses", .sockets)
 struct RejectedResponseTests {
     @Test("a malformed response causes a 502 and nothing of it reaches the client")
     func nothingReachesClient() async throws {

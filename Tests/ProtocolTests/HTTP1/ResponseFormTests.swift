@@ -1,9 +1,10 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// How each response framing reaches HTTP/1.0 and HTTP/1.1 clients.
-@Suite("Response framing")
+@Suite("Response framing", .sockets)
 struct ResponseFormTests {
     @Test(
         "a response to HEAD has no body, regardless of its headers",

@@ -1,9 +1,10 @@
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("gRPC calls")
+@Suite("gRPC calls", .sockets)
 struct GRPCProxyTests {
     private static let pool = "protocol: h2"
 

@@ -1,10 +1,11 @@
 import Glibc
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("GOAWAY and refused streams from HTTP/2 backends")
+@Suite("GOAWAY and refused streams from HTTP/2 backends", .sockets)
 struct HTTP2BackendEndTests {
     private static let pool = "protocol: h2"
 

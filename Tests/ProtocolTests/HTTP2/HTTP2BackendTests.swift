@@ -1,9 +1,10 @@
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("HTTP/2 to backends")
+@Suite("HTTP/2 to backends", .sockets)
 struct HTTP2BackendTests {
     private static let pool = "protocol: h2"
 

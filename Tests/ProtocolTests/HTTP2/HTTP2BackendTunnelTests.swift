@@ -1,9 +1,10 @@
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Tunnels over HTTP/2 to backends")
+@Suite("Tunnels over HTTP/2 to backends", .sockets)
 struct HTTP2BackendTunnelTests {
     /// An echo backend whose `settings` may enable extended CONNECT.
     private func backend(_ settings: KeyValuePairs<Int, Int>, _ requestHeaders: Monitor<TestHeaderList?>) throws

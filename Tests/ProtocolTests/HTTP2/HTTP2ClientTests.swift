@@ -1,10 +1,11 @@
 import ApusConfiguration
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("HTTP/2 from clients")
+@Suite("HTTP/2 from clients", .sockets)
 struct HTTP2ClientTests {
     /// Runs curl and returns its output followed by the HTTP version.
     private func curl(_ words: String...) throws -> String {

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Draining HTTP/2 connections")
+@Suite("Draining HTTP/2 connections", .sockets)
 struct HTTP2DrainTests {
     @Test("shutdown sends GOAWAY first and completes requests in transit and in flight")
     func drain() async throws {

@@ -1,9 +1,10 @@
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("HTTP/2 limits")
+@Suite("HTTP/2 limits", .sockets)
 struct HTTP2LimitTests {
     /// ENHANCE_YOUR_CALM.
     private static let calm = 11

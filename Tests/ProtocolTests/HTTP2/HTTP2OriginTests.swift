@@ -1,9 +1,10 @@
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Client identity over HTTP/2")
+@Suite("Client identity over HTTP/2", .sockets)
 struct HTTP2OriginTests {
     @Test(
         "a PROXY header applies to all streams, and backend connections are reserved for its client"

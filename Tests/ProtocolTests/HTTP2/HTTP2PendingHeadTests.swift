@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("HTTP/2 GET requests whose HEADERS frame lacks END_STREAM")
+@Suite("HTTP/2 GET requests whose HEADERS frame lacks END_STREAM", .sockets)
 struct HTTP2PendingHeadTests {
     private static func backend() throws -> Backend {
         try Backend { connection in

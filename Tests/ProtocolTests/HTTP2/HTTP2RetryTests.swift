@@ -1,9 +1,10 @@
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Retries over HTTP/2")
+@Suite("Retries over HTTP/2", .sockets)
 struct HTTP2RetryTests {
     /// The number of an attempt, from 1, whichever backend gets it.
     private static func next(_ attempts: Monitor<Int>) -> Int {

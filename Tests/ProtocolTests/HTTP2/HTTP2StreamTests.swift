@@ -1,10 +1,11 @@
 import FoundationEssentials
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("HTTP/2 streams")
+@Suite("HTTP/2 streams", .sockets)
 struct HTTP2StreamTests {
     @Test("an early response is delivered in full, and then the stream is reset with NO_ERROR")
     func earlyResponse() async throws {

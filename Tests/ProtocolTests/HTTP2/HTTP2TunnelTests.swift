@@ -1,9 +1,10 @@
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Tunnels over HTTP/2 from clients")
+@Suite("Tunnels over HTTP/2 from clients", .sockets)
 struct HTTP2TunnelTests {
     private static let admin = "admin: {address: \"127.0.0.1:0\"}"
 

@@ -1,11 +1,12 @@
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// A window becomes negative when the peer lowers SETTINGS_INITIAL_WINDOW_SIZE below what a stream has used (RFC 9113
 /// section 6.9.2).
-@Suite("Negative HTTP/2 flow control windows")
+@Suite("Negative HTTP/2 flow control windows", .sockets)
 struct LoweredWindowTests {
     private static let chunk = String(repeating: "x", count: 1_000)
 

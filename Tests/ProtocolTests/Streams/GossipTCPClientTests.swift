@@ -1,9 +1,10 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Client identity of TCP streams")
+@Suite("Client identity of TCP streams", .sockets)
 struct GossipTCPClientTests {
     /// A backend that reads a line first, and then greets with it.
     private func introduced() throws -> Backend {

@@ -1,10 +1,11 @@
 import ApusConfiguration
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("TCP load balancing")
+@Suite("TCP load balancing", .sockets)
 struct StreamBackendTests {
     private func quoted(_ backends: Backend...) -> [String] { backends.map { "\"\($0.address)\"" } }
 

@@ -1,9 +1,10 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// What the nodes of a cluster know of each other's connections.
-@Suite("TCP streams in a cluster")
+@Suite("TCP streams in a cluster", .sockets)
 struct StreamClusterTests {
     @Test("an open connection counts toward max_connections on all nodes")
     func clusterWideConnectionLimit() async throws {

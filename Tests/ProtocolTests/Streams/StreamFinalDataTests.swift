@@ -1,10 +1,11 @@
 import ApusConfiguration
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("TCP data sent before a connection breaks")
+@Suite("TCP data sent before a connection breaks", .sockets)
 struct StreamFinalDataTests {
     /// Bytes that the other end's kernel has not got yet.
     private static func unsentBytes(_ stream: ByteStream) -> Int {

@@ -1,12 +1,13 @@
 import ApusConfiguration
 import FoundationEssentials
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// The effect of reloads, drains and shutdown on long-lived connections.
-@Suite("TCP stream lifecycle")
+@Suite("TCP stream lifecycle", .sockets)
 struct StreamLifecycleTests {
     private func quoted(_ backend: Backend) -> [String] { ["\"\(backend.address)\""] }
 

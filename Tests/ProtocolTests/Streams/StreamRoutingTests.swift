@@ -1,9 +1,10 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("TCP routing by SNI")
+@Suite("TCP routing by SNI", .sockets)
 struct StreamRoutingTests {
     private func yaml(_ routes: [String], _ pools: KeyValuePairs<String, String>, listener: String = "") -> String {
         """

@@ -1,11 +1,12 @@
 import ApusConfiguration
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// Which connections end when a backend is down or drained, and which do not.
-@Suite("TCP streams of down or drained backends")
+@Suite("TCP streams of down or drained backends", .sockets)
 struct StreamWithdrawalTests {
     private func drain(_ backend: String, _ isDrained: Bool, by node: RunningNode) async throws {
         let response = try await node.put("/v1/pools/main/backends/\(backend)", "{\"drain\": \(isDrained)}")

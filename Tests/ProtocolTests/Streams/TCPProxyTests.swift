@@ -1,10 +1,11 @@
 import ApusConfiguration
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("TCP proxying")
+@Suite("TCP proxying", .sockets)
 struct TCPProxyTests {
     private let tcp = "protocol: tcp"
 

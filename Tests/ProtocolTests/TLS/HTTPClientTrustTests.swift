@@ -1,12 +1,13 @@
 import Certificates
 import HTTPClient
 import NIOPosix
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// Requests that Apus originates, such as for backend lists, JWKS and ACME.
-@Suite("TLS trust of the internal HTTP client")
+@Suite("TLS trust of the internal HTTP client", .sockets)
 struct HTTPClientTrustTests {
     @Test("a changed CA file applies without a reload, and an invalid one is reported")
     func changedCAs() async throws {

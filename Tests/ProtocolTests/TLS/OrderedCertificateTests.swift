@@ -1,10 +1,11 @@
 import Cryptography
+import TestTraits
 import Testing
 
 @testable import Certificates
 @testable import Harness
 
-@Suite("ACME certificates")
+@Suite("ACME certificates", .sockets)
 struct OrderedCertificateTests {
     private static let expiry = 1_900_000_000
 

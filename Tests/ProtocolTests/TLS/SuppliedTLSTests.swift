@@ -7,7 +7,7 @@ import Testing
 @testable import Harness
 @testable import TLS
 
-@Suite("Certificates and CRLs from dynamic sources", DedicatedThreadsTrait.blocking)
+@Suite("Certificates and CRLs from dynamic sources", .sockets, DedicatedThreadsTrait.blocking)
 struct SuppliedTLSTests {
     private func read(_ path: String) throws -> [UInt8] { try FileContents(path: path, maxSize: 1 << 16).bytes }
 

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("TLS to backends that serve many sites, or only know old ciphers")
+@Suite("TLS to backends that serve many sites, or only know old ciphers", .sockets)
 struct TLSBackendHostTests {
     private func yaml(_ address: String, tls: String, _ more: String = "") -> String {
         """

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("TLS to backends")
+@Suite("TLS to backends", .sockets)
 struct TLSBackendTests {
     /// A configuration with one pool whose backends speak TLS.
     private func yaml(_ addresses: [String], tls: String, _ more: String = "") -> String {

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Negotiation from the ClientHello")
+@Suite("Negotiation from the ClientHello", .sockets)
 struct TLSChoiceTests {
     private let admin = #"admin: {address: "127.0.0.1:0"}"#
 

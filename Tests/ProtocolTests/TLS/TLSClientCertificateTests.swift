@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Client certificates")
+@Suite("Client certificates", .sockets)
 struct TLSClientCertificateTests {
     /// Runs a node that requests client certificates from a test CA.
     private func withClientAuth(

@@ -9,7 +9,7 @@ import Testing
 @testable import TLS
 
 /// The diagnostics of `apus check` for certificates and keys.
-@Suite("Checks of TLS files", DedicatedThreadsTrait.blocking)
+@Suite("Checks of TLS files", .sockets, DedicatedThreadsTrait.blocking)
 struct TLSFileValidatorTests {
     /// Runs with a good certificate.
     private func issued(_ body: (OpenSSLTestCA, OpenSSLTestCA.Issued) throws -> Void) throws {

@@ -2,6 +2,7 @@ import ApusConfiguration
 import NIOCore
 import NIOPosix
 import NIOSSL
+import TestTraits
 import Testing
 
 @testable import Harness
@@ -9,7 +10,7 @@ import Testing
 /// A client that half-closes after its last request still gets the response.
 ///
 /// No system tool does that, so the client uses NIOSSL.
-@Suite("Half-closed connections over TLS")
+@Suite("Half-closed connections over TLS", .sockets)
 struct TLSHalfCloseTests {
     /// Sends a request, half-closes with or without close_notify, and reads the response.
     private func exchange(_ request: String, with port: Int, orderly: Bool) async throws -> String {

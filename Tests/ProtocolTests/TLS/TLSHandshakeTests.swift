@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Failed TLS handshakes")
+@Suite("Failed TLS handshakes", .sockets)
 struct TLSHandshakeTests {
     private let admin = #"admin: {address: "127.0.0.1:0"}"#
 

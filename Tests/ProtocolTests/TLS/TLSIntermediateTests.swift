@@ -1,9 +1,10 @@
 import Base
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("An intermediate CA trusted without its root")
+@Suite("An intermediate CA trusted without its root", .sockets)
 struct TLSIntermediateTests {
     /// Calls `body` with two intermediate CAs of the same root.
     private func certified(_ body: (_ trusted: OpenSSLTestCA, _ other: OpenSSLTestCA) async throws -> Void) async throws

@@ -1,9 +1,10 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("PROXY headers and TLS")
+@Suite("PROXY headers and TLS", .sockets)
 struct TLSProxyHeaderTests {
     /// An nginx configuration that echoes the PROXY client.
     ///

@@ -1,6 +1,7 @@
 import Base
 import Glibc
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
@@ -8,7 +9,7 @@ import Testing
 @testable import Harness
 @testable import TLS
 
-@Suite("Changed certificates")
+@Suite("Changed certificates", .sockets)
 struct TLSReloadTests {
     private let expiry = #"apus_tls_certificate_expiry_timestamp_seconds{listener="web",certificate=""#
 

@@ -1,4 +1,5 @@
 import Glibc
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
@@ -7,7 +8,7 @@ import Testing
 @testable import TLS
 
 /// Clients whose certificates were revoked.
-@Suite("Revoked certificates")
+@Suite("Revoked certificates", .sockets)
 struct TLSRevocationTests {
     private static let failures = #"apus_tls_handshake_failures_total{listener="web",reason="client_certificate"}"#
 

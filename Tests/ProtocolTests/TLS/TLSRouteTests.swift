@@ -1,9 +1,10 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Routes and clients of listeners with TLS")
+@Suite("Routes and clients of listeners with TLS", .sockets)
 struct TLSRouteTests {
     /// Runs a node with TLS and routes.
     private func secured(

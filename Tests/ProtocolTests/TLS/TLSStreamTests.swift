@@ -1,10 +1,11 @@
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// Bodies, backpressure, and clean and unclean shutdown over TLS.
-@Suite("Exchanges over TLS")
+@Suite("Exchanges over TLS", .sockets)
 struct TLSStreamTests {
     private static let total = 32 << 20
     /// What two receive buffers of up to 32 MiB and the send buffers can hold, since Linux grows them on its own.

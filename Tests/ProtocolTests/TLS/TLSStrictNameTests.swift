@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Listeners with strict_sni")
+@Suite("Listeners with strict_sni", .sockets)
 struct TLSStrictNameTests {
     private func refused(_ count: Int, at node: RunningNode) async throws {
         try await node.until(

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("TLS termination")
+@Suite("TLS termination", .sockets)
 struct TLSTerminationTests {
     @Test("curl is served, and the backend learns of TLS")
     func curlIsServed() async throws {

@@ -1,10 +1,11 @@
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// Existing connections after the trusted CAs change.
-@Suite("Changed trust")
+@Suite("Changed trust", .sockets)
 struct TLSTrustTests {
     /// A CA with server and client certificates, and a second CA to replace it.
     private struct Trust {

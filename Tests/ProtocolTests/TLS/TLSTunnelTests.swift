@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("WebSockets over TLS")
+@Suite("WebSockets over TLS", .sockets)
 struct TLSTunnelTests {
     /// nginx speaks TLS in front of the backend.
     private static func proxying(to backend: Backend) -> String {

@@ -1,9 +1,10 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// The effect of drains, health changes and reloads on tunnels.
-@Suite("Tunnel lifecycle")
+@Suite("Tunnel lifecycle", .sockets)
 struct TunnelLifecycleTests {
     /// A WebSocket backend with controllable health.
     private final class HealthCheckedBackend: Sendable {

@@ -1,9 +1,10 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// Upgraded connections, whose bytes are forwarded without HTTP parsing.
-@Suite("Tunnels")
+@Suite("Tunnels", .sockets)
 struct TunnelTests {
     /// Returns a backend that accepts any upgrade and then runs `script`.
     private func changing(_ script: @escaping @Sendable (BackendConnection) throws -> Void) throws -> Backend {

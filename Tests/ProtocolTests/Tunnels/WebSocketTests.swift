@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("WebSockets")
+@Suite("WebSockets", .sockets)
 struct WebSocketTests {
     @Test("messages of all lengths pass in both directions, and the endpoints handle closing")
     func echo() async throws {

@@ -5,6 +5,7 @@ import NIOCore
 import NIOPosix
 import Statistics
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
@@ -15,7 +16,7 @@ import Testing
 /// Timings depend on the host, so nothing is asserted.
 ///
 /// Only an isolated release run is meaningful: `swift test -c release -Xswiftc -enable-testing --filter ChangeSpeed`.
-@Suite(.serialized) struct ChangeSpeedTests {
+@Suite(.sockets, .serialized) struct ChangeSpeedTests {
     #if DEBUG
     private static let batches = 1
     private static let poolCount = 25

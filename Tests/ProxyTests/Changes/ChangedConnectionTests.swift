@@ -4,6 +4,7 @@ import NIOConcurrencyHelpers
 import NIOCore
 import Statistics
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
@@ -11,7 +12,7 @@ import Testing
 @testable import EventLoops
 @testable import Proxy
 
-@Suite("Connections while a pool's backends change", .timeLimit(.minutes(3)))
+@Suite("Connections while a pool's backends change", .sockets, .timeLimit(.minutes(3)))
 struct ChangedConnectionTests {
     @Test("connections to remaining backends are reused, whatever their new index")
     func stay() async throws {

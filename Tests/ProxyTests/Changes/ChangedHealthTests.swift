@@ -5,13 +5,14 @@ import NIOConcurrencyHelpers
 import NIOCore
 import Statistics
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
 @testable import Backends
 @testable import Proxy
 
-@Suite("Health and overrides while a pool's backends change", .timeLimit(.minutes(3)))
+@Suite("Health and overrides while a pool's backends change", .sockets, .timeLimit(.minutes(3)))
 struct ChangedHealthTests {
     private let check = ", health_check: {path: /health, interval: 10m, timeout: 9m}"
 

@@ -5,6 +5,7 @@ import NIOCore
 import NIOPosix
 import Statistics
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
@@ -12,7 +13,7 @@ import Testing
 @testable import Proxy
 
 /// Long-lived connections and sessions across backend list changes.
-@Suite("Streams, sessions and HTTP/2 while a pool's backends change", .timeLimit(.minutes(3)))
+@Suite("Streams, sessions and HTTP/2 while a pool's backends change", .sockets, .timeLimit(.minutes(3)))
 struct ChangedStreamTests {
     @Test("TCP streams continue on remaining and removed backends")
     func streams() async throws {

@@ -3,11 +3,12 @@ import Health
 import NIOConcurrencyHelpers
 import Statistics
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite("Backends whose host name does not resolve")
+@Suite("Backends whose host name does not resolve", .sockets)
 struct UnresolvedBackendTests {
     /// Returns a backend whose host name resolves to `server`, or to nothing.
     private func app(_ server: NamedServer, isKnown: Bool = true) -> Pool.Backend {

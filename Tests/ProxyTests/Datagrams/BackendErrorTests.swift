@@ -1,12 +1,13 @@
 import Glibc
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import EventLoops
 @testable import Proxy
 
 /// Kernel error reporting for datagrams that do not reach a backend.
-@Suite struct BackendErrorTests {
+@Suite(.sockets) struct BackendErrorTests {
     private func option(_ name: CInt, _ level: CInt, of socket: CInt) -> CInt {
         var (value, size) = (CInt(-1), socklen_t(MemoryLayout<CInt>.size))
         getsockopt(socket, level, name, &value, &size)

@@ -1,11 +1,12 @@
 import Glibc
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import EventLoops
 @testable import Proxy
 
-@Suite(.timeLimit(.minutes(3))) struct DatagramBatchTests {
+@Suite(.sockets, .timeLimit(.minutes(3))) struct DatagramBatchTests {
     @Test func segments_sent_individually_are_not_resent_to_another_backend() throws {
         let (client, gone, backend) = (try UDPSocketPair(), try UDPSocketPair(), try UDPSocketPair())
         let sent = (0..<1_000).map { UInt8($0 % 251) }

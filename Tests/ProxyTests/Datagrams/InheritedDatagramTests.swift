@@ -3,6 +3,7 @@ import Logging
 import NIOCore
 import NIOPosix
 import Systemd
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
@@ -10,7 +11,7 @@ import Testing
 @testable import Proxy
 
 /// A socket that systemd passes to all instances of a host.
-@Suite(.timeLimit(.minutes(3))) struct InheritedDatagramTests {
+@Suite(.sockets, .timeLimit(.minutes(3))) struct InheritedDatagramTests {
     private let group = MultiThreadedEventLoopGroup.singleton
 
     @Test func all_datagrams_get_responses_while_instances_stop() async throws {

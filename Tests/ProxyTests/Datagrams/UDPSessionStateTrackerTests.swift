@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite struct UDPSessionStateTrackerTests {
+@Suite(.sockets) struct UDPSessionStateTrackerTests {
     @Test func session_completes_after_the_expected_responses() {
         var progress = UDPSessionStateTracker(responsesPerRequest: 2)
         progress.recordClientDatagrams(1, now: 0)

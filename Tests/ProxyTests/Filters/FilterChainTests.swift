@@ -1,12 +1,13 @@
 import NIOCore
 import Routing
+import TestTraits
 import Testing
 
 @testable import EventLoops
 @testable import Proxy
 
 /// The filter interface, exercised by filters that exist only in this file.
-@Suite struct FilterChainTests {
+@Suite(.sockets) struct FilterChainTests {
     private static let get = "GET /a HTTP/1.1\r\nHost: a\r\n\r\n"
     private static let ok = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 

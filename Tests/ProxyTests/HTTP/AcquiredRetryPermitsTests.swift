@@ -1,9 +1,10 @@
 import Backends
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite("A request's retry slots")
+@Suite("A request's retry slots", .sockets)
 struct AcquiredRetryPermitsTests {
     @Test("every slot is released exactly once")
     func eachIsReleasedOnce() {

@@ -8,7 +8,8 @@ import Testing
 @testable import Proxy
 
 /// Requests for which all backends are down or refuse connections, such as while the only one restarts.
-@Suite("Requests that wait for a backend to recover", DedicatedThreadsTrait.cpuBound) struct BackendRecoveryTests {
+@Suite("Requests that wait for a backend to recover", .sockets, DedicatedThreadsTrait.cpuBound)
+struct BackendRecoveryTests {
     private static let ok = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 
     /// A pool with one backend.

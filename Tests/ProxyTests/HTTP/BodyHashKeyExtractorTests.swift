@@ -1,9 +1,10 @@
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
 @testable import Proxy
 
-@Suite("Hash key lists and keys from request bodies") struct BodyHashKeyExtractorTests {
+@Suite("Hash key lists and keys from request bodies", .sockets) struct BodyHashKeyExtractorTests {
     private static let setups = [
         (listener: "pool: web", pool: ""),
         (

@@ -1,9 +1,10 @@
+import TestTraits
 import Testing
 
 @testable import Proxy
 
 /// The harness's clients connect from 192.0.2.1.
-@Suite("Access rules that change while a client is connected")
+@Suite("Access rules that change while a client is connected", .sockets)
 struct ChangedAccessTests {
     private static let get = "GET / HTTP/1.1\r\nHost: a\r\nX-Forwarded-For: 198.51.100.1\r\n"
     private static let ok = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"

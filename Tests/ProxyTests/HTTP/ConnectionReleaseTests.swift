@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite("Releasing client connections")
+@Suite("Releasing client connections", .sockets)
 struct ConnectionReleaseTests {
     private static let response = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
 

@@ -1,11 +1,12 @@
 import HTTPWire
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import Proxy
 @testable import Routing
 
-@Suite struct ErrorResponseWriterTests {
+@Suite(.sockets) struct ErrorResponseWriterTests {
     private static let date = "Mon, 23 Nov 2026 06:00:00 GMT"
 
     private func response(

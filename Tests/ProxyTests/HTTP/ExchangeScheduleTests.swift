@@ -13,7 +13,7 @@ import Testing
 ///
 /// Invariants: each backend slot is released once, no request gets two responses, none is lost while its client waits,
 /// and only retriable requests reach two backends.
-@Suite(DedicatedThreadsTrait.cpuBound) struct ExchangeScheduleTests {
+@Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct ExchangeScheduleTests {
     private static let pools = [
         "",
         ", keepalive: 0",

@@ -7,7 +7,7 @@ import Testing
 @testable import Proxy
 
 /// Scripted exchanges, without sockets and with a manual clock.
-@Suite(DedicatedThreadsTrait.cpuBound) struct ExchangeScriptTests {
+@Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct ExchangeScriptTests {
     private static let get = "GET /a HTTP/1.1\r\nHost: a\r\n\r\n"
     private static let ok = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 

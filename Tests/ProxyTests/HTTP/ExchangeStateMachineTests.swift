@@ -4,7 +4,7 @@ import Testing
 @testable import Proxy
 @testable import Routing
 
-@Suite(DedicatedThreadsTrait.cpuBound) struct ExchangeStateMachineTests {
+@Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct ExchangeStateMachineTests {
     typealias Machine = ExchangeStateMachine
 
     private func machine(

@@ -1,10 +1,11 @@
 import HTTPWire
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite struct ForwardAuthResponseTests {
+@Suite(.sockets) struct ForwardAuthResponseTests {
     @Test(arguments: [
         ("Server: auth", "auth service returned 502"),
         ("Proxy-Status: lb; received-status=502", "auth service returned 502"),

@@ -1,10 +1,11 @@
+import TestTraits
 import Testing
 
 @testable import EventLoops
 @testable import Proxy
 
 /// Backend connections pinned by NTLM authentication, tested with a manual clock.
-@Suite struct PinnedConnectionsTests {
+@Suite(.sockets) struct PinnedConnectionsTests {
     private static let login = "GET /a HTTP/1.1\r\nHost: a\r\nAuthorization: NTLM TlRM\r\n\r\n"
     private static let ok = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 

@@ -1,7 +1,8 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
-@Suite struct PrivateResponseTests {
+@Suite(.sockets) struct PrivateResponseTests {
     @Test(
         "a response is kept out of shared caches if Apus adds a cookie",
         arguments: [

@@ -1,10 +1,11 @@
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
 @testable import Proxy
 
 /// Buffered chunked requests get a `Content-Length`, since many applications cannot read chunked bodies.
-@Suite("Content-Length of buffered request bodies") struct RequestBufferingTests {
+@Suite("Content-Length of buffered request bodies", .sockets) struct RequestBufferingTests {
     private static let ok = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
     private static let head = "POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n"
     /// The two causes of buffering: the pool's setting, and a route that inspects the body.

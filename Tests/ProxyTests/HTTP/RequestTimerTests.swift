@@ -1,9 +1,10 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite struct RequestTimerTests {
+@Suite(.sockets) struct RequestTimerTests {
     /// Sends a request to a route with a timeout of one second, and runs a script with the client connection.
     private func withRequest(
         timeout: WritableKeyPath<Route.Timeouts, Duration?> = \.request,

@@ -1,10 +1,11 @@
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import HTTPWire
 @testable import Proxy
 
-@Suite struct ResponseDrainerTests {
+@Suite(.sockets) struct ResponseDrainerTests {
     private func drainer(_ framing: ResponseFraming, keepAlive: Bool = true) -> ResponseDrainer? {
         var head = ResponseHead()
         head.framing = framing

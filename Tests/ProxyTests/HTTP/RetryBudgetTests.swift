@@ -6,7 +6,7 @@ import Testing
 
 @testable import Proxy
 
-@Suite(DedicatedThreadsTrait.cpuBound) struct RetryBudgetTests {
+@Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct RetryBudgetTests {
     private static let second: UInt64 = 1_000_000_000
 
     @Test func a_few_retries_are_always_allowed() {

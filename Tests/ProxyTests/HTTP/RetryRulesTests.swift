@@ -1,11 +1,12 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Proxy
 @testable import Routing
 
 /// The exchange state machine with custom retry rules.
-@Suite struct RetryRulesTests {
+@Suite(.sockets) struct RetryRulesTests {
     typealias Machine = ExchangeStateMachine
 
     private func machine(

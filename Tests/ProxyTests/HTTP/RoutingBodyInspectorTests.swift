@@ -5,7 +5,7 @@ import Testing
 
 @testable import Proxy
 
-@Suite(DedicatedThreadsTrait.cpuBound) struct RoutingBodyInspectorTests {
+@Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct RoutingBodyInspectorTests {
     private func inspector(_ framing: RequestFraming, limit: Int = 10) -> RoutingBodyInspector {
         let limits = HeadLimits(headerSize: 1_024, headerCount: 10)
         let head = ByteBuffer(string: "head")

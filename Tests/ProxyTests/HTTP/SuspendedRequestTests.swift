@@ -1,10 +1,11 @@
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
 @testable import Proxy
 
 /// Requests that are suspended while a reload changes pools and routes.
-@Suite struct SuspendedRequestTests {
+@Suite(.sockets) struct SuspendedRequestTests {
     private static let get = "GET /a HTTP/1.1\r\nHost: a\r\n\r\n"
     private static let ok = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
 

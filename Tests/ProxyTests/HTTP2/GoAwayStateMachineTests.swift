@@ -3,7 +3,7 @@ import Testing
 
 @testable import Proxy
 
-@Suite(DedicatedThreadsTrait.cpuBound) struct GoAwayStateMachineTests {
+@Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct GoAwayStateMachineTests {
     @Test func streamsSuspendTheIdleTimer() {
         var machine = GoAwayStateMachine()
         #expect(machine.streamBegan() == .cancelIdleTimer)

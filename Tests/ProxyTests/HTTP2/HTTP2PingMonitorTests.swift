@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite("Silent HTTP/2 backends")
+@Suite("Silent HTTP/2 backends", .sockets)
 struct HTTP2PingMonitorTests {
     private static let time = HTTP2PingMonitor.checkInterval
 

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Proxy
 
-@Suite(DedicatedThreadsTrait.cpuBound) struct UpstreamHTTP2StateMachineTests {
+@Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct UpstreamHTTP2StateMachineTests {
     @Test func exchangesShareAConnectionUpToItsLimit() {
         var machine = UpstreamHTTP2StateMachine(configuredMaxStreams: 3)
         #expect(machine.canOpenAnotherStream)

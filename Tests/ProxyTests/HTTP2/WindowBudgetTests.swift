@@ -6,7 +6,7 @@ import Testing
 @testable import Multiplexing
 @testable import Proxy
 
-@Suite(DedicatedThreadsTrait.cpuBound) struct WindowBudgetTests {
+@Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct WindowBudgetTests {
     @Test("HTTP/2 connections grow their windows from the node's budget")
     func shared() throws {
         let harness = try ProxyHarness()

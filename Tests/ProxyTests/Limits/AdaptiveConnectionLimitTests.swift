@@ -1,10 +1,11 @@
 import Balancing
 import Base
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite struct AdaptiveConnectionLimitTests {
+@Suite(.sockets) struct AdaptiveConnectionLimitTests {
     @Test func limit_stays_at_the_maximum_with_enough_memory() {
         var ceiling = AdaptiveConnectionLimit(minimum: 2, maximum: 1_000)
         for memory in [0.1, 0.5, 0.89, 0.3] { ceiling.update(memoryUsageFraction: memory, connectionCount: 900) }

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite("Control group limits")
+@Suite("Control group limits", .sockets)
 struct CgroupLimitsTests {
     /// A process in the group `/slice/unit`; relative paths are below `/sys/fs/cgroup`.
     private func group(_ files: [String: String]) -> CgroupLimits {

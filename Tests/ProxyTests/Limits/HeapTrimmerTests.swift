@@ -1,10 +1,11 @@
 import FoundationEssentials
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite struct HeapTrimmerTests {
+@Suite(.sockets) struct HeapTrimmerTests {
     private static let much = HeapTrimPolicy.minBytesToTrim
 
     @Test func heap_is_trimmed_when_memory_stays_unused() {

@@ -1,9 +1,10 @@
 import Synchronization
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite struct ListenerConnectionLimiterTests {
+@Suite(.sockets) struct ListenerConnectionLimiterTests {
     /// Counts notifications of a free slot.
     private final class CallCounter: Sendable {
         let count = Atomic<Int>(0)

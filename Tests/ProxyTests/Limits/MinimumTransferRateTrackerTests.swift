@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite struct MinimumTransferRateTrackerTests {
+@Suite(.sockets) struct MinimumTransferRateTrackerTests {
     private static let second: UInt64 = 1_000_000_000
 
     /// Simulates a client that stalls for ten seconds before each chunk.

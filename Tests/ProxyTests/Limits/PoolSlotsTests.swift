@@ -2,6 +2,7 @@ import Balancing
 import Logging
 import NIOEmbedded
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
@@ -9,7 +10,7 @@ import Testing
 @testable import Proxy
 
 /// The pool-wide `max_connections` limit.
-@Suite struct PoolSlotsTests {
+@Suite(.sockets) struct PoolSlotsTests {
     /// Counts how often queued requests are woken.
     private final class Offers {
         var count = 0

@@ -1,11 +1,12 @@
 import Base
 import HTTPWire
 import Routing
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite("Logging of clients rejected by limits") struct RejectedClientLogTests {
+@Suite("Logging of clients rejected by limits", .sockets) struct RejectedClientLogTests {
     private func rejected(_ count: Int, from client: String = "192.0.2.1") -> RejectedClientLog {
         var rejected = RejectedClientLog()
         for _ in 0..<count { rejected.addRejection(.clientLimit, from: IPAddress(client), onListener: "db") }

@@ -2,13 +2,14 @@ import ApusConfiguration
 import Glibc
 import NIOCore
 import NIOPosix
+import TestTraits
 import Testing
 
 @testable import EventLoops
 @testable import Proxy
 
 /// `[::]` accepts both IPv4 and IPv6, regardless of `net.ipv6.bindv6only`.
-@Suite struct DualStackTests {
+@Suite(.sockets) struct DualStackTests {
     /// Whether a socket opened in a `bindv6only` network namespace accepts IPv4; nil if namespaces are not permitted.
     private func acceptsIPv4(_ open: @escaping @Sendable () throws -> CInt) async throws -> Bool? {
         // A dedicated thread enters the namespace, which ends with it.

@@ -1,9 +1,10 @@
 import EventLoops
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite struct QUICNetworkPathTests {
+@Suite(.sockets) struct QUICNetworkPathTests {
     @Test("a client's first address is reachable after many others")
     func evicted() {
         let all = (1...9).map { (port: UInt8) in

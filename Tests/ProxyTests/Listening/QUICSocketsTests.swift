@@ -4,11 +4,12 @@ import EventLoops
 import Glibc
 import Multiplexing
 import NIOCore
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite("Kernel packet steering among the sockets of an HTTP/3 port")
+@Suite("Kernel packet steering among the sockets of an HTTP/3 port", .sockets)
 struct QUICSocketsTests {
     private let sockets: QUICSockets
     private let key = QUICKeys(SymmetricKey(data: [1])).current

@@ -7,12 +7,13 @@ import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import EventLoops
 @testable import Proxy
 
-@Suite("Closing a listening socket", .timeLimit(.minutes(3)))
+@Suite("Closing a listening socket", .sockets, .timeLimit(.minutes(3)))
 struct SocketAcceptorTests {
     /// Whether a client gets a connection within two seconds.
     private static func connects(to address: SocketAddress) -> Bool {

@@ -2,12 +2,13 @@ import ApusConfiguration
 import Glibc
 import NIOCore
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import EventLoops
 @testable import Proxy
 
-@Suite final class SocketsClosingOnReloadTests {
+@Suite(.sockets) final class SocketsClosingOnReloadTests {
     private let old: ListeningSocket
     private let port: Int
     /// Reserves the port on all addresses, since a port that is free on 127.0.0.1 may be in use on another address.

@@ -1,9 +1,10 @@
 import Glibc
+import TestTraits
 import Testing
 
 @testable import EventLoops
 
-@Suite("TCP keepalive")
+@Suite("TCP keepalive", .sockets)
 struct TCPKeepAliveTests {
     @Test(arguments: [(7_200, 120), (30, 30), (600, 600)] as [(CInt, CInt)])
     func only_the_kernel_default_time_is_replaced(before: CInt, after: CInt) {

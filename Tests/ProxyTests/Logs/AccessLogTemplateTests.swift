@@ -8,7 +8,7 @@ import Testing
 @testable import Proxy
 @testable import Routing
 
-@Suite("Access log templates", DedicatedThreadsTrait.cpuBound) struct AccessLogTemplateTests {
+@Suite("Access log templates", .sockets, DedicatedThreadsTrait.cpuBound) struct AccessLogTemplateTests {
     /// Renders a template for a request.
     ///
     /// `head` is nil for a request that was rejected unparsed.

@@ -1,9 +1,10 @@
 import Routing
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite("Rate limits of failure messages")
+@Suite("Rate limits of failure messages", .sockets)
 struct FailureLoggerTests {
     private func counts(_ reason: LocalResponseReason = .noBackend, pools: Int = 1) -> ProxyFailureCountsByCause {
         var counts = ProxyFailureCountsByCause()

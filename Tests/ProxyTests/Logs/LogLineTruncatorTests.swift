@@ -9,7 +9,7 @@ import Testing
 @testable import Proxy
 @testable import Routing
 
-@Suite("Truncation of long log lines", DedicatedThreadsTrait.cpuBound) struct LogLineTruncatorTests {
+@Suite("Truncation of long log lines", .sockets, DedicatedThreadsTrait.cpuBound) struct LogLineTruncatorTests {
     private func object(_ members: [(String, String)]) -> [UInt8] {
         var line = ByteBuffer(string: "{\"time\":\"2026-12-22T13:00:00.001Z\"")
         for (name, value) in members {

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Proxy
 
-@Suite(DedicatedThreadsTrait.cpuBound) struct LogLineWriterTests {
+@Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct LogLineWriterTests {
     @Test(arguments: [0, 9, 10, 99, 100, 12_345_678_901, UInt64.max])
     func writes_decimal_numbers(number: UInt64) {
         var line = ByteBuffer()

@@ -3,6 +3,7 @@ import HTTPWire
 import Logs
 import NIOCore
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
@@ -10,7 +11,7 @@ import Testing
 @testable import Proxy
 @testable import Routing
 
-@Suite struct PerLoopAccessLogBufferTests {
+@Suite(.sockets) struct PerLoopAccessLogBufferTests {
     private struct NotARequest: Error {}
 
     private let directory: TemporaryDirectory

@@ -3,13 +3,14 @@ import Logging
 import NIOConcurrencyHelpers
 import NIOCore
 import NIOPosix
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
 @testable import Proxy
 
 /// The liveness check behind the systemd watchdog.
-@Suite(.timeLimit(.minutes(3))) struct HeartbeatTests {
+@Suite(.sockets, .timeLimit(.minutes(3))) struct HeartbeatTests {
     @Test func node_is_alive_only_if_the_control_loop_responds() async throws {
         let yaml = """
             listeners: {web: {address: "127.0.0.1:0", pool: main}}

@@ -2,11 +2,12 @@ import Balancing
 import Base
 import NIOEmbedded
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite struct PoolWaitQueueTests {
+@Suite(.sockets) struct PoolWaitQueueTests {
     private let worker = Sample.worker()
     private let list = PoolWaitQueue()
 

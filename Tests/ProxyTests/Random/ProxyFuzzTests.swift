@@ -7,7 +7,7 @@ import Testing
 @testable import Routing
 
 /// Fuzzes nodes with random configurations built from all keys that the parser knows.
-@Suite(DedicatedThreadsTrait.cpuBound) struct ProxyFuzzTests {
+@Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct ProxyFuzzTests {
     /// Keys that do not affect exchanges, or that need sockets, name servers or certificates.
     private static let excludedKeys: Set<String> = [
         "include", "certificates", "cluster", "traces", "listeners.protocol", "listeners.tls", "listeners.socket",

@@ -6,7 +6,7 @@ import Testing
 @testable import Proxy
 
 /// Reloads at every point where a request waits, and compares the result with that of each configuration alone.
-@Suite(DedicatedThreadsTrait.cpuBound) struct ReloadFuzzTests {
+@Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct ReloadFuzzTests {
     /// A pool's port is its position in this list in every configuration, since backends stay live across reloads.
     private static let pools = ["allow", "deny", "plain", "limited", "buffered", "restarting"]
 

@@ -3,13 +3,14 @@ import Gossip
 import Routing
 import TLS
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Backends
 @testable import Proxy
 
 /// Checks `docs/errors.md` against the reasons that can appear in logs, responses and metrics.
-@Suite("The error reference") struct ErrorPageTests {
+@Suite("The error reference", .sockets) struct ErrorPageTests {
     /// A row of a table: the names in its first cell, and the text of all cells.
     private struct Row {
         var names: [String]

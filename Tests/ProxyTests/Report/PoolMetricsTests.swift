@@ -1,10 +1,11 @@
 import Balancing
 import Base
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite struct PoolMetricsTests {
+@Suite(.sockets) struct PoolMetricsTests {
     @Test func durations_count_up_to_their_bound() {
         for (index, bound) in DurationHistogram.bucketBoundsMicroseconds.map({ UInt64($0) }).enumerated() {
             var histogram = DurationHistogram()

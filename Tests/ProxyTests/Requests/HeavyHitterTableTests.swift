@@ -5,7 +5,7 @@ import Testing
 
 @testable import Proxy
 
-@Suite(DedicatedThreadsTrait.cpuBound) struct HeavyHitterTableTests {
+@Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct HeavyHitterTableTests {
     @Test("counts merged across tables and nodes are never too high, and too low only within the error bound")
     func error() throws {
         var random = FastRandomGenerator(seed: 1)

@@ -3,6 +3,7 @@ import Logging
 import NIOCore
 import NIOPosix
 import Systemd
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
@@ -10,7 +11,7 @@ import Testing
 @testable import Proxy
 
 /// A listening socket that systemd passes to all instances of a host.
-@Suite(.timeLimit(.minutes(3))) struct InheritedStreamTests {
+@Suite(.sockets, .timeLimit(.minutes(3))) struct InheritedStreamTests {
     private let group = MultiThreadedEventLoopGroup.singleton
 
     @Test func all_connections_are_served_while_instances_stop() async throws {

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Proxy
 
-@Suite(DedicatedThreadsTrait.cpuBound) struct TCPStreamStateMachineTests {
+@Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct TCPStreamStateMachineTests {
     /// Returns a stream with a connected backend.
     private func open() -> TCPStreamStateMachine {
         var machine = TCPStreamStateMachine()

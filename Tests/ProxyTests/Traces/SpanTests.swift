@@ -1,3 +1,4 @@
+import TestTraits
 import Testing
 import Tracing
 
@@ -5,7 +6,7 @@ import Tracing
 @testable import Proxy
 
 /// Tracing of exchanges, without sockets.
-@Suite("Spans of exchanges") struct SpanTests {
+@Suite("Spans of exchanges", .sockets) struct SpanTests {
     private static let trace = "4bf92f3577b34da6a3ce929d0e0e4736"
     private static let parent = "traceparent: 00-\(trace)-00f067aa0ba902b7-01\r\n"
     private static let state = "tracestate: a=b\r\n"

@@ -8,7 +8,7 @@ import Testing
 @testable import Demo
 @testable import apus
 
-@Suite("The whole demo, with real processes", .serialized, DedicatedThreadsTrait.blocking)
+@Suite("The whole demo, with real processes", .sockets, .serialized, DedicatedThreadsTrait.blocking)
 struct DemoRunTests {
     private static let noFailures = "0 (0 got 5xx, 0 got no response)"
 

@@ -2,7 +2,7 @@ import TestTraits
 import Testing
 
 /// Checks that apus(1) documents exactly the existing commands and options.
-@Suite("The manual page of the commands", DedicatedThreadsTrait.cpuBound) struct CommandManualTests {
+@Suite("The manual page of the commands", .sockets, DedicatedThreadsTrait.cpuBound) struct CommandManualTests {
     @Test func namesEveryCommandWithItsOptions() throws {
         let documented = try ManualPage(text: Manual.text(of: "apus.1")).optionsBySubsection
         let known = try KnownCommands.options

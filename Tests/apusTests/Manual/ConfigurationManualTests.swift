@@ -3,7 +3,8 @@ import TestTraits
 import Testing
 
 /// Checks that apus.yaml(5) documents exactly the existing keys, each under its parent.
-@Suite("The manual page of the configuration", DedicatedThreadsTrait.cpuBound) struct ConfigurationManualTests {
+@Suite("The manual page of the configuration", .sockets, DedicatedThreadsTrait.cpuBound) struct ConfigurationManualTests
+{
     @Test func namesEveryKeyAtItsPlace() throws {
         let documented = try ManualPage(text: Manual.text(of: "apus.yaml.5")).keyPaths
         let known = ConfigurationKeys.paths

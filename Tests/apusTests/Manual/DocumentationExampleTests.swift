@@ -7,7 +7,7 @@ import Testing
 @testable import apus
 
 /// The examples of README and of the pages under `docs`.
-@Suite("Examples in the manual's pages", DedicatedThreadsTrait.cpuBound)
+@Suite("Examples in the manual's pages", .sockets, DedicatedThreadsTrait.cpuBound)
 struct DocumentationExampleTests {
     /// A fenced code block or an inline command.
     struct Example: CustomTestStringConvertible, Sendable {

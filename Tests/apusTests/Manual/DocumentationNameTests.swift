@@ -3,7 +3,7 @@ import TestTraits
 import Testing
 
 /// Checks references in the README and `docs` to headings, commands, metrics and names defined in other files.
-@Suite("Names in the manual's pages", DedicatedThreadsTrait.cpuBound)
+@Suite("Names in the manual's pages", .sockets, DedicatedThreadsTrait.cpuBound)
 struct DocumentationNameTests {
     /// A page without its examples.
     private static func prose(of page: String) -> String {

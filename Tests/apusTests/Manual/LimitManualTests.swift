@@ -3,7 +3,8 @@ import TestTraits
 import Testing
 
 /// Checks that the limits in apus.yaml(5) match those enforced.
-@Suite("The limits in the manual page of the configuration", DedicatedThreadsTrait.cpuBound) struct LimitManualTests {
+@Suite("The limits in the manual page of the configuration", .sockets, DedicatedThreadsTrait.cpuBound)
+struct LimitManualTests {
     /// A documented limit, and a generator for a configuration with a given count.
     struct Limit: CustomTestStringConvertible, Sendable {
         var testDescription: String

@@ -5,7 +5,7 @@ import Testing
 
 @testable import ApusConfiguration
 
-@Suite("Configurations of releases", DedicatedThreadsTrait.cpuBound)
+@Suite("Configurations of releases", .sockets, DedicatedThreadsTrait.cpuBound)
 struct ReleasedConfigurationTests {
     /// The names of a release's configuration files, without their extension.
     private static func names(of release: Release) throws -> [String] {

@@ -4,7 +4,7 @@ import Glibc
 import TestTraits
 import Testing
 
-@Suite("A drain that ends before its clients", .timeLimit(.minutes(3)), DedicatedThreadsTrait.blocking)
+@Suite("A drain that ends before its clients", .sockets, .timeLimit(.minutes(3)), DedicatedThreadsTrait.blocking)
 final class InterruptedDrainTests {
     private struct NoDirectory: Error {}
 

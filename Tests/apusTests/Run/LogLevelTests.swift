@@ -6,7 +6,7 @@ import Testing
 
 @testable import apus
 
-@Suite("Log level", .timeLimit(.minutes(3)), DedicatedThreadsTrait.blocking)
+@Suite("Log level", .sockets, .timeLimit(.minutes(3)), DedicatedThreadsTrait.blocking)
 struct LogLevelTests {
     private struct NoDirectory: Error {}
 

@@ -2,7 +2,7 @@ import Glibc
 import TestTraits
 import Testing
 
-@Suite("Instances on systemd's sockets", .serialized, .timeLimit(.minutes(5)), DedicatedThreadsTrait.blocking)
+@Suite("Instances on systemd's sockets", .sockets, .serialized, .timeLimit(.minutes(5)), DedicatedThreadsTrait.blocking)
 struct SharedSocketTests {
     @Test("a stopping instance accepts until its connections end, unless another instance does")
     func stoppingInstance() throws {

@@ -6,7 +6,7 @@ import Testing
 
 @testable import apus
 
-@Suite("Node startup and shutdown", .timeLimit(.minutes(3)), DedicatedThreadsTrait.blocking)
+@Suite("Node startup and shutdown", .sockets, .timeLimit(.minutes(3)), DedicatedThreadsTrait.blocking)
 struct StartupAndShutdownTests {
     /// A local socket that either listens on an ephemeral port or receives systemd notifications.
     private final class Socket {

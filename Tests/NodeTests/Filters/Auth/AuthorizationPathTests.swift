@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Paths used in access decisions")
+@Suite("Paths used in access decisions", .sockets)
 struct AuthorizationPathTests {
     /// Requests each target, and returns the statuses and what the auth service and the backend received.
     private func exchange(

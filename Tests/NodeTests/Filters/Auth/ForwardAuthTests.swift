@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Forward authentication")
+@Suite("Forward authentication", .sockets)
 struct ForwardAuthTests {
     private static let person = "Accept: text/html,application/xhtml+xml,*/*;q=0.8"
 

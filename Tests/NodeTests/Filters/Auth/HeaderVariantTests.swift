@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-struct HeaderVariantTests {
+@Suite(.sockets) struct HeaderVariantTests {
     @Test(
         "remove_variants withholds spellings from the backend and the auth service",
         arguments: [("all", ["x.other"]), ("dotted", ["x_user-id", "x.other"])]

@@ -1,10 +1,11 @@
 import FoundationEssentials
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// Only the authenticated identity counts, never an identity header sent by the client.
-@Suite("Identities")
+@Suite("Identities", .sockets)
 struct IdentityHeaderTests {
     private static let access = "basic_auth: {users: {ann: \"{PLAIN}x\", bob: \"{PLAIN}x\"}, user_header: X-User}"
 

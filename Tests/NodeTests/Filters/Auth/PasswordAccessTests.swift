@@ -1,9 +1,10 @@
 import FoundationEssentials
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Basic authentication")
+@Suite("Basic authentication", .sockets)
 struct PasswordAccessTests {
     /// bcrypt hashes of `secret`, with the minimum and with a high cost.
     private static let quick = "$2y$04$YmmX6BT6Y7/tZMDtRZKmReF37tbHQBFlrtYLY9NMKKGu4NP6cpFji"

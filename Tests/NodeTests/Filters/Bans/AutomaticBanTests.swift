@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Automatic bans")
+@Suite("Automatic bans", .sockets)
 struct AutomaticBanTests {
     /// Sends each header in a request on one connection, and returns the statuses.
     private func statuses(route: String, _ headers: [String]) async throws -> [Int] {

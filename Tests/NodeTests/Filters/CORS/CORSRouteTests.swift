@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("CORS")
+@Suite("CORS", .sockets)
 struct CORSRouteTests {
     private static let headers =
         "Access-Control-Allow-Origin: *\r\nAccess-Control-Allow-Credentials: true\r\nVary: Accept"

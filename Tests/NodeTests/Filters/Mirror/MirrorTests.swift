@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Mirrors over the wire")
+@Suite("Mirrors over the wire", .sockets)
 struct MirrorTests {
     private func serveMirror<Result>(
         _ mirror: String = "{pool: shadow}",

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("OIDC login")
+@Suite("OIDC login", .sockets)
 struct OIDCLoginTests {
     @Test("a user logs in with the authorization code flow and PKCE, and returns to the requested page")
     func steps() async throws {

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("OIDC with common providers and deployments")
+@Suite("OIDC with common providers and deployments", .sockets)
 struct OIDCProviderTests {
     @Test("login and logout requests carry the parameters that providers need")
     func parameters() async throws {

@@ -1,13 +1,14 @@
 import Auth
 import Base
 import Cryptography
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
 @testable import Harness
 
 /// The cases that RFC 9700, OpenID Connect Core 1.0 and Discovery 1.0 require a client to reject, with their sections.
-@Suite("OIDC rejects")
+@Suite("OIDC rejects", .sockets)
 struct OIDCRejectionTests {
     /// A provider's misbehavior and the expected log message.
     struct ProviderDefect: Sendable, CustomTestStringConvertible {

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Unusual requests on a listener with OIDC") struct OIDCRequestTests {
+@Suite("Unusual requests on a listener with OIDC", .sockets) struct OIDCRequestTests {
     @Test("a client cannot send an identity header with a dot for the hyphen")
     func dottedIdentityHeader() async throws {
         try await OIDCTestSite.run { site, browser in

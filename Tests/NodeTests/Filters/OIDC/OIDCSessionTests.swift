@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("OIDC sessions")
+@Suite("OIDC sessions", .sockets)
 struct OIDCSessionTests {
     private static let metadataPath = "/.well-known/openid-configuration"
     private static let manyGroups = "[\((0..<2_000).map { "\"group-of-people-\($0)\", " }.joined())\"ops\"]"

@@ -1,10 +1,11 @@
 import ApusConfiguration
 import Glibc
+import TestTraits
 import Testing
 
 @testable import Harness
 
-@Suite("Per-client concurrency limits")
+@Suite("Per-client concurrency limits", .sockets)
 struct ClientLimitTests {
     private static let admin = "admin: {address: \"127.0.0.1:0\"}"
     private static func refused(_ reason: String) -> String {

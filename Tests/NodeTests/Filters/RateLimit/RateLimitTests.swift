@@ -1,10 +1,11 @@
 import ApusConfiguration
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// These limits refill hourly, so no test depends on timing.
-@Suite("Rate limits")
+@Suite("Rate limits", .sockets)
 struct RateLimitTests {
     private static let admin = "admin: {address: \"127.0.0.1:0\"}"
 

@@ -1,11 +1,12 @@
 import Glibc
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Harness
 
 /// Routes that serve static files from a directory.
-@Suite("Static files")
+@Suite("Static files", .sockets)
 struct FileRouteTests {
     private static let long = String((0..<3_000_000).map { Character(Unicode.Scalar(UInt8(97 + $0 * 31 % 26))) })
 

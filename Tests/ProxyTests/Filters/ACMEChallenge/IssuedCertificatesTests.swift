@@ -3,6 +3,7 @@ import NIOCore
 import NIOEmbedded
 import NIOSSL
 import TLS
+import TestTraits
 import Testing
 
 @testable import ApusConfiguration
@@ -10,7 +11,7 @@ import Testing
 @testable import Proxy
 @testable import Routing
 
-@Suite struct IssuedCertificatesTests {
+@Suite(.sockets) struct IssuedCertificatesTests {
     private func certificate(_ name: String) throws -> IssuedCertificate {
         let key = try #require(P256SigningKey.generate())
         let names = name.split(separator: " ").map { X509SubjectAltName.host(String($0)) }

@@ -1,8 +1,9 @@
+import TestTraits
 import Testing
 
 @testable import Proxy
 
-@Suite struct AuthenticatedClientTests {
+@Suite(.sockets) struct AuthenticatedClientTests {
     @Test(arguments: [
         (["Remote-User: ann", "Remote-Groups: users"], "ann"),
         (["X-authentik-groups: a", "X-authentik-username: ann", "X-authentik-email: a@b"], "ann"),

@@ -9,7 +9,7 @@ import Testing
 @testable import Proxy
 
 /// Compression within exchanges, without sockets.
-@Suite(DedicatedThreadsTrait.cpuBound) struct ResponseCompressionTests {
+@Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct ResponseCompressionTests {
     private static let get = "GET /a HTTP/1.1\r\nHost: a\r\nAccept-Encoding: gzip\r\n\r\n"
     private static let head = "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\n"
     private static let keys = ", compression: {encodings: gzip}"
