@@ -47,29 +47,33 @@ failures() {
         grep --text --max-count=25 'error:' "$1" || tail -n 10 "$1"
 }
 
-# Runs a command until its first error, and stores its exit status and duration: run_step NAME COMMAND...
-run_step() {
-    local begin=$SECONDS
+# Prints the CPU seconds of a process's finished children. Containers and servers that outlive their parent are not included.
+child_cpu_seconds() {
+    sed 's/.*) //' "/proc/$1/stat" | awk -v ticks="$(getconf CLK_TCK)" '{ print int(($14 + $15) / ticks) }'
+}
+
+# Runs a command until its first error, and stores its exit status, elapsed time and CPU time: run_step NAME COMMAND...
+run_step() (
+    local begin=$SECONDS process=$BASHPID
     # Bash ignores `set -e` in a command that is part of a condition, so `||` cannot capture the status.
     set +e
     (
         set -e
         "${@:2}"
     )
-    echo "$? $((SECONDS - begin))" >"$(output_of "$1").result"
-    set -e
-}
+    echo "$? $((SECONDS - begin)) $(child_cpu_seconds "$process")" >"$(output_of "$1").result"
+)
 
 # Adds a finished step to the summary. A step without a result was killed: record_step NAME
 record_step() {
-    local status=1 seconds=0 word
-    read -r status seconds <"$(output_of "$1").result" || true
+    local status=1 seconds=0 cpu=0 word
+    read -r status seconds cpu <"$(output_of "$1").result" || true
     case $status in
         0) word=ok ;;
         "$APUS_SKIPPED") word=SKIPPED SKIPPED+=("$1") ;;
         *) word=FAILED FAILED+=("$1") ;;
     esac
-    SUMMARY+=("$(printf '%-7s %5d s  %s' "$word" "$seconds" "$1")")
+    SUMMARY+=("$(printf '%-7s %5d s %5d s CPU  %s' "$word" "$seconds" "$cpu" "$1")")
     log "${SUMMARY[-1]}"
 }
 
@@ -81,12 +85,13 @@ step() {
 }
 
 needed_step() {
-    local begin=$SECONDS
+    local begin=$SECONDS cpu
+    cpu=$(child_cpu_seconds $$)
     log "step: $1"
     FAILED+=("$1")
     "${@:2}" > >(tee "$(output_of "$1")") 2>&1
     unset 'FAILED[-1]'
-    echo "0 $((SECONDS - begin))" >"$(output_of "$1").result"
+    echo "0 $((SECONDS - begin)) $(($(child_cpu_seconds $$) - cpu))" >"$(output_of "$1").result"
     record_step "$1"
 }
 
