@@ -72,5 +72,6 @@ step "the package on Debian 13 with systemd" env APUS_DEBIAN=trixie "$APUS_ROOT/
 step "the manual's setup tasks on Debian 12 and 13" "$APUS_ROOT/Packaging/check-first-day.sh" "$APUS_DEB"
 step "the container image" "$APUS_ROOT/Integration/check-container.sh"
 step "compose suite" "$APUS_ROOT/Integration/compose.sh"
+step "compose scenarios can fail" "$APUS_ROOT/Integration/check-compose.sh"
 step "reproducible build" "$APUS_ROOT/Integration/check-reproducible.sh"
 end_steps

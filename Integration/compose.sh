@@ -5,6 +5,7 @@
 #   Integration/compose.sh --list           lists the scenarios
 #   Integration/compose.sh --images         only builds the images; afterwards, `docker-compose up` in Integration/compose
 #                                           starts the same environment for manual testing
+#   Integration/compose.sh --prepare        only builds what does not need the package
 #   Integration/compose.sh --down           stops an environment that was left running
 #
 # Builds the package, the images and the tests if they are missing. Prints one line per scenario, then the totals. Writes plots, JUnit XML
@@ -221,11 +222,13 @@ summarize() {
 }
 
 ONLY_IMAGES=''
+ONLY_PREPARE=''
 NAMES=()
 for argument in "$@"; do
     case $argument in
         --list) scenario_names && exit ;;
         --images) ONLY_IMAGES=yes ;;
+        --prepare) ONLY_PREPARE=yes ;;
         --down) end_kept_scene && exit ;;
         -h | --help) usage && exit ;;
         *)
@@ -249,6 +252,11 @@ fi
 require_packages pebble
 # Installs debootstrap before the parallel steps, because concurrent installations may fail.
 docker image inspect "$(host_image)" >/dev/null 2>&1 || require_packages debootstrap
+if [[ -n $ONLY_PREPARE ]]; then
+    trap stop_engine EXIT
+    prepare
+    exit
+fi
 prepare &
 PREPARED=$!
 # Waits for the other steps if the package cannot be built, so that none is left running.

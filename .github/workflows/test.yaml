@@ -17,7 +17,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none}
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/lint
+      - run: .ci/run lint
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
@@ -27,5 +27,21 @@ jobs:
       options: --init --sysctl net.ipv6.conf.all.disable_ipv6=0
     steps:
       - uses: actions/checkout@v4
-      - run: Integration/test.sh
-        env: {APUS_STRICT: "1"}
+      - run: .ci/run tests
+  integration:
+    strategy:
+      fail-fast: false
+      matrix:
+        group: [checks, compose]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: swift:6.3.1-bookworm
+      # The checks create namespaces and mounts. The compose suite uses the runner's Docker engine.
+      options: --init --privileged --sysctl net.ipv6.conf.all.disable_ipv6=0
+    steps:
+      - uses: actions/checkout@v4
+      - uses: mamba-org/setup-micromamba@v2
+        with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none}
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .ci/run ${{ matrix.group }}
