@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
-"""Generates apus.schema.json from the errors that `apus check` reports for trial values at every key.
+"""Generates apus.schema.json from the key declarations in keys.json, which PoolKeysTests writes.
+
+Sections without declarations are derived from the errors that `apus check` reports for trial values at every key.
 
 The schema accepts whatever Apus loads. It therefore requires no key, since a file may be included by another, and leaves rules
 between keys to `apus check`.
@@ -11,12 +13,15 @@ import pathlib
 import re
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
+from typing import Any
 
 from probe import POOL, Location, Parser, expectation
 
 HERE = pathlib.Path(__file__).resolve().parent
 OUTPUT = HERE / "apus.schema.json"
-LEGACY_NAMES = re.findall(r'"(\w+)": "(\w+)"', (HERE / "../../Sources/ControlPlane/Configuration/Reading/LegacyConfigurationNames.swift").read_text())
+DECLARATIONS = json.loads((HERE / "keys.json").read_text())
+LEGACY_SOURCE = HERE / "../../Sources/ControlPlane/Configuration/Reading/LegacyConfigurationNames.swift"
+LEGACY_NAMES = re.findall(r'"(\w+)": "(\w+)"', LEGACY_SOURCE.read_text())
 
 # Neither a key nor a keyword; in capitals, it is valid wherever any name is, even as an HTTP method.
 UNKNOWN = "ZZZZQQQQ"
@@ -35,8 +40,6 @@ SIBLINGS: dict[str, list[dict[str, object]]] = {
     "replace": [{"regex": "name"}],
     "client_certificates": [{"ca": "/missing"}],
     "tls.certificates": [{"certificate": "/missing"}],
-    "pools.tls": [{"certificate": "/missing"}],
-    "backends.tls": [{"certificate": "/missing"}],
     "acme_server": [{"url": "https://example.com"}],
     "account": [{"key_id": "name"}],
     "dns": [{}, {"server": "127.0.0.1", "key_name": "name", "key_file": "/missing"}],
@@ -45,6 +48,7 @@ SIBLINGS: dict[str, list[dict[str, object]]] = {
 
 Schema = dict[str, object]
 VARIABLE_PATTERN = r"\$\{(env|file):"
+QUANTITY_PATTERN = "[0-9].*[a-zA-Z] *"
 BOOLEAN_SPELLINGS = {True: ["true", "yes", "on"], False: ["false", "no", "off"]}
 
 
@@ -52,7 +56,7 @@ BOOLEAN_SPELLINGS = {True: ["true", "yes", "on"], False: ["false", "no", "off"]}
 class Shape:
     """The values that the parser accepts at one position."""
 
-    # The parser's own description of a scalar.
+    # The description of a scalar.
     description: str = ""
     # Schemas for scalars other than strings.
     scalars: list[Schema] = field(default_factory=list)
@@ -72,14 +76,80 @@ class Shape:
         self.keywords.append(json.loads(word) if re.fullmatch(r"true|false|-?[\d.]+", word) else word)
         self.add_pattern(ignoring_case(word))
 
+    def add_boolean(self, truth: bool) -> None:
+        self.keywords.append(truth)
+        for spelling in BOOLEAN_SPELLINGS[truth]:
+            self.add_pattern(ignoring_case(spelling))
+
+    def add_text(self) -> None:
+        # Apus reads every scalar as text, including 1, true and NULL.
+        self.scalars.append({"type": ["number", "boolean", "null"]})
+        self.patterns = None
+
 
 def ignoring_case(word: str) -> str:
     """Returns a regex for a word in any case, since JSON Schema has no regex flags."""
     return "".join(f"[{letter.lower()}{letter.upper()}]" if letter.isalpha() else letter.replace(".", r"\.") for letter in word)
 
 
+def declared_shape(path: str, value_type: list[Any]) -> Shape:
+    shape = Shape()
+    if phrases := add_type(shape, path, value_type):
+        shape.description = f"Must be {' or '.join(filter(None, [', '.join(phrases[:-1]), phrases[-1]]))}."
+    return shape
+
+
+def add_type(shape: Shape, path: str, value_type: list[Any]) -> list[str]:
+    """Adds a type from keys.json to `shape`, and returns a description of each alternative."""
+    match value_type:
+        case ["either", first, second]:
+            return add_type(shape, path, first) + add_type(shape, path, second)
+        case ["list", element]:
+            shape.element = declared_shape(path, element)
+            return add_type(shape, path, element)
+        case ["named", entry]:
+            shape.entry = declared_shape(path, entry)
+        case ["section", *keys]:
+            shape.keys = {key: declared_shape(f"{path}.{key}", DECLARATIONS[f"{path}.{key}"]["type"]) for key in keys}
+            return ["a mapping"]
+        case ["text"]:
+            shape.add_text()
+        case ["string", description]:
+            shape.patterns = None
+            return [description]
+        case ["boolean"]:
+            return add_type(shape, path, ["keyword", "true", "false"])
+        case ["off"]:
+            shape.add_keyword("off")
+            shape.add_boolean(False)
+            return ["off"]
+        case ["keyword", *words]:
+            for word in words:
+                shape.add_keyword(word)
+            for word in words:
+                if word in ("true", "false"):
+                    shape.add_boolean(word == "true")
+            return words
+        case ["integer", low, high]:
+            shape.scalars.append({"type": "integer", "minimum": low, "maximum": high})
+            shape.add_pattern("-?[0-9]+")
+            return [f"{low} to {high}"]
+        case ["duration" | "size" as kind, low, high]:
+            if low.startswith("0"):
+                shape.scalars.append({"type": "integer", "minimum": 0, "maximum": 0})
+                shape.add_pattern("0")
+            shape.add_pattern(QUANTITY_PATTERN)
+            return [f"a {kind} from {low} to {high}"]
+        case _:
+            raise SystemExit(f"error: {path} has the unknown type {value_type}; add it to add_type")
+    return []
+
+
 def explore(parser: Parser, location: Location, shape: Shape) -> bool:
     """Adds what the parser accepts at a location to `shape`; returns false if the parser does not read the value."""
+    if declaration := DECLARATIONS.get(location.key_path):
+        add_type(shape, location.key_path, declaration["type"])
+        return True
     as_mapping, as_list, as_word = parser.errors(location, [{UNKNOWN: []}, [[]], UNKNOWN])
     is_list = expectation(as_list, "[0]") is not None
     if not is_list and expectation(as_list) is None:
@@ -115,9 +185,7 @@ def explore_keys(parser: Parser, location: Location, shape: Shape, errors: str) 
 
 def explore_scalars(parser: Parser, location: Location, shape: Shape, expected: str | None) -> None:
     if expected is None:
-        # Apus reads every scalar as text, including 1, true and NULL.
-        shape.scalars.append({"type": ["number", "boolean", "null"]})
-        shape.patterns = None
+        shape.add_text()
         return
     without_examples = re.sub(r"(a mapping) (?:with|of .*, each) .*|(a duration|a size) such as .*", r"\1\2", expected)
     alternatives = re.split(r",? or |, ", without_examples.partition(" such as ")[0])
@@ -133,9 +201,7 @@ def explore_scalars(parser: Parser, location: Location, shape: Shape, expected: 
             shape.add_keyword(word)
     for truth, word in ((True, "true"), (False, "off")):
         if word in accepted:
-            shape.keywords.append(truth)
-            for spelling in BOOLEAN_SPELLINGS[truth]:
-                shape.add_pattern(ignoring_case(spelling))
+            shape.add_boolean(truth)
     for alternative in alternatives:
         if alternative in accepted or alternative.startswith("a mapping"):
             continue
@@ -146,7 +212,7 @@ def explore_scalars(parser: Parser, location: Location, shape: Shape, expected: 
             shape.add_pattern("[-+.0-9][-+.0-9eE]*" if kind == "number" else "-?[0-9]+")
         elif alternative in ("a duration", "a size"):
             shape.scalars.append({"type": "integer", "minimum": 0, "maximum": 0})
-            shape.add_pattern("0|[0-9].*[a-zA-Z] *")
+            shape.add_pattern(f"0|{QUANTITY_PATTERN}")
         else:
             shape.patterns = None
             if set(numbers) & set(accepted):

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 # Sections with independent named entries, so that one file can hold a probe in each entry.
-NAMED_SECTIONS = ("listeners", "pools", "maps")
+NAMED_SECTIONS = ("listeners", "maps")
 # A pool that every probe defines, for keys that must name one.
 POOL = "existing"
 
@@ -18,7 +18,7 @@ class Location:
 
     # From the root: a key and the other entries of its mapping, or None for the first element of a list.
     steps: tuple[tuple[str, Mapping[str, object]] | None, ...] = ()
-    # The path without user-defined names and list indices, such as `pools.tls.ca`.
+    # The path without user-defined names and list indices, such as `listeners.tls.ciphers`.
     key_path: str = ""
 
     def key(self, key: str, siblings: Mapping[str, object]) -> "Location":

@@ -41,3 +41,5 @@ pools:
     <<: [*pool]
     tls: {minimum_version: 1.3}
     health_check: {type: udp, send: {hex: 1234}}
+    timeouts: {connect: 2 sec}
+    passive_health: {statuses: [500, 502-504], window: 0}

@@ -33,6 +33,8 @@ MISTAKES = [
     ("{connections: 5}", "5"),
     ("admin: No", "admin: true"),
     ("[1, true]", "{value: 1}"),
+    ("connect: 2 sec", "connect: 0"),
+    ("[500, 502-504]", "[404]"),
 ]
 
 
