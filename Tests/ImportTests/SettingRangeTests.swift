@@ -65,6 +65,14 @@ import Testing
         #expect(remarks.map { $0.hasSuffix(line.suffix(9)) } == [true], "\(remarks)")
     }
 
+    @Test("a long slow start gets the longest window")
+    func longSlowStart() throws {
+        #expect(
+            try site("", backend: "server a 10.0.0.1:80 check slowstart 2h").configuration.pools[0].slowStart?.window
+                == .seconds(3_600)
+        )
+    }
+
     @Test("a disabled timeout leaves other timeouts unchanged")
     func disabledTimeout() throws {
         let result = try site("", backend: "server a 10.0.0.1:80\ntimeout connect 2s\ntimeout server 0")

@@ -16,14 +16,11 @@ struct SettingRangeAdjuster {
     private static let poolKeys: [String] = [
         "timeouts.connect", "timeouts.response", "timeouts.idle", "timeouts.tunnel", "timeouts.keepalive",
         "retries.per_try_timeout", "queue.timeout", "health_check.interval", "health_check.timeout",
-        "passive_health.base_ejection", "passive_health.max_ejection",
+        "passive_health.base_ejection", "passive_health.max_ejection", "slow_start.window", "sticky.cookie.ttl",
+        "hash_balance_factor",
     ]
-    /// The limit of `slow_start.window` is wider than its declared range, so a window beyond that range is removed.
-    private static let poolLimits: [Limit] =
-        declared(poolKeys, in: "pools") + [("slow_start.window", .timeout)]
-        + declared(["sticky.cookie.ttl", "hash_balance_factor"], in: "pools")
     private static let limits: [Limit] =
-        [("timeouts.head", .timeout), ("timeouts.body", .timeout)] + poolLimits + [
+        [("timeouts.head", .timeout), ("timeouts.body", .timeout)] + declared(poolKeys, in: "pools") + [
             ("limits.connection_age", .timeout), ("rate_limit.per", .timeout), ("resolver.interval", .timeout),
             ("drain.deadline", .timeout), ("cors.max_age", .duration(Route.CORS.maxAgeRange)),
             ("limits.header_size", .size(Listener.Limits.headBytesRange)),
