@@ -7,11 +7,9 @@ import Testing
 
 @Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct RoutingBodyInspectorTests {
     private func inspector(_ framing: RequestFraming, limit: Int = 10) -> RoutingBodyInspector {
-        let limits = HeadLimits(headerSize: 1_024, headerCount: 10)
         let head = ByteBuffer(string: "head")
         return RoutingBodyInspector(
             head: head,
-            headLimits: limits,
             framing: framing,
             maxPayloadBytes: limit,
             spentMatchBudget: 0

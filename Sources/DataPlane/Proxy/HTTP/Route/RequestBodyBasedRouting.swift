@@ -9,7 +9,6 @@ enum RequestBodyBasedRouting {
         let parser = exchange.parser
         var inspector = RoutingBodyInspector(
             head: ByteBuffer(bytes: UnsafeRawBufferPointer(rebasing: rawHead[..<parser.headLength])),
-            headLimits: exchange.snapshot.settings.limitsAndTimeouts.headLimits,
             framing: parser.request.framing,
             maxPayloadBytes: exchange.snapshot.settings.router.maxInspectedBodySize,
             spentMatchBudget: exchange.worker.routeMatchBudget.usedNanoseconds
@@ -73,8 +72,9 @@ enum RequestBodyBasedRouting {
         exchange.extras?.suspensionReason = nil
         exchange.extras?.bufferedBodyBytes = waiting
         exchange.worker.requestBufferUsage.bufferedBytes -= inspector.bufferedBytes - waiting
+        let limits: HeadLimits = exchange.snapshot.settings.limitsAndTimeouts.headLimits
         return inspector.head.withUnsafeReadableBytes { raw -> RequestDestination? in
-            guard case .complete = exchange.parser.parseRequest(raw, limits: inspector.headLimits) else { return nil }
+            guard case .complete = exchange.parser.parseRequest(raw, limits: limits) else { return nil }
             return inspector.decodedBody.withUnsafeReadableBytes { payload in
                 let body = isBodyComplete ? RequestBodyView.whole(payload) : .unusable
                 let context = RoutingContext(

@@ -23,8 +23,6 @@ struct RoutingBodyInspector {
 
     /// The original request head.
     let head: ByteBuffer
-    /// The limits that the head was parsed with.
-    let headLimits: HeadLimits
     /// The maximum number of payload bytes to inspect.
     let maxPayloadBytes: Int
     /// The CPU nanoseconds already spent on matching the request head against routes, which count toward the request's limit.
@@ -39,13 +37,11 @@ struct RoutingBodyInspector {
 
     init(
         head: ByteBuffer,
-        headLimits: HeadLimits,
         framing: RequestFraming,
         maxPayloadBytes: Int,
         spentMatchBudget: Int64
     ) {
         self.head = head
-        self.headLimits = headLimits
         self.maxPayloadBytes = maxPayloadBytes
         self.routeMatchingCPUNanoseconds = spentMatchBudget
         self.bodyReader = BodyReader(framing)
