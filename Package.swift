@@ -429,9 +429,10 @@ let swiftTargets = package.targets.filter { $0.type != .system }
 for target in swiftTargets {
     target.swiftSettings = [
         .enableUpcomingFeature("ExistentialAny"),
-        .enableUpcomingFeature("MemberImportVisibility"),
         .enableUpcomingFeature("InternalImportsByDefault"),
     ]
+    // In tests, the module that seems to define a C struct such as `sockaddr_in` depends on how files are batched.
+    if target.type != .test { target.swiftSettings?.insert(.enableUpcomingFeature("MemberImportVisibility"), at: 1) }
 }
 
 // The release version, which Integration/lib.sh takes from the tag being built.
