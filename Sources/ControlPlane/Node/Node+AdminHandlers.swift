@@ -23,29 +23,19 @@ extension Node {
     ) -> AdminHandlers {
         let (proxy, reload, readiness) = (components.proxy, components.reloader, components.readiness)
         let cluster = context.configuration.cluster == nil ? nil : clusterService
-        let (name, instance, started, log) = (context.name, context.instance, ContinuousClock.now, context.logger)
+        let (name, instance, started) = (context.name, context.instance, ContinuousClock.now)
         let listed = BackendListAdmin(cluster: clusterService, discovery: discovery, reloader: reload)
         let overrideAdmin = BackendOverrideAdmin(
             cluster: clusterService,
             discovery: discovery,
             proxy: proxy,
-            logger: log
+            logger: context.logger
         )
         let localNode = StatisticsSampler.LocalNode(name: name, cluster: cluster) { inFlight in
             .standalone(name: name, instanceNumber: instance, readiness: readiness, inFlightCount: inFlight)
         }
         var handlers = AdminHandlers(
-            status: {
-                StatusReport(
-                    name: name,
-                    instance: instance,
-                    readiness: readiness,
-                    uptimeSeconds: (ContinuousClock.now - started) / .seconds(1),
-                    inFlight: await proxy.inFlightCount(),
-                    listeners: proxy.listenerAddresses,
-                    cluster: await cluster?.report()
-                )
-            },
+            status: { await StatusReport(context, components, uptime: .now - started, cluster: cluster?.report()) },
             pools: { await Self.report(proxy, discovery, readiness).pools },
             backends: { pool, name in await proxy.report(ofBackend: name, inPool: pool) },
             configurationSourceErrors: { sampler.dynamicSourceErrors.withLockedValue { $0 } },
@@ -107,25 +97,23 @@ extension Node {
 extension StatusReport {
     /// Builds this node's status for the admin API.
     fileprivate init(
-        name: String,
-        instance: Int?,
-        readiness: NodeReadiness,
-        uptimeSeconds: Double,
-        inFlight: Int,
-        listeners: [(name: String, address: Endpoint)],
+        _ context: Node.ClusterContext,
+        _ components: NodeComponents,
+        uptime: Duration,
         cluster: ClusterReport?
-    ) {
+    ) async {
+        let (proxy, readiness) = (components.proxy, components.readiness)
         self.init(
-            name: name,
-            instanceNumber: instance,
+            name: context.name,
+            instanceNumber: context.instance,
             version: BuildInfo.version,
             draining: readiness.isDraining,
             readiness: readiness.report,
-            uptimeSeconds: uptimeSeconds,
-            inFlight: inFlight,
+            uptimeSeconds: uptime / .seconds(1),
+            inFlight: await proxy.inFlightCount(),
             memberCount: cluster?.members.count { $0.state == .alive || $0.state == .suspect } ?? 1,
             cluster: cluster.map { ClusterStatus($0) },
-            listeners: listeners.map { .init(name: $0.name, address: $0.address.text) }
+            listeners: proxy.listenerAddresses.map { .init(name: $0.name, address: $0.address.text) }
         )
     }
 }

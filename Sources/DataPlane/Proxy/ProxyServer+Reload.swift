@@ -76,9 +76,8 @@ extension ProxyServer {
         let new = supervisors.filter { previous.pool(of: $0) == nil }
         let replaced = previous.supervisors(except: supervisors)
         // From here on, the configuration can no longer be rejected.
-        for (old, new) in plan.listenerChanges {
-            self.listenerResources.bans.prepareBlocklists(of: new, replacing: old)
-        }
+        let bans: BanTable = self.listenerResources.bans
+        for (old, new) in plan.listenerChanges { bans.prepareBlocklists(of: new, replacing: old) }
         self.spanExporter.setCollector(collector)
         self.quicSharedState.setKeys(quicKeys)
         let renewed = secured.compactMap(\.reloadedFiles).filter { $0.tls.apply($0.files) }.map(\.tls)
