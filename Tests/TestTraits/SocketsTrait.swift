@@ -36,7 +36,7 @@ extension Trait where Self == SocketsTrait {
 private actor Scheduler {
     static let shared = Scheduler()
 
-    /// Ends when the process has been nearly idle for a second. Swift Testing has no event for the end of other tests.
+    /// Ends when the process has been nearly idle for a second; Swift Testing has no event for the end of other tests.
     static let idle = Task.detached {
         var before: clock_t
         repeat {

@@ -10,7 +10,7 @@ struct SourceTree: Sendable {
         /// The scanned Swift source; empty for other files.
         let swift: SwiftText
 
-        /// The module or test target. In `Sources`, a module's directory is inside that of its group.
+        /// The module or test target; in `Sources`, a module's directory is inside that of its group.
         var target: String {
             let depth = path.hasPrefix("Sources/Support/C/") ? 3 : path.hasPrefix("Sources/") ? 2 : 1
             return path.split(separator: "/").dropFirst(depth).first.map(String.init) ?? ""

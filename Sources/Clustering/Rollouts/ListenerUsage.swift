@@ -1,6 +1,6 @@
 package import Base
 
-/// How much a listening address is used. Clients of a closed listener appear in no failure count.
+/// How much a listening address is used; clients of a closed listener appear in no failure count.
 package struct ListenerUsage: BinaryPackable, Sendable, Equatable {
     /// The recent requests and connections from which a listener counts as busy.
     private static let busyCount: Int = 20

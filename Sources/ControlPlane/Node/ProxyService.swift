@@ -133,7 +133,7 @@ struct ProxyService: Service {
         SystemdNotifier.pingWatchdog()
     }
 
-    /// Keeps systemd waiting, since `cluster.join_timeout` may exceed `TimeoutStartSec=`. Each wait has its own deadline.
+    /// Keeps systemd waiting, since `cluster.join_timeout` may exceed `TimeoutStartSec=`; each wait has its own deadline.
     private func extendStartTimeout() async {
         await self.runPeriodically(Self.systemdStartTimeoutExtension / 4) {
             if self.readiness.isWaitingToServe { SystemdNotifier.extendTimeout(by: Self.systemdStartTimeoutExtension) }

@@ -15,7 +15,7 @@ import TLS
 ///
 /// Confined to its event loop, except for ``send(_:)``.
 package final class HTTPClient: @unchecked Sendable {
-    /// Reloads TLS files. Each client uses at most one thread.
+    /// Reloads TLS files; each client uses at most one thread.
     private static let fileQueue: BlockingQueue = BlockingQueue(maxThreads: 64)
 
     package struct Request: Sendable {

@@ -4,7 +4,7 @@ struct BanRuleChecker {
     /// Whether containers or Kubernetes objects may add routes with authentication.
     let hasDynamicRoutes: Bool
 
-    /// Warns about the rules of a listener and its routes. `field` is the listener's configuration.
+    /// Warns about the rules of a listener and its routes; `field` is the listener's configuration.
     func check(_ listener: Listener, _ field: ConfigurationValue) {
         let fields: [ConfigurationValue] = field.entry("routes")?.list(of: "routes", limit: .max) ?? []
         // A route that failed to parse has already been reported.

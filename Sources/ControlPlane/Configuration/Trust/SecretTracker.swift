@@ -41,7 +41,7 @@ struct SecretTracker {
 
     func containsSecret(at location: SourceLocation) -> Bool { secretScalars[location] != nil }
 
-    /// Finds the secrets in a whole configuration. Files from `firstRolloutFile` on belong to a rollout.
+    /// Finds the secrets in a whole configuration; files from `firstRolloutFile` on belong to a rollout.
     mutating func classify(_ root: ConfigurationTree, firstRolloutFile: Int) {
         guard !insertions.isEmpty else { return }
         var values: [String] = []

@@ -162,7 +162,7 @@ extension IOError {
 }
 
 extension DescriptorBudget {
-    /// Throws `EMFILE` if a use has no descriptor left. A channel initializer calls this to give back its socket.
+    /// Throws `EMFILE` if a use has no descriptor left; a channel initializer calls this to give back its socket.
     package static func requireRoom(for use: Use) throws(IOError) {
         guard self.hasRoom(for: use) else { throw IOError(errnoCode: EMFILE, reason: "socket") }
     }

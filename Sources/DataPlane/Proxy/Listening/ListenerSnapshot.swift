@@ -17,7 +17,7 @@ final class ListenerSnapshot {
     let identityHeaders: IdentityHeaders?
     private let pools: [PerLoopPoolState]
 
-    /// Creates a snapshot. `budget` limits the work of evaluating maps, which are unavailable without it.
+    /// Creates a snapshot; `budget` limits the work of evaluating maps, which are unavailable without it.
     init(_ settings: ListenerSettings, pools: [PerLoopPoolState] = [], budget: RuleMatchingCPUBudget? = nil) {
         self.settings = settings
         self.pools = pools

@@ -10,7 +10,7 @@ import Routing
 ///
 /// Confined to its event loop.
 final class PerLoopListenerState: @unchecked Sendable {
-    /// The configuration for new connections and requests. A request in progress reads ``Exchange/snapshot`` instead.
+    /// The configuration for new connections and requests; a request in progress reads ``Exchange/snapshot`` instead.
     private(set) var current: ListenerSnapshot
     /// Whether a reload has removed the listener.
     ///

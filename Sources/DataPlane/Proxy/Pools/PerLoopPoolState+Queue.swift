@@ -79,7 +79,7 @@ extension PerLoopPoolState {
     /// This pool, or the one that a reload has put in its place.
     var replacementOrSelf: PerLoopPoolState { self.isReplacedByReload ? self.replacementPool ?? self : self }
 
-    /// Moves a retired pool's waiters to its successor. Without one, they keep waiting for this pool's backends.
+    /// Moves a retired pool's waiters to its successor; without one, they keep waiting for this pool's backends.
     func continueQueues(in successor: PerLoopPoolState?) {
         if let successor {
             while let waiter = self.waitQueue.first ?? self.recoveryQueue?.oldestWaiter { waiter.move(to: successor) }

@@ -65,7 +65,7 @@ final class TCPStreamList {
 }
 
 extension TCPProxyStream {
-    /// Whether the client's certificate, or its lack of one, is still acceptable. A handshake is checked when it ends.
+    /// Whether the client's certificate, or its lack of one, is still acceptable; a handshake is checked when it ends.
     fileprivate var isTrusted: Bool {
         let isPassthrough: Bool = self.listener.current.settings.tcpRouter == nil && self.clientTLS == nil
         return isPassthrough || self.clientTLS?.isEstablished == false

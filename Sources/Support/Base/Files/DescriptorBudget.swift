@@ -9,7 +9,7 @@ import Synchronization
 /// No ``Use`` gets the last descriptors. They remain for state files and for libdispatch, which aborts the process if
 /// it cannot open the status file of one of its threads.
 package enum DescriptorBudget {
-    /// The purpose of a descriptor. The raw value is the number of quarters of the reserve that it may not use.
+    /// The purpose of a descriptor; the raw value is the number of quarters of the reserve that it may not use.
     package enum Use: Int, Sendable {
         /// Client connections, backend connections, UDP sessions and static files.
         case traffic = 4
@@ -22,7 +22,7 @@ package enum DescriptorBudget {
     private static let limit: Atomic<Int> = Atomic(.max)
     private static let isShort: Atomic<Bool> = Atomic(false)
 
-    /// Applies the open file limit. Each of `threads` may briefly hold one descriptor that it has to give back.
+    /// Applies the open file limit; each of `threads` may briefly hold one descriptor that it has to give back.
     ///
     /// - Returns: Whether a descriptor was denied since the last call, or traffic still has none.
     @discardableResult
@@ -39,7 +39,7 @@ package enum DescriptorBudget {
         return limit - min(max(limit / 8, 16), 2_048) * use.rawValue / 4
     }
 
-    /// Makes a system call that returns a new descriptor. Returns -1 with `EMFILE` if the use has none left.
+    /// Makes a system call that returns a new descriptor; returns -1 with `EMFILE` if the use has none left.
     package static func open(for use: Use, _ call: () -> CInt) -> CInt {
         // During a shortage, look first, so that a client stays in the accept queue instead of being disconnected.
         if !self.isShort.load(ordering: .relaxed) || self.hasRoom(for: use) {
@@ -52,7 +52,7 @@ package enum DescriptorBudget {
         return -1
     }
 
-    /// Whether a use may take another descriptor. Call this for sockets that a library opens.
+    /// Whether a use may take another descriptor; call this for sockets that a library opens.
     package static func hasRoom(for use: Use) -> Bool {
         let probe: CInt = socket(AF_UNIX, CInt(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard probe >= 0 else { return errno != EMFILE }

@@ -1,8 +1,8 @@
 import Glibc
 
-/// A file in the state directory. Each format supplies its own codec and checksum. All methods block.
+/// A file in the state directory, whose format supplies the codec and checksum; all methods block.
 package struct StateFile: Sendable {
-    /// What happens to a file that cannot be read. A damaged file is always moved aside.
+    /// What happens to a file that cannot be read; a damaged file is always moved aside.
     package enum Policy: Sendable {
         /// The file stays, and its owner must not replace it.
         case protect
@@ -32,7 +32,7 @@ package struct StateFile: Sendable {
         self.requiresRegularFile = requiresRegularFile
     }
 
-    /// Returns `DIRECTORY/KIND-NODE` with a suffix. The node's name is encoded, so that it cannot leave the directory.
+    /// Returns `DIRECTORY/KIND-NODE` with a suffix; the node's name is encoded, so that it cannot leave the directory.
     package static func path(_ kind: String, node: String, suffix: String = "", in directory: String) -> String {
         "\(directory)/\(kind)-\(PercentEncoding.encode(node))\(suffix)"
     }
@@ -40,7 +40,7 @@ package struct StateFile: Sendable {
     /// Where an unusable file is kept for inspection, since the next save would overwrite it.
     package var damagedPath: String { self.path + ".damaged" }
 
-    /// Reads and decodes the file. Unless `isReadOnly` is set, an unusable file is treated as the policy says.
+    /// Reads and decodes the file; unless `isReadOnly` is set, an unusable file is treated as the policy says.
     package func load<Value>(isReadOnly: Bool = false, _ decode: ([UInt8]) throws -> Value?) -> Outcome<Value> {
         let outcome: Outcome<Value> = self.read(decode)
         switch outcome {

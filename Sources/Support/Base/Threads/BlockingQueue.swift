@@ -36,7 +36,7 @@ package final class BlockingQueue: @unchecked Sendable {
     /// A semaphore that counts the queued jobs.
     private let semaphore = UnsafeMutablePointer<sem_t>.allocate(capacity: 1)
 
-    /// Returns the queue that all users of a resource share, even across reloads. `resource` is a path or a host name.
+    /// Returns the queue that all users of a resource share, even across reloads; `resource` is a path or a host name.
     package static func shared(for resource: String, maxThreads: Int = 16) -> BlockingQueue {
         self.queuesByResource.withLock { queues in
             let queue = queues[resource]?.queue ?? BlockingQueue(resource: resource, maxThreads: maxThreads)
@@ -45,7 +45,7 @@ package final class BlockingQueue: @unchecked Sendable {
         }
     }
 
-    /// Creates a queue. With one thread, jobs run in order.
+    /// Creates a queue; with one thread, jobs run in order.
     package convenience init(maxThreads: Int) { self.init(resource: nil, maxThreads: maxThreads) }
 
     private init(resource: String?, maxThreads: Int) {

@@ -5,7 +5,7 @@ package struct LogThrottle<Key: Hashable & Sendable>: Sendable {
     private var loggedAt: [Key: Duration] = [:]
     private var sweptAt: Duration = .zero
 
-    /// Creates a throttle. While `maxKeys` keys are throttled, further keys are suppressed too.
+    /// Creates a throttle; while `maxKeys` keys are throttled, further keys are suppressed too.
     package init(interval: Duration = .seconds(60), maxKeys: Int = .max) {
         (self.interval, self.maxKeys) = (interval, maxKeys)
     }
@@ -25,7 +25,7 @@ package struct LogThrottle<Key: Hashable & Sendable>: Sendable {
         return true
     }
 
-    /// Returns the ongoing problems that may be logged. A problem that has ended is logged at once if it returns.
+    /// Returns the ongoing problems that may be logged; a problem that has ended is logged at once if it returns.
     package mutating func allow(ongoing keys: [Key], at now: Duration) -> [Key] {
         self.loggedAt = self.loggedAt.filter { keys.contains($0.key) }
         return keys.filter { self.allow($0, at: now) }
