@@ -74,6 +74,7 @@ package struct StateFile: Sendable {
             guard bytes.count <= self.maxSize else { return .unreadable("file exceeds \(self.maxSize >> 20) MiB") }
             return try decode(bytes).map { .loaded($0) } ?? .invalid(.damaged)
         } catch let error as FileReadError {
+            // If the state directory is not a directory, there is nothing to move aside.
             return error.isMissing || self.policy == .moveAside && error == .system(ENOTDIR)
                 ? .missing : .unreadable(error.reason)
         } catch {

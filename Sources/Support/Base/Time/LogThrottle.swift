@@ -17,7 +17,7 @@ package struct LogThrottle<Key: Hashable & Sendable>: Sendable {
     /// Returns whether a message may be logged, and if so, starts its interval.
     package mutating func allow(_ key: Key, at now: Duration) -> Bool {
         guard self.isDue(key, at: now) else { return false }
-        if self.loggedAt.count >= self.maxKeys || self.hasExpired(self.sweptAt, at: now) {
+        if !(self.sweptAt..<self.sweptAt + .seconds(1)).contains(now) {
             (self.loggedAt, self.sweptAt) = (self.loggedAt.filter { !self.hasExpired($0.value, at: now) }, now)
         }
         guard self.loggedAt.count < self.maxKeys else { return false }
