@@ -7,7 +7,7 @@
 #   wait_for_steps                    waits for all background steps
 #   end_steps                         waits likewise, then exits with 1 if a step has failed
 #
-# A step that exits with APUS_SKIPPED counts as skipped.
+# A step that exits with APUS_SKIPPED counts as skipped, which fails the run only if APUS_NO_SKIPS is set.
 
 APUS_JOBS=${APUS_JOBS:-3}
 SUMMARY=()
@@ -126,5 +126,6 @@ wait_for_steps() {
 
 end_steps() {
     wait_for_steps
+    if [[ -n ${APUS_NO_SKIPS:-} ]]; then FAILED+=("${SKIPPED[@]}"); fi
     if ((${#FAILED[@]} > 0)); then exit 1; fi
 }
