@@ -36,7 +36,7 @@ package enum DescriptorBudget {
     /// The number of open descriptors at which a use gets no more.
     package static func ceiling(for use: Use) -> Int {
         let limit: Int = self.limit.load(ordering: .relaxed)
-        return limit - min(max(limit / 8, 16), 2_048) * use.rawValue / 4
+        return limit - min(max(limit / 8, 16), 256) * use.rawValue / 4
     }
 
     /// Makes a system call that returns a new descriptor; returns -1 with `EMFILE` if the use has none left.
