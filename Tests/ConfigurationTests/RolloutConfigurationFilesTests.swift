@@ -8,7 +8,7 @@ import Testing
     private static let own = "rollout: true\npools: {own: {backends: [\"10.0.0.1:80\"]}}\n"
 
     /// Bundles `site.yaml` as the rollout command does, and loads it as a host does.
-    private func load(_ files: [String: String], own: String = own) throws -> Configuration {
+    private func load(_ files: [String: String], own: String = own, isProposed: Bool = true) throws -> Configuration {
         let directory = Dictionary(uniqueKeysWithValues: files.map { ("work/" + $0.key, $0.value) })
         let bundle = try ConfigurationBundle(path: "work/site.yaml", in: FakeHost(files: directory))
         var host = FakeHost(
@@ -20,12 +20,13 @@ import Testing
             localPaths[file.path] = "/state/\(index).html"
             host.files["/state/\(index).html"] = String(decoding: file.bytes, as: UTF8.self)
         }
-        let part = RolloutConfigurationFiles(
+        var part = RolloutConfigurationFiles(
             mainFileName: "site.yaml",
             localPathsByRelativePath: localPaths,
             includedFilesByPattern: bundle.pathsByIncludePattern,
             allowedDirectory: "/etc/apus/shared"
         )
+        part.isProposed = isProposed
         return try Configuration.load(
             bytes: Array(own.utf8),
             file: "apus.yaml",
@@ -156,5 +157,6 @@ import Testing
                 """
         let site = "listeners: {web: {address: '0.0.0.0:80', routes: [{\(route.replacing("NAME", with: map))}]}}"
         #expect(((try? load(["site.yaml": site], own: own)) != nil) == ["shared", "plain"].contains(map))
+        #expect((try? load(["site.yaml": site], own: own, isProposed: false)) != nil)
     }
 }

@@ -115,10 +115,10 @@ extension ConfigurationTree {
 }
 
 extension ValidationReport {
-    /// Finds a configuration's secrets, and rejects a rollout that uses a local map with one.
+    /// Finds a configuration's secrets, and rejects a proposed rollout that uses a local map with one.
     func trackSecrets(in root: ConfigurationTree) {
         secretTracker.classify(root, firstRolloutFile: rollout?.firstSource ?? .max)
-        guard let rollout, !secretTracker.privateMaps.isEmpty else { return }
+        guard let rollout, rollout.part.isProposed, !secretTracker.privateMaps.isEmpty else { return }
         root.forEachScalar { text, location, keys in
             guard location.fileIndex >= rollout.firstSource else { return }
             let isCondition: Bool = keys.count > 3 && keys.suffix(2) == ["maps", text]

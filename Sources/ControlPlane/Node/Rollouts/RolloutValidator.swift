@@ -24,7 +24,9 @@ struct RolloutValidator: Sendable {
         let configuration: Configuration
         do {
             configuration = try await Self.queue.run {
-                try self.loadConfiguration(
+                var files: RolloutConfigurationFiles = files
+                files.isProposed = true
+                return try self.loadConfiguration(
                     files,
                     self.localMachineInfo(activeConfiguration, highestInstance: highestInstance)
                 )
