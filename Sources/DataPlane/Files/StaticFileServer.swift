@@ -57,7 +57,7 @@ package final class StaticFileServer: Sendable {
         self.mediaTypes = MediaTypeTable(adding: files.mediaTypesByExtension)
     }
 
-    /// The thread pool queue for file lookups that need blocking disk I/O.
+    /// The queue for file lookups that need blocking disk I/O.
     package var diskQueue: BlockingQueue { self.fileSystem.queue }
 
     /// Looks up the requested file.

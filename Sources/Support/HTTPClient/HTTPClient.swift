@@ -164,7 +164,7 @@ package final class HTTPClient: @unchecked Sendable {
         }
     }
 
-    /// Reloads changed TLS certificate and key files on the thread pool.
+    /// Reloads changed TLS certificate and key files on a blocking queue.
     ///
     /// A hung disk delays a request only briefly and blocks at most one thread.
     private func reloadChangedTLSFiles(for request: Request) async {

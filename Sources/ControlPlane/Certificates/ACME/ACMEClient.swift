@@ -114,7 +114,7 @@ struct ACMEServerContext: Sendable {
 
     /// Returns the context for a configuration, reusing `current` if its settings, files and client are still valid.
     ///
-    /// Runs on the thread pool, since it reads files.
+    /// Runs on a blocking queue, since it reads files.
     static func reuseOrCreate(
         _ acmeSettings: ACMESettings,
         reusing current: ACMEServerContext?,

@@ -123,7 +123,7 @@ extension DashboardProxy.Forwarder {
         return .error(.notFound, "the dashboard does not serve \(request.method) \(path)")
     }
 
-    /// Sends a request to the node from the blocking thread pool.
+    /// Sends a request to the node from a blocking queue.
     private func send(_ method: HTTPMethod, _ target: String, _ json: String? = nil) async -> ControlResponse {
         let client = self.client
         do {
