@@ -55,7 +55,7 @@ import Testing
     func peers() throws {
         let pool = pool(weights: [1, 1, 1])
         let owner = try #require(pool.pick(key: 7))
-        let targets = TargetTrafficShares(BackendSIMDLayout(isNear: [true, true, true]))
+        let targets = TargetTrafficShares(BackendSIMDLayout(zoneRanks: [0, 0, 0]))
         pool.table = BackendSelectionTable(
             algorithm: .consistentHash,
             backends: pool.backends,
@@ -81,7 +81,7 @@ import Testing
     func burst(isOneKey: Bool) {
         let pool = pool(weights: [1, 1, 1])
         let keys = (0..<200 as Range<UInt64>).filter { pool.pick(key: $0) == 0 }
-        let targets = TargetTrafficShares(BackendSIMDLayout(isNear: [true, true, true]))
+        let targets = TargetTrafficShares(BackendSIMDLayout(zoneRanks: [0, 0, 0]))
         pool.table = BackendSelectionTable(
             algorithm: .consistentHash,
             backends: pool.backends,

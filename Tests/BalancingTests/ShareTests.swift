@@ -24,11 +24,11 @@ import Testing
     @Test func large_pools_keep_their_schedules_short() {
         let pool = TestPool(.roundRobin, weights: (0..<1000).map { 255 - $0 % 2 })
         pool.update { $0[0].weightFactor = 0.1 }
-        #expect((pool.table.localZoneTier.roundRobinSchedule?.backendSequence.count ?? 0) <= 256_000)
+        #expect((pool.table.firstTier.roundRobinSchedule?.backendSequence.count ?? 0) <= 256_000)
         let light = TestPool(.roundRobin, weights: Array(repeating: 1, count: 1000))
         light.update { $0[0].weightFactor = 0.1 }
-        #expect((light.table.localZoneTier.roundRobinSchedule?.backendSequence.count ?? 0) <= 1 << 16)
-        let counts = light.counts(picks: light.table.localZoneTier.roundRobinSchedule?.backendSequence.count ?? 0)
+        #expect((light.table.firstTier.roundRobinSchedule?.backendSequence.count ?? 0) <= 1 << 16)
+        let counts = light.counts(picks: light.table.firstTier.roundRobinSchedule?.backendSequence.count ?? 0)
         #expect(counts[0] * 10 <= counts[1] * 2 && counts[0] > 0)
     }
 
@@ -100,50 +100,6 @@ import Testing
             return index
         }
         #expect(Set(firsts) == Set(0..<7))
-    }
-}
-
-@Suite struct SuccessRateWeightFactorTests {
-    @Test func few_samples_barely_change_the_factor() {
-        var factor = SuccessRateWeightFactor()
-        #expect(factor.factor == 1)
-        factor.recordInterval(successes: 0, failures: 1)
-        #expect(factor.factor >= 0.9)
-    }
-
-    @Test func a_rare_failure_costs_nothing() {
-        var factor = SuccessRateWeightFactor()
-        for _ in 0..<100 { factor.recordInterval(successes: 100, failures: 1) }
-        #expect(factor.factor == 1)
-    }
-
-    @Test(arguments: [0.1, 0.3, 0.5]) func factor_is_the_squared_success_rate(part: Double) {
-        var factor = SuccessRateWeightFactor()
-        for _ in 0..<40 {
-            factor.recordInterval(successes: Int(1000 * (1 - part)), failures: Int(1000 * part))
-        }
-        #expect(abs(Double(factor.factor) - (1 - part) * (1 - part)) < 0.03)
-    }
-
-    @Test func failing_backend_keeps_the_minimum_and_recovers() {
-        var factor = SuccessRateWeightFactor()
-        for _ in 0..<40 { factor.recordInterval(successes: 0, failures: 100) }
-        #expect(factor.factor == SuccessRateWeightFactor.minFactor)
-        // With 5 % of the traffic and no failures, the backend recovers within ten seconds.
-        for _ in 0..<40 { factor.recordInterval(successes: 5, failures: 0) }
-        #expect(factor.factor >= 0.6)
-        for _ in 0..<20 { factor.recordInterval(successes: 50, failures: 0) }
-        #expect(factor.factor == 1)
-    }
-
-    @Test func only_significant_changes_are_reported() {
-        var factor = SuccessRateWeightFactor()
-        let changes = [
-            factor.recordInterval(successes: 1000, failures: 1),
-            factor.recordInterval(successes: 1000, failures: 500),
-            factor.recordInterval(successes: -5, failures: -5),
-        ]
-        #expect(changes == [false, true, false])
     }
 }
 

@@ -121,7 +121,7 @@ extension BackendSelectionTable {
     // MARK: Load
 
     /// A backend's in-flight count on this node plus the estimate for all peers.
-    private func clusterWideInFlightCount(ofBackend index: Int) -> Float {
+    func clusterWideInFlightCount(ofBackend index: Int) -> Float {
         let local = Float(backendLoadsAndWeights[index].inFlight)
         guard let targetSharesView, targetSharesView.usesClusterWideLoad else { return local }
         return local + targetSharesView.peerInFlightCount(ofBackend: index)

@@ -1,24 +1,20 @@
 import Base
 
-/// Load-based and round-robin backend selection within the local zone or the remote zones.
+/// Load-based and round-robin backend selection within one tier.
 extension BackendSelectionTable {
-    /// Picks a backend inside or outside this node's zone and increments its in-flight count.
+    /// Picks a backend from a healthy tier and increments its in-flight count.
     ///
     /// Returns nil, changing no counter, if none is available.
     @inline(__always)
-    func acquire(inRemoteZone isRemoteZone: Bool, random: inout FastRandomGenerator, tried: TriedBackendIndices) -> Int?
+    func acquire(from tier: borrowing BackendTier, random: inout FastRandomGenerator, tried: TriedBackendIndices)
+        -> Int?
     {
-        switch (algorithm, isRemoteZone) {
-        case (.roundRobin, false): acquireRoundRobin(from: localZoneTier, random: &random, tried: tried)
-        case (.roundRobin, true): acquireRoundRobin(from: remoteZoneTier, random: &random, tried: tried)
-        case (.random, false): acquireBestOfTwo(from: localZoneTier, random: &random, tried: tried)
-        case (.random, true): acquireBestOfTwo(from: remoteZoneTier, random: &random, tried: tried)
-        case (_, false):
-            acquireIdleBackend(from: localZoneTier, random: &random, tried: tried)
-                ?? acquireLeastLoaded(from: localZoneTier, random: &random, tried: tried)
-        case (_, true):
-            acquireIdleBackend(from: remoteZoneTier, random: &random, tried: tried)
-                ?? acquireLeastLoaded(from: remoteZoneTier, random: &random, tried: tried)
+        switch algorithm {
+        case .roundRobin: return acquireRoundRobin(from: tier, random: &random, tried: tried)
+        case .random: return acquireBestOfTwo(from: tier, random: &random, tried: tried)
+        default:
+            if let index = acquireIdleBackend(from: tier, random: &random, tried: tried) { return index }
+            return acquireLeastLoaded(from: tier, random: &random, tried: tried)
         }
     }
 
@@ -29,7 +25,7 @@ extension BackendSelectionTable {
     /// ``LeastLoadTieBreaker`` prevents that instead.
     @inline(__always)
     private func acquireIdleBackend(
-        from tier: borrowing ZoneFailoverTier,
+        from tier: borrowing BackendTier,
         random: inout FastRandomGenerator,
         tried: TriedBackendIndices
     ) -> Int? {
@@ -48,7 +44,7 @@ extension BackendSelectionTable {
     /// The turns of a backend that cannot take the request are skipped; the others keep theirs.
     @inline(__always)
     private func acquireRoundRobin(
-        from tier: borrowing ZoneFailoverTier,
+        from tier: borrowing BackendTier,
         random: inout FastRandomGenerator,
         tried: TriedBackendIndices
     )
@@ -56,7 +52,7 @@ extension BackendSelectionTable {
     {
         guard let turns = tier.roundRobinSchedule?.backendSequence, !turns.isEmpty else { return nil }
         for _ in 0..<Self.maxAttemptsBeforeScan {
-            let turn = roundRobinCursor.fetchAndIncrement(tier.isRemoteZone ? .far : .near) % UInt64(turns.count)
+            let turn = roundRobinCursor.fetchAndIncrement(tier.id.zoneRank) % UInt64(turns.count)
             let index = tier.usableBackends.configuredIndex(atPosition: Int(turns[Int(truncatingIfNeeded: turn)]))
             if tryAcquire(backendAt: index, tried: tried) { return index }
         }
@@ -72,7 +68,7 @@ extension BackendSelectionTable {
     /// backend.
     @inline(__always)
     private func acquireBestOfTwo(
-        from tier: borrowing ZoneFailoverTier,
+        from tier: borrowing BackendTier,
         random: inout FastRandomGenerator,
         tried: TriedBackendIndices
     )
@@ -100,7 +96,7 @@ extension BackendSelectionTable {
     /// otherwise.
     private func acquireByTargetShares(
         _ targetTrafficShares: TargetTrafficSharesView,
-        from tier: borrowing ZoneFailoverTier,
+        from tier: borrowing BackendTier,
         random: inout FastRandomGenerator,
         tried: TriedBackendIndices
     ) -> Int? {
@@ -114,7 +110,7 @@ extension BackendSelectionTable {
         }
         if targetTrafficShares.usesClusterWideLoad, algorithm == .leastConnections {
             while let index = leastLoadedScanner.leastLoadedBackend(
-                inRemoteZone: tier.isRemoteZone,
+                zoneRank: tier.id.zoneRank,
                 targetTrafficShares: targetTrafficShares,
                 random: &random,
                 tried: tried
@@ -136,7 +132,7 @@ extension BackendSelectionTable {
     /// backend.
     @inline(__always)
     private func acquireLeastLoaded(
-        from tier: borrowing ZoneFailoverTier,
+        from tier: borrowing BackendTier,
         random: inout FastRandomGenerator,
         tried: TriedBackendIndices
     )
@@ -149,7 +145,7 @@ extension BackendSelectionTable {
     /// Picks the backend with the lowest local `(in flight + 1) / weight`, breaking ties at random.
     @inline(__always)
     private func acquireByLocalInFlight(
-        from tier: borrowing ZoneFailoverTier,
+        from tier: borrowing BackendTier,
         random: inout FastRandomGenerator,
         tried: TriedBackendIndices
     )
@@ -170,8 +166,8 @@ extension BackendSelectionTable {
     ///
     /// It does not use SIMD, since the SIMD vectors hold only the configured limits. Nodes break ties differently, so
     /// that simultaneous requests do not go to the same backend.
-    private func acquireLeastLoadedByScan(
-        from tier: borrowing ZoneFailoverTier,
+    func acquireLeastLoadedByScan(
+        from tier: borrowing BackendTier,
         addingPeerLoad peers: TargetTrafficSharesView?,
         random: inout FastRandomGenerator,
         tried: TriedBackendIndices

@@ -26,14 +26,17 @@ package final class BackendSelectionTable: Sendable {
         ///
         /// In a cluster, ``TargetTrafficShares`` lowers it by the slots that other nodes use.
         package var maxConnections: Int?
-        /// The weight multiplier, from 0.01 to 1, which is reduced during slow start and by a low success rate.
+        /// The weight multiplier, from 0.01 to 1, which is reduced during slow start.
         ///
         /// Hash algorithms ignore it, to avoid remapping keys temporarily.
         package var weightFactor: Float
-        /// Whether the backend is in this node's zone, or zones are unused (``ZoneTrafficSplit``).
+        /// The position of the backend's zone in order of distance, counted from 0 without gaps.
         ///
         /// Hash algorithms ignore it.
-        package var isInLocalZone: Bool
+        package var zoneRank: Int
+        /// The round-trip time to the backend's zone in microseconds, or 0 if it is unknown.
+        package var distance: Int = 0
+        package var rating: BackendRating = BackendRating()
         /// Whether the backend serves existing sticky sessions while it accepts no new work.
         package var servesStickySessions = false
         /// The backup tier, or 0 for a primary backend (``BackupTiers``).
@@ -46,7 +49,7 @@ package final class BackendSelectionTable: Sendable {
             load: BackendLoad,
             maxConnections: Int? = nil,
             weightFactor: Float = 1,
-            isInLocalZone: Bool = true
+            zoneRank: Int = 0
         ) {
             self.name = name
             self.weight = weight
@@ -54,11 +57,15 @@ package final class BackendSelectionTable: Sendable {
             self.load = load
             self.maxConnections = maxConnections
             self.weightFactor = weightFactor
-            self.isInLocalZone = isInLocalZone
+            self.zoneRank = zoneRank
         }
 
-        /// The backend's weight multiplied by ``weightFactor``.
-        package var effectiveWeight: Float { Float(weight) * min(1, max(0.01, weightFactor)) }
+        /// The backend's weight multiplied by ``weightFactor`` and the factors of its ``rating``.
+        package var effectiveWeight: Float {
+            Float(weight) * min(1, max(0.01, weightFactor * rating.failureFactor * rating.speedFactor))
+        }
+
+        var tier: TierID { TierID(zoneRank: zoneRank, grade: rating.grade) }
 
         var acceptsWork: Bool { isUsable && weight > 0 }
     }
@@ -81,13 +88,14 @@ package final class BackendSelectionTable: Sendable {
     ///
     /// Empty if there is no such backend.
     let stickyOnlyInFlightLimits: [Int32]
-    /// The usable backends in this node's zone, or all usable backends without zones.
-    let localZoneTier: ZoneFailoverTier
-    /// The usable backends of other zones.
-    let remoteZoneTier: ZoneFailoverTier
-    private let hasRemoteZones: Bool
-    /// The share of requests that is offered to this node's zone first, which is 1 if no other zone is usable.
-    let zoneSplit: ZoneTrafficSplit
+    /// The usable backends, in order of preference; never empty.
+    let tiers: [BackendTier]
+    /// The first tier, stored inline because most pools have no other.
+    let firstTier: BackendTier
+    /// Whether a pick has to choose between tiers.
+    let isTiered: Bool
+    /// How many backends may take new work.
+    package let usableBackendCount: Int
     let hashTables: ConsistentHashTables
     let hashLoadBound: ConsistentHashLoadBound?
     /// Scores backends against their target shares of traffic.
@@ -112,6 +120,7 @@ package final class BackendSelectionTable: Sendable {
     ///   - cursor: The round-robin position. Defaults to the previous table's, or a new one.
     ///   - targetTrafficShares: The targets of the ``PoolLoadCoordinator`` for these backends, or nil without a cluster.
     ///   - hashLoadBound: The bound on each backend's load under a hash algorithm, or nil for none.
+    ///   - spills: Where the excess of overloaded tiers may go.
     ///   - spares: All backends, with only the standby backups usable (``BackupTiers/standbyBackends``).
     package init(
         algorithm: BalancingAlgorithm,
@@ -120,6 +129,7 @@ package final class BackendSelectionTable: Sendable {
         cursor: RoundRobinCursor? = nil,
         targetTrafficShares: TargetTrafficShares? = nil,
         hashLoadBound: ConsistentHashLoadBound? = nil,
+        spills: [TierSpill] = [],
         spares: [Backend]? = nil
     ) {
         precondition(backends.allSatisfy { 0...Self.maxWeight ~= $0.weight }, "weight must be 0 to 256")
@@ -141,28 +151,14 @@ package final class BackendSelectionTable: Sendable {
         stickyOnlyInFlightLimits =
             servesStickySessions
             ? backends.map { $0.servesStickySessions ? Int32(clamping: $0.maxConnections ?? .max) : 0 } : []
-        let isInLocalZone = backends.map { algorithm.isHashBased || $0.isInLocalZone }
-        localZoneTier = ZoneFailoverTier(
-            isRemoteZone: false,
-            algorithm,
-            backends,
-            slots: slots,
-            isIncluded: isInLocalZone,
-            previous: previous?.localZoneTier
-        )
-        remoteZoneTier = ZoneFailoverTier(
-            isRemoteZone: true,
-            algorithm,
-            backends,
-            slots: slots,
-            isIncluded: isInLocalZone.map(!),
-            previous: previous?.remoteZoneTier
-        )
-        hasRemoteZones = remoteZoneTier.usableBackends.count > 0
-        zoneSplit = ZoneTrafficSplit(backends)
+        tiers = Self.makeTiers(algorithm, backends, slots: slots, spills: spills, previous: previous?.tiers ?? [])
+        firstTier = tiers[0]
+        isTiered = tiers.count > 1 || tiers[0].id.grade != .healthy
+        usableBackendCount = backends.count(where: \.acceptsWork)
         hashTables = ConsistentHashTables(algorithm, backends, previous: previous?.hashTables)
         leastLoadedScanner = LeastLoadedBackendScanner(
             slots: slots,
+            isHealthy: { backends[$0].rating.grade == .healthy },
             targetTrafficShares: algorithm == .leastConnections ? targetTrafficShares : nil
         )
         targetSharesView = targetTrafficShares?.readOnlyView
@@ -180,9 +176,6 @@ package final class BackendSelectionTable: Sendable {
     }
 
     package var backendCount: Int { backendLoadsAndWeights.count }
-
-    /// How many backends may take new work.
-    package var usableBackendCount: Int { localZoneTier.usableBackends.count + remoteZoneTier.usableBackends.count }
 
     /// Picks a backend for a request and increments its in-flight count.
     ///
@@ -210,15 +203,9 @@ package final class BackendSelectionTable: Sendable {
         case .leastConnections, .roundRobin, .random: break
         }
         let index =
-            hasRemoteZones
-            ? acquireFromTiers(&random, tried) : acquire(inRemoteZone: false, random: &random, tried: tried)
+            isTiered
+            ? acquireFromTiers(random: &random, tried: tried) : acquire(from: firstTier, random: &random, tried: tried)
         return index.map(BalancingAlgorithmResult.backend) ?? failureResult(tried: tried)
-    }
-
-    private func acquireFromTiers(_ random: inout FastRandomGenerator, _ tried: TriedBackendIndices) -> Int? {
-        let isFar = !roundRobinCursor.choosesLocalZone(share: zoneSplit.localZoneShare)
-        return acquire(inRemoteZone: isFar, random: &random, tried: tried)
-            ?? acquire(inRemoteZone: !isFar, random: &random, tried: tried)
     }
 
     /// Decrements the in-flight count of a backend picked from this table.
@@ -254,8 +241,7 @@ package final class BackendSelectionTable: Sendable {
     }
 
     private func hasUntriedActiveBackend(excluding tried: TriedBackendIndices) -> Bool {
-        usableBackendCount > tried.count || localZoneTier.usableBackends.hasUntriedBackend(excluding: tried)
-            || remoteZoneTier.usableBackends.hasUntriedBackend(excluding: tried)
+        usableBackendCount > tried.count || tiers.contains { $0.usableBackends.hasUntriedBackend(excluding: tried) }
     }
 
     /// Returns the backends that a request could get if none were full.
@@ -278,11 +264,12 @@ package final class BackendSelectionTable: Sendable {
         guard acceptsNewRequests(index) else {
             return standbyTable?.undoSelection(ofBackend: index, key: key, tried: tried) ?? ()
         }
-        if hasRemoteZones { roundRobinCursor.rewind(.zoneChoice) }
-        if algorithm == .roundRobin {
-            roundRobinCursor.rewind(
-                remoteZoneTier.usableBackends.configuredBackendIndices.contains(UInt32(index)) ? .far : .near
-            )
+        if isTiered { roundRobinCursor.rewind(RoundRobinCursor.tierChoice) }
+        if algorithm == .roundRobin,
+            let tier = tiers.first(where: { $0.usableBackends.configuredBackendIndices.contains(UInt32(index)) }),
+            tier.id.grade == .healthy
+        {
+            roundRobinCursor.rewind(tier.id.zoneRank)
         }
         if let hashLoadBound, key != Self.noHashKey,
             firstAvailableBackend(hash: HashMixer.mix(key), tried: tried) != index

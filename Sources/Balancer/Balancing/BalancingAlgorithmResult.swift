@@ -30,7 +30,7 @@ package enum BalancingAlgorithm: Sendable, Hashable, CaseIterable {
     case maglev
 
     /// Whether the request's hash key determines the backend.
-    var isHashBased: Bool {
+    package var isHashBased: Bool {
         switch self {
         case .ipHash, .consistentHash, .maglev: true
         case .roundRobin, .leastConnections, .random: false

@@ -6,10 +6,8 @@ import Synchronization
 package final class RoundRobinCursor: Sendable {
     private let counters: PaddedCounter
 
-    /// Selects the round-robin counter for the local zone, the remote zones, or the choice between the two.
-    enum Counter: Int {
-        case near, far, zoneChoice
-    }
+    /// The number of the counter for the choice between tiers, which follows one counter per zone rank.
+    static let tierChoice: Int = TierID.maxZoneRanks
 
     /// Creates a cursor at `phase`, modulo the schedule's period.
     ///
@@ -23,25 +21,16 @@ package final class RoundRobinCursor: Sendable {
         self.init(phase: XXH64.hash(node))
     }
 
-    func fetchAndIncrement(_ counter: Counter) -> UInt64 {
+    func fetchAndIncrement(_ counter: Int) -> UInt64 {
         UInt64(
-            truncatingIfNeeded: (counters.address + counter.rawValue).pointee.wrappingAdd(1, ordering: .relaxed)
+            truncatingIfNeeded: (counters.address + counter).pointee.wrappingAdd(1, ordering: .relaxed)
                 .oldValue
         )
     }
 
     /// Moves the cursor back one position after a canceled pick.
-    func rewind(_ counter: Counter) {
-        (counters.address + counter.rawValue).pointee.wrappingSubtract(1, ordering: .relaxed)
+    func rewind(_ counter: Int) {
+        (counters.address + counter).pointee.wrappingSubtract(1, ordering: .relaxed)
     }
 
-    /// Whether the next request goes to the local zone, which gets the fraction `share` of all requests.
-    ///
-    /// The choice is deterministic and evenly spaced, as if `share` were added to an accumulator for each request and
-    /// the local zone chosen whenever it wraps past 1.
-    func choosesLocalZone(share: Float) -> Bool {
-        guard share < 1 else { return true }
-        let step = UInt32(max(0, share) * 0x1p32)
-        return UInt32(truncatingIfNeeded: fetchAndIncrement(.zoneChoice)) &* step < step
-    }
 }

@@ -35,6 +35,10 @@ struct UsableBackends: Sendable {
         Int(configuredBackendIndices[position])
     }
 
+    func hasInFlight(atLeast limit: Int) -> Bool {
+        backendLoadsAndWeights.reduce(0) { $0 + $1.inFlight } >= limit
+    }
+
     func hasUntriedBackend(excluding tried: TriedBackendIndices) -> Bool {
         configuredBackendIndices.contains { !tried.contains(Int($0)) }
     }

@@ -124,6 +124,7 @@ package struct Pool: Sendable, Equatable {
     package enum Algorithm: String, Sendable, CaseIterable {
         case roundRobin = "round_robin"
         case leastConnections = "least_connections"
+        case leastTime = "least_time"
         case random
         case ipHash = "ip_hash"
         case consistentHash = "consistent_hash"

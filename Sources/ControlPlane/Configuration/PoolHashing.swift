@@ -18,7 +18,8 @@ extension Pool {
 
     /// Whether the choice of a backend depends on in-flight counts.
     package var balancesByLoad: Bool {
-        self.algorithm == .leastConnections || self.algorithm == .random || self.hashBalanceFactor != nil
+        self.algorithm == .leastConnections || self.algorithm == .leastTime || self.algorithm == .random
+            || self.hashBalanceFactor != nil
             || !self.hashKeyCandidates.isEmpty
     }
 }

@@ -216,6 +216,9 @@ package final class ProxyServer: Sendable {
     private func installInitialPools(_ supervisors: [PoolSupervisor]) {
         for worker in workers {
             worker.spanBuffer.exporter = self.spanExporter
+            worker.observations.deliver = { [controlLoop, clusterBridge] batch in
+                controlLoop.execute { clusterBridge.record(batch) }
+            }
             worker.setPeerWorkers(workers)
             worker.applyPoolChanges(
                 ListPatch(all: supervisors.map(\.sharedPool)),

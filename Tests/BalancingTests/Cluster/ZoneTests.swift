@@ -16,7 +16,7 @@ import Testing
         }
         let far = (0..<far).map { number in
             var far = backend("far-\(number)", maxConnections: max)
-            far.isInLocalZone = false
+            far.zoneRank = 1
             return far
         }
         let shared = min(near.count, far.count)
@@ -25,19 +25,6 @@ import Testing
 
     private func nearPart(_ pool: TestPool, picks: Int) -> Int {
         zip(pool.counts(picks: picks), pool.backends).reduce(0) { $0 + ($1.1.isInLocalZone ? $1.0 : 0) }
-    }
-
-    @Test func near_backends_are_determined_by_zone() {
-        #expect(
-            ZoneTrafficSplit.localZoneFlags(zones: ["a", "b", nil, "a"], localZone: "a") == [true, false, false, true]
-        )
-        #expect(ZoneTrafficSplit.localZoneFlags(zones: ["a", "b"], localZone: nil) == [true, true])
-        #expect(ZoneTrafficSplit.localZoneFlags(zones: ["a", "b"], localZone: "") == [true, true])
-        #expect(
-            ZoneTrafficSplit.localZoneFlags(zones: ["a", nil], localZone: "c") == [true, true],
-            "no backend there: all are as far"
-        )
-        #expect(ZoneTrafficSplit.localZoneFlags(zones: [nil, nil], localZone: "a") == [true, true])
     }
 
     @Test(arguments: nonHashAlgorithms) func local_zone_is_preferred(algorithm: BalancingAlgorithm) {
@@ -134,4 +121,8 @@ import Testing
         #expect(picked[far[0]] == 0)
         for index in picked.indices where !node.backends[index].isUsable { #expect(picked[index] == 0) }
     }
+}
+
+extension BackendSelectionTable.Backend {
+    fileprivate var isInLocalZone: Bool { zoneRank == 0 }
 }

@@ -27,10 +27,8 @@ final class LimitSimulation {
     private(set) var fallbacks: Set<InexactConnectionLimitReason> = []
     private let scenario: LimitScenario
     private var random: FastRandomGenerator
-    private var events = BalancingEventQueue()
-    private var actions: [Int: () -> Void] = [:]
-    private var actionCount = 0
-    private var now = 0.0
+    private let clock = SimulatedClock()
+    private var now: Double { clock.now }
     private var isBlocked: (_ from: Int, _ to: Int) -> Bool = { _, _ in false }
     private var faultPeriod = 0.0..<0.0
 
@@ -53,7 +51,7 @@ final class LimitSimulation {
             )
         }
         if let fault = scenario.fault { after(Self.faultStart) { self.inject(fault) } }
-        run(for: scenario.duration + drainTime)
+        clock.run(for: scenario.duration + drainTime)
     }
 
     /// Sends one node more endless requests than there are slots, and returns how many it admits.
@@ -61,27 +59,14 @@ final class LimitSimulation {
         let (node, count) = (nodes[nodes.count - 1], scenario.backends * scenario.limit + 1)
         node.queue += repeatElement(.init(arrival: now, duration: 1e6, isRetry: false), count: count)
         step(node)
-        run(for: 0.5)
+        clock.run(for: 0.5)
         return count - node.queue.count
     }
 
     /// Releases the pending events, which retain the simulation.
-    func stop() { actions = [:] }
+    func stop() { clock.stop() }
 
-    private func run(for seconds: Double) {
-        var isOver = false
-        after(seconds) { isOver = true }
-        while !isOver, let event = events.next() {
-            now = event.time
-            actions.removeValue(forKey: Int(event.subject))?()
-        }
-    }
-
-    private func after(_ delay: Double, _ action: @escaping () -> Void) {
-        actionCount += 1
-        actions[actionCount] = action
-        events.add(.packet, at: now + delay, subject: actionCount)
-    }
+    private func after(_ delay: Double, _ action: @escaping () -> Void) { clock.after(delay, action) }
 
     /// Runs an action on a node as soon as the node is not paused.
     private func after(_ delay: Double, on node: LimitedNode, _ action: @escaping () -> Void) {

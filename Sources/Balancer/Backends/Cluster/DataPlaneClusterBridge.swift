@@ -21,9 +21,9 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
     /// Wakeups are most of an idle node's CPU cost.
     private static let idleRefreshInterval = TimeAmount.milliseconds(100)
     /// The time a cluster member needs to report the load of all its pools, allowing for one lost packet.
-    private static let loadReportCycleDuration = Duration.seconds(2)
-    /// The interval between updates of the backends' success rates.
-    private static let successRateUpdateInterval = Duration.milliseconds(250)
+    static let loadReportCycleDuration = Duration.seconds(2)
+    /// The interval between searches for members whose health reports are wrong.
+    private static let faultyMemberScanInterval = Duration.milliseconds(250)
     /// The maximum number of rate limit buckets per report, which fills most of a packet.
     private static let maxReportedRateLimitBuckets = 64
     /// The maximum number of per-client connection counts reported to members.
@@ -32,14 +32,14 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
     private let sameHostInstanceTable: NIOLockedValueBox<SameHostInstanceTable>
     /// Whether this instance accepts from the listening sockets that it shares with other instances on the host.
     package let acceptState: SharedSocketAcceptState
-    private let rateLimitBuckets: TokenBucketTable
-    private let clientConnectionCounts: ClientConnectionCounts
+    let rateLimitBuckets: TokenBucketTable
+    let clientConnectionCounts: ClientConnectionCounts
     private let logger: Logger
-    private var supervisors: [PoolSupervisor] = []
-    private var poolIndexByBackend: [BackendKey: Int] = [:]
-    private var poolIndexByGossipID: [PoolKey: Int] = [:]
+    var supervisors: [PoolSupervisor] = []
+    var poolIndexByBackend: [BackendKey: Int] = [:]
+    var poolIndexByGossipID: [PoolKey: Int] = [:]
     /// The load that this node reports for each pool, in the order of ``supervisors``.
-    private var loadTable = PoolLoadTable()
+    var loadTable = PoolLoadTable()
     private var healthCheckedPools: [PoolSupervisor] = []
     private var liveMembers: [ClusterView.Member] = []
     /// Operator overrides of backends, by pool name.
@@ -47,12 +47,13 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
     /// Members whose own health checks or network appear to be broken.
     private var faultyMembers: Set<String> = []
     /// When each member began its current cycle of load reports, which together cover all of its pools.
-    private var loadReportCycleStartByMember: [MemberIdentity: Duration] = [:]
-    private var nextSuccessRateUpdateAt = Duration.zero
-    private let transport = DataPlanePeerMessageSender()
-    private let connectionLimitEnforcer: LimitEnforcer
+    var loadReportCycleStartByMember: [MemberIdentity: Duration] = [:]
+    private var nextFaultyMemberScanAt = Duration.zero
+    let transport = DataPlanePeerMessageSender()
+    let connectionLimitEnforcer: LimitEnforcer
     private let inFlightCountBroadcaster: InFlightCountBroadcaster
-    private var silentMemberDetector: SilentMemberDetector
+    let outcomeCollector: OutcomeCollector
+    var silentMemberDetector: SilentMemberDetector
     private var timer: Scheduled<Void>?
 
     package init(
@@ -66,6 +67,7 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
         self.logger = logger
         self.connectionLimitEnforcer = LimitEnforcer(transport: self.transport, logger: logger)
         self.inFlightCountBroadcaster = InFlightCountBroadcaster(transport: self.transport)
+        self.outcomeCollector = OutcomeCollector(transport: self.transport)
         self.silentMemberDetector = SilentMemberDetector(gossipInterval: gossipInterval)
         let table = SameHostInstanceTable(reportInterval: gossipInterval)
         self.acceptState = SharedSocketAcceptState(reportLifetime: table.reportLifetime)
@@ -127,6 +129,7 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
                 GossipKeyHasher.poolKey(supervisor.sharedPool.settings.name)
             )
             self.inFlightCountBroadcaster.removePool(supervisor)
+            self.outcomeCollector.remove(supervisor)
             self.poolIndexByGossipID[GossipKeyHasher.poolKey(supervisor.sharedPool.settings.name)] = nil
             for key in supervisor.backendList.gossipIDs { self.poolIndexByBackend[key] = nil }
         }
@@ -136,6 +139,7 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
         }
         for supervisor in coming {
             self.connectionLimitEnforcer.register(supervisor, backendList: supervisor.backendList)
+            self.outcomeCollector.watch(supervisor)
             let old = before[supervisor.sharedPool.settings.name]
             // A pool supervisor that survived the reload already knows the cluster members and backend overrides.
             guard old !== supervisor else { continue }
@@ -169,12 +173,12 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
     }
 
     /// Returns the local pool and backend indices for a backend's gossip ID, or nil if this node has no such backend.
-    private func indices(of key: BackendKey) -> (pool: Int, backend: Int)? {
+    func indices(of key: BackendKey) -> (pool: Int, backend: Int)? {
         guard let pool = self.poolIndexByBackend[key] else { return nil }
         return self.supervisors[pool].backendList.index(of: key).map { (pool, $0) }
     }
 
-    // MARK: Reports from members
+    // MARK: Cluster state
 
     package func apply(_ view: ClusterView) {
         let liveMembers = view.liveMembers
@@ -202,105 +206,6 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
         supervisor.apply(
             supervisor.backendList.overridesByBackend(self.overridesByPoolName[supervisor.sharedPool.settings.name])
         )
-    }
-
-    package func receive(_ report: LoadReport, from member: MemberIdentity, at time: Duration) {
-        self.updateSameHostInstanceTable { table, _ in
-            table.receive(acceptCount: report.acceptCounter, from: member, at: time)
-        }
-        self.silentMemberDetector.recordReport(fromMember: member.name, at: time)
-        for use in report.rateLimitUsage { self.rateLimitBuckets.charge(use) }
-        self.clientConnectionCounts.receive(
-            report.clientCounts.map { ClientConnectionCounts.Report($0) },
-            from: member.name
-        )
-        var counts: [Int: [ClusterLoadEstimator.Report.BackendInFlight]] = [:]
-        // Skip zero in-flight counts for idle pools to save work. The loop over pools below still updates them periodically.
-        for count in report.backendCounts {
-            guard let pool = self.poolIndexByBackend[count.key],
-                count.inFlight > 0 || !self.loadTable.isIdle(poolAt: pool),
-                let backend = self.supervisors[pool].backendList.index(of: count.key)
-            else { continue }
-            counts[pool, default: []].append(.init(backendIndex: backend, inFlight: Int(count.inFlight)))
-        }
-        var rates: [Int: Double] = [:]
-        for rate in report.poolRates {
-            guard let pool = self.poolIndexByGossipID[rate.key],
-                rate.milliPicksPerSecond > 0 || !self.loadTable.isIdle(poolAt: pool)
-            else {
-                continue
-            }
-            rates[pool] = Double(rate.milliPicksPerSecond) / 1_000
-        }
-        let since = self.loadReportCycleStartByMember[member] ?? time
-        self.loadReportCycleStartByMember[member] = since
-        // One load report may cover only some pools. Once the member has had time to report them all, update every
-        // pool, including those that it omits because they have no load or are not configured there.
-        let isFullReportCycle = time - since >= Self.loadReportCycleDuration
-        if isFullReportCycle { self.loadReportCycleStartByMember[member] = time }
-        for pool in isFullReportCycle ? Array(self.supervisors.indices) : Array(Set(counts.keys).union(rates.keys)) {
-            let report = ClusterLoadEstimator.Report(counts: counts[pool] ?? [], picksPerSecond: rates[pool])
-            if report.hasLoad { self.loadTable.markActive(poolAt: pool) }
-            self.supervisors[pool].receive(report, from: member.name, at: time)
-        }
-    }
-
-    package func receive(_ message: DataPlanePeerMessage, from member: MemberIdentity) {
-        guard self.transport.peers[member] != nil else { return }
-        switch message {
-        case .claims(let claims): self.connectionLimitEnforcer.receive(claims, from: member)
-        case .grants(let grants): self.connectionLimitEnforcer.receive(grants, from: member)
-        case .countUpdate(let sequence, let counts):
-            guard self.silentMemberDetector.acceptInFlightUpdate(sequence: sequence, fromMember: member.name),
-                let pool = counts.lazy.compactMap({ self.poolIndexByBackend[$0.key] }).first
-            else { return }
-            let supervisor: PoolSupervisor = self.supervisors[pool]
-            var report = ClusterLoadEstimator.Report(
-                counts: counts.compactMap { count in
-                    supervisor.backendList.index(of: count.key).map {
-                        .init(backendIndex: $0, inFlight: Int(count.inFlight))
-                    }
-                }
-            )
-            report.isCountUpdate = true
-            self.loadTable.markActive(poolAt: pool)
-            supervisor.receive(report, from: member.name, at: PoolSupervisor.now)
-        case .outcomes(let backends):
-            for outcomes in backends {
-                guard let (pool, backend) = self.indices(of: outcomes.key) else { continue }
-                self.supervisors[pool].backends[backend].recordRemoteOutcomes(outcomes)
-            }
-        }
-    }
-
-    /// Applies a member's health check results.
-    package func receive(_ healthReports: [HealthReport], from member: MemberIdentity) {
-        var changed: Set<Int> = []
-        var concerned: Set<Int> = []
-        for healthReport in healthReports {
-            guard let (pool, backend) = self.indices(of: healthReport.key) else { continue }
-            concerned.insert(pool)
-            let observation = BackendHealthConsensus.Observation(
-                isUp: healthReport.isUp,
-                consecutiveResults: Int(healthReport.consecutiveResults),
-                age: .milliseconds(Int64(healthReport.ageMilliseconds)),
-                upFor: healthReport.upForMilliseconds.map { .milliseconds(Int64($0)) }
-            )
-            if self.supervisors[pool].receive(observation, aboutBackend: backend, from: member.name) {
-                changed.insert(pool)
-            }
-        }
-        for pool in concerned where changed.contains(pool) || self.supervisors[pool].hasSlowStartChanged {
-            self.supervisors[pool].scheduleSnapshotUpdate(isUrgent: true)
-        }
-    }
-
-    /// Discards the state of a member that died, left or restarted.
-    package func removeMemberState(_ member: MemberIdentity) {
-        self.loadReportCycleStartByMember[member] = nil
-        self.silentMemberDetector.forgetMember(member.name)
-        self.clientConnectionCounts.removeCounts(reportedByNode: member.name)
-        for supervisor in self.supervisors { supervisor.removeMemberReports(member.name) }
     }
 
     // MARK: Reports to members
@@ -342,7 +247,7 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
         }
     }
 
-    private func updateSameHostInstanceTable(_ change: (inout SameHostInstanceTable, Duration) -> Void) {
+    func updateSameHostInstanceTable(_ change: (inout SameHostInstanceTable, Duration) -> Void) {
         let now = PoolSupervisor.now
         let part = self.sameHostInstanceTable.withLockedValue { table in
             change(&table, now)
@@ -384,9 +289,8 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
                 isBusy = supervisor.refreshTrafficShares(at: now) || isBusy
             }
         }
-        if now >= self.nextSuccessRateUpdateAt {
-            self.nextSuccessRateUpdateAt = max(self.nextSuccessRateUpdateAt + Self.successRateUpdateInterval, now)
-            self.inFlightCountBroadcaster.send(active.flatMap { $0.updateSuccessRates() })
+        if now >= self.nextFaultyMemberScanAt {
+            self.nextFaultyMemberScanAt = max(self.nextFaultyMemberScanAt + Self.faultyMemberScanInterval, now)
             // Without other members, skip the scan of every backend's health reports.
             if self.liveMembers.count > 1 || !self.faultyMembers.isEmpty { self.detectFaultyMembers() }
         }

@@ -54,16 +54,6 @@ final class InFlightCountBroadcaster: @unchecked Sendable {
         self.sentCountsByPoolName[name]?.changedBackendIndices = []
     }
 
-    /// Sends other members the success and failure counts of failing backends, starting with the worst.
-    func send(_ outcomes: [DataPlanePeerMessage.BackendOutcomeCounts]) {
-        guard !outcomes.isEmpty, self.transport.peers.count <= Self.maxPeersForBroadcast else { return }
-        self.transport.broadcast(
-            .outcomes(
-                Array(outcomes.sorted { $0.failures > $1.failures }.prefix(DataPlanePeerMessage.maxBackendsPerPacket))
-            )
-        )
-    }
-
     private func shouldBroadcastCounts(for supervisor: PoolSupervisor, roundTripTime roundTrip: Microseconds) -> Bool {
         let backends: Range<Int> = supervisor.backends.indices
         guard supervisor.sharedPool.configuration.balancesByLoad, 2...Self.maxBackendsForBroadcast ~= backends.count,

@@ -57,7 +57,6 @@ struct PoolLoadSampler {
         let wasIdle = self.idleFlag.isIdle
         if wasIdle {
             _ = supervisor.refreshTrafficShares(at: time)
-            supervisor.updateSuccessRates()
         }
         let (report, keys) = (supervisor.makeLoadReport(at: time), supervisor.backendList.gossipIDs)
         self.backendInFlightCounts = report.counts.map {

@@ -16,6 +16,10 @@ package enum BackendFailure: Hashable, Sendable {
     case invalid
     /// The response has a status of 500 or above.
     case status(Int)
+    /// The gRPC status reports a server error.
+    case grpcStatus(Int)
+    /// The client stopped waiting for the response.
+    case abandoned
 
     /// Classifies the reason for which an exchange failed.
     package init(_ reason: LocalResponseReason) {
@@ -36,6 +40,12 @@ package enum BackendFailure: Hashable, Sendable {
         }
     }
 
+    /// Whether no connection was established.
+    package var isConnectFailure: Bool {
+        guard case .connection(let reason) = self else { return false }
+        return reason != .connectionTerminated && reason != .responseIncomplete
+    }
+
     /// A description for logs and reports.
     package var message: String {
         switch self {
@@ -43,6 +53,8 @@ package enum BackendFailure: Hashable, Sendable {
         case .timeout: "response timeout"
         case .invalid: "invalid response"
         case .status(let status): "status \(status)"
+        case .grpcStatus(let status): "gRPC status \(status)"
+        case .abandoned: "client gave up waiting"
         }
     }
 }
@@ -69,6 +81,7 @@ package struct PassiveHealthRules: Sendable {
     package func countsTowardEjection(_ failure: BackendFailure) -> Bool {
         switch failure {
         case .connection, .timeout: true
+        case .grpcStatus, .abandoned: false
         case .invalid: self.failureStatuses.contains { $0.contains(502) }
         case .status(let status): self.failureStatuses.contains { $0.contains(status) }
         }

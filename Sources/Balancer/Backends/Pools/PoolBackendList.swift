@@ -26,9 +26,6 @@ package final class PoolBackendList: Sendable {
     package let stickyTable: StickyCookieTable?
     /// Whether load balancing uses the in-flight request counts of all cluster members rather than only this node's.
     package let usesClusterWideLoad: Bool
-    /// Whether weights are scaled by success rate, because the algorithm would otherwise favor a backend that fails
-    /// fast.
-    let scalesWeightsBySuccessRate: Bool
     /// Whether the pool or any backend has a `max_connections`, so that a request may have to wait.
     package let hasConnectionLimits: Bool
     /// Whether passive health checks may eject a backend.
@@ -57,7 +54,6 @@ package final class PoolBackendList: Sendable {
     ) {
         self.configuredBackends = configuredBackends
         let hasConnectionLimits = configuredBackends.contains { $0.maxConnections != nil }
-        self.scalesWeightsBySuccessRate = isClustered && (pool.balancesByLoad || hasConnectionLimits)
         self.usesClusterWideLoad =
             isClustered && (pool.balancesByLoad || hasConnectionLimits || pool.maxConnections != nil)
         self.hasConnectionLimits = hasConnectionLimits || pool.maxConnections != nil

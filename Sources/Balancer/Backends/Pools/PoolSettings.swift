@@ -57,7 +57,7 @@ package struct PoolSettings: Sendable {
         self.algorithm = pool.algorithm
         self.hashKeySource =
             switch pool.algorithm {
-            case .roundRobin, .leastConnections, .random: .none
+            case .roundRobin, .leastConnections, .leastTime, .random: .none
             case .ipHash: .clientAddress
             case .consistentHash, .maglev:
                 pool.hashKeyCandidates.isEmpty
@@ -96,7 +96,7 @@ extension BalancingAlgorithm {
         self =
             switch algorithm {
             case .roundRobin: .roundRobin
-            case .leastConnections: .leastConnections
+            case .leastConnections, .leastTime: .leastConnections
             case .random: .random
             case .ipHash: .ipHash
             case .consistentHash: .consistentHash

@@ -52,6 +52,7 @@ extension PoolSupervisor {
         case .unchanged: return false
         case .becameUp:
             self.backends[backendIndex].downCauses.clearCheckFailure()
+            self.forgetFailures(ofBackend: backendIndex)
             self.log(backendIndex: backendIndex, "backend is up", [:])
             // End any ejection when the backend comes back up: it is often a new process, so earlier failures no longer
             // count.
@@ -246,6 +247,7 @@ extension PoolSupervisor {
         else {
             return false
         }
+        self.forgetFailures(ofBackend: backendIndex)
         self.ejectionEnded(forBackend: backendIndex)
         return true
     }

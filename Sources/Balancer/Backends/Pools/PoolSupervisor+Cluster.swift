@@ -165,21 +165,6 @@ extension PoolSupervisor {
         return self.loadCoordinator?.isIdle == false
     }
 
-    /// Updates the backends' success rates, and returns the success and failure counts to send to other members.
-    ///
-    /// Called every 250 ms.
-    @discardableResult
-    func updateSuccessRates() -> [DataPlanePeerMessage.BackendOutcomeCounts] {
-        guard self.backendList.scalesWeightsBySuccessRate, !self.isLoadReportingSuspended else { return [] }
-        var isChanged = false
-        var outcomes: [DataPlanePeerMessage.BackendOutcomeCounts] = []
-        for index in self.backends.indices where self.backends[index].updateSuccessRate(appendingTo: &outcomes) {
-            isChanged = true
-        }
-        if isChanged { self.publishSnapshot() }
-        return outcomes
-    }
-
     /// Whether any other cluster member last reported requests in flight for this pool.
     var hasRequestsInFlightOnPeers: Bool { self.inFlightCountsByMember.values.contains { $0.contains { $0 > 0 } } }
 
@@ -209,7 +194,9 @@ extension PoolSupervisor {
         guard !self.isUnusedDynamicPool, self.sharedPool.configuration.origin != nil else { return }
         self.isUnusedDynamicPool = true
         guard self.isLoadReportingSuspended else { return }
-        for index in self.backends.indices { self.backends[index].resetSuccessRate() }
+        for index in self.backends.indices {
+            self.backends[index].completedCountWhenUnused = self.backends[index].sharedState.load.totals.completedCount
+        }
         if self.loadCoordinator.take() != nil { self.publishSnapshot() }
     }
 

@@ -18,6 +18,8 @@ package final class PoolSupervisor: @unchecked Sendable {
     package let sharedPool: SharedPoolState
     /// Throttles the messages about failing backends that the ejection limit keeps in service.
     var ejectionLimitLog: LogThrottle<BackendKey> = LogThrottle()
+    var degradedLog: LogThrottle<BackendKey> = LogThrottle()
+    var weigher: PoolWeigher?
     /// The current backend list, which all indices refer to.
     package private(set) var backendList: PoolBackendList
     /// The state of each backend.
@@ -34,9 +36,9 @@ package final class PoolSupervisor: @unchecked Sendable {
     private var lastSnapshotBuildDuration = Duration.zero
     var timer: Scheduled<Void>?
     var timerDeadline: Duration?
-    private(set) var selectionTable: BackendSelectionTable
+    var selectionTable: BackendSelectionTable
     /// Whether any backend is up in the current snapshot.
-    private(set) var isAnyBackendUp = false
+    var isAnyBackendUp = false
 
     // MARK: Removed backends
 
@@ -112,6 +114,7 @@ package final class PoolSupervisor: @unchecked Sendable {
             reusing: previous?.selectionTable,
             cursor: previous == nil ? Self.initialRoundRobinCursor(dependencies, seed: seed) : nil
         )
+        self.weigher = previous?.weigher
         // Do not take over the health checkers yet: they keep running for the previous supervisor until this one
         // starts.
         for index in self.backends.indices { self.backends[index].checker = nil }
@@ -293,80 +296,6 @@ package final class PoolSupervisor: @unchecked Sendable {
         self.loopCallbacks.publishSnapshot(self.snapshot)
         self.checkAllBackendsIfNoneUp(isAnyUp: self.isAnyBackendUp)
         self.scheduleNextEvent()
-    }
-
-    private func rebuildSelectionTable() {
-        let (pool, now, wall) = (self.sharedPool.configuration, self.now(), WallClock.unixMilliseconds)
-        for index in self.backends.indices {
-            self.backends[index].state = self.backends[index].healthInputs.state
-            self.backends[index].slowStartBeganAt = pool.slowStart == nil ? nil : self.backends[index].upSince
-        }
-        self.updateUsableBackends(now: now)
-        for index in self.backends.indices {
-            self.backends[index].keepsStickySessions = self.backends[index].mayKeepStickySessions(
-                of: pool,
-                unixMilliseconds: wall
-            )
-            self.backends[index].shouldCloseTCPStreams = self.backends[index].mustCloseTCPStreams(
-                of: pool,
-                unixMilliseconds: wall
-            )
-            self.backends[index].drainDeadlineMilliseconds = self.backends[index].sessionDrainDeadline(of: pool)
-        }
-        let zones = self.dependencies.zone.map { own in
-            ZoneTrafficSplit.localZoneFlags(zones: self.backends.map(\.configuration.zone), localZone: own)
-        }
-        let tiers = BackupTiers(
-            self.backends.indices.map { index in
-                self.backends[index].selectionTableEntry(
-                    slowStartFactor: self.slowStartFactor(ofBackend: index, now: now),
-                    isInLocalZone: zones?[index] ?? true
-                )
-            }
-        )
-        self.updateLoadCoordinator(tiers.activeBackends, now: now)
-        self.selectionTable = BackendSelectionTable(
-            algorithm: BalancingAlgorithm(pool.algorithm),
-            backends: tiers.activeBackends,
-            reusing: self.selectionTable,
-            targetTrafficShares: self.loadCoordinator?.targetTrafficShares,
-            hashLoadBound: self.sharedPool.hashLoadBound,
-            spares: tiers.standbyBackends
-        )
-        let states = self.backends.map(\.state)
-        self.isAnyBackendUp = states.contains(.up)
-        let isServing = self.backends.contains { $0.isUsable && $0.state != .unchecked && !$0.isReportedUpOnlyByPeers }
-        let unchecked = self.backends.count { $0.state == .unchecked || $0.state == .up && $0.isReportedUpOnlyByPeers }
-        self.sharedPool.idleFlag.markActive()
-        self.sharedPool.backendStates.withLockedValue { $0 = states }
-        self.sharedPool.hasReachedUsableBackend.withLockedValue { $0 = isServing }
-        self.sharedPool.uncheckedBackendCount.withLockedValue { $0 = unchecked }
-    }
-
-    /// Determines which backends may receive new traffic.
-    ///
-    /// If there are none, it falls back to backends that are ejected, overloaded, newly added, or reported down only by
-    /// other members.
-    private func updateUsableBackends(now: Duration) {
-        let wasUsable = self.backends.contains(where: \.isUsable)
-        let rule = PanicThreshold(maxDownPercent: self.sharedPool.configuration.panicThresholdPercent)
-        for (index, isUsable) in rule.usabilityOfBackends(in: self.backends.map(\.state)).enumerated() {
-            self.backends[index].isUsable = isUsable
-        }
-        let tierInUse = self.backends.lazy.filter { $0.isUsable && $0.weight > 0 }.map(\.configuration.backupLevel)
-            .min()
-        for index in self.backends.indices {
-            let standsIn =
-                tierInUse.map(self.backends[index].isPreferredWhileUnchecked(overBackupTier:))
-                ?? self.backends[index].isUsableAsLastResort
-            if standsIn { self.backends[index].isUsable = true }
-            if self.backends[index].isUnresolved { self.backends[index].isUsable = false }
-        }
-        if !self.backends.contains(where: \.isUsable) {
-            self.sharedPool.outageTracker.beginOutage(now: now.nanoseconds)
-        } else if !wasUsable {
-            self.sharedPool.outageTracker.endOutage()
-        }
     }
 
     /// The current time of the supervisor's clock.

@@ -1,5 +1,5 @@
 package import ApusConfiguration
-import Balancing
+package import Balancing
 package import Base
 package import Gossip
 package import Health
@@ -25,13 +25,15 @@ package struct SupervisedBackend: Sendable {
     package var overrides = BackendOverrides()
     /// The passive health check's ejection state; nil until the backend first reaches the failure threshold.
     @Boxed var ejection: PassiveEjection?
-    /// The request totals at the last success rate update.
-    var lastRequestTotals: BackendLoad.Totals
-    var successRateFactor = SuccessRateWeightFactor()
+    /// The number of completed requests when the pool last became unused.
+    var completedCountWhenUnused: Int
+    /// The failures since the last success, of any kind and whether or not they can eject the backend.
+    @Boxed var recentFailures: (count: Int, last: BackendFailure)?
 
     // MARK: As of the current snapshot
 
     package var state = BackendState.unchecked
+    package var rating: BackendRating = BackendRating()
     /// Whether the backend receives new traffic.
     ///
     /// In panic mode, this includes backends that are not up.
@@ -86,7 +88,7 @@ package struct SupervisedBackend: Sendable {
         self.configurationEntry = (backendList.configuredBackends, index)
         self.sharedState = backendList.backends[index]
         self.joinedAt = joinedAt
-        self.lastRequestTotals = self.sharedState.load.totals
+        self.completedCountWhenUnused = self.sharedState.load.totals.completedCount
     }
 
     private static func initialHealthState(previous former: SupervisedBackend?, context: PoolContext, isAdded: Bool)
@@ -200,51 +202,25 @@ extension SupervisedBackend {
     }
 
     /// Returns the backend's entry for the load balancing table.
-    func selectionTableEntry(slowStartFactor: Double, isInLocalZone: Bool) -> BackendSelectionTable.Backend {
+    func selectionTableEntry(slowStartFactor: Double, zoneRank: Int) -> BackendSelectionTable.Backend {
         var choice = BackendSelectionTable.Backend(
             name: self.sharedState.name,
             weight: self.weight,
             isUsable: self.isUsable,
             load: self.sharedState.load,
             maxConnections: self.configuration.maxConnections,
-            weightFactor: Float(slowStartFactor) * self.successRateFactor.factor,
-            isInLocalZone: isInLocalZone
+            weightFactor: Float(slowStartFactor),
+            zoneRank: zoneRank
         )
         choice.servesStickySessions = self.keepsStickySessions
         choice.backupTier = self.configuration.backupLevel
         return choice
     }
 
-    /// Updates the success rate and returns whether the backend's traffic share changed.
-    mutating func updateSuccessRate(appendingTo outcomes: inout [DataPlanePeerMessage.BackendOutcomeCounts]) -> Bool {
-        let lastRequestTotals = self.sharedState.load.totals
-        let failed = lastRequestTotals.failureCount &- self.lastRequestTotals.failureCount
-        let ended = lastRequestTotals.completedCount &- self.lastRequestTotals.completedCount
-        self.lastRequestTotals = lastRequestTotals
-        if failed > 0 || ended > 0 && self.successRateFactor.hasRecentFailures {
-            outcomes.append(
-                .init(
-                    key: self.sharedState.gossipID,
-                    successes: UInt32(clamping: ended - failed),
-                    failures: UInt32(clamping: failed)
-                )
-            )
-        }
-        return self.successRateFactor.recordInterval(successes: ended - failed, failures: failed)
-    }
-
-    /// Whether requests are in flight or have finished since the last success rate update.
+    /// Whether requests are in flight or have finished since the pool became unused.
     var hasRecentTraffic: Bool {
         self.sharedState.load.inFlight > 0
-            || self.sharedState.load.totals.completedCount != self.lastRequestTotals.completedCount
-    }
-
-    mutating func recordRemoteOutcomes(_ outcomes: DataPlanePeerMessage.BackendOutcomeCounts) {
-        self.successRateFactor.recordPeerOutcomes(successes: Int(outcomes.successes), failures: Int(outcomes.failures))
-    }
-
-    mutating func resetSuccessRate() {
-        (self.lastRequestTotals, self.successRateFactor) = (self.sharedState.load.totals, SuccessRateWeightFactor())
+            || self.sharedState.load.totals.completedCount != self.completedCountWhenUnused
     }
 
     /// Applies an event to the backend's health state; returns nil if the pool has no health check.

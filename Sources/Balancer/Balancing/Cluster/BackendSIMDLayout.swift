@@ -1,4 +1,4 @@
-/// The positions of a pool's backends in SIMD vectors of eight: same-zone (near) backends first, then the others (far).
+/// The positions of a pool's backends in SIMD vectors of eight, grouped into one tier per zone rank.
 ///
 /// Each tier starts a new vector, so operations on a tier cover whole vectors. Without zones there is one tier and a
 /// backend's position is its configured index.
@@ -7,19 +7,17 @@ struct BackendSIMDLayout: Sendable, Equatable {
     let positionsByBackend: [Int]
     /// The backend index for each SIMD lane across all vectors, or -1 for padding.
     let backendIndicesByLane: [Int]
-    /// The range of SIMD vectors for the local-zone backends and, if there are any, for the remote-zone backends.
+    /// The range of SIMD vectors for each zone rank.
     let tierVectorRanges: [Range<Int>]
 
-    /// Creates a layout from one flag per backend, in configured order, that tells whether it is in this node's zone.
-    init(isNear: [Bool]) {
-        let near = isNear.indices.filter { isNear[$0] }
-        let far = isNear.indices.filter { !isNear[$0] }
-        var positions = [Int](repeating: 0, count: isNear.count)
+    /// Creates a layout from the zone rank of each backend, in configured order.
+    init(zoneRanks: [Int]) {
+        var positions = [Int](repeating: 0, count: zoneRanks.count)
         var indices: [Int] = []
         var tierVectorRanges: [Range<Int>] = []
-        for tier in [near, far] where !tier.isEmpty || (tierVectorRanges.isEmpty && isNear.isEmpty) {
+        for rank in 0...(zoneRanks.max() ?? 0) {
             let start = indices.count / 8
-            for index in tier {
+            for index in zoneRanks.indices where zoneRanks[index] == rank {
                 positions[index] = indices.count
                 indices.append(index)
             }

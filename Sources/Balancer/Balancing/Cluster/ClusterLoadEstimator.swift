@@ -117,15 +117,15 @@ package struct ClusterLoadEstimator: Sendable {
     /// - Parameters:
     ///   - nodeName: The node's name, unique in the cluster.
     ///   - backends: The backend names in configured order.
-    ///   - isNear: Whether each backend is in the near tier (``ZoneTrafficSplit``), or nil without zones.
+    ///   - zoneRanks: The zone rank of each backend, or nil without zones.
     ///   - constants: Tuning constants, overridden for evaluations.
     package init(
         nodeName: String,
         backends: [String],
-        isNear: [Bool]? = nil,
+        zoneRanks: [Int]? = nil,
         constants: TuningParameters = TuningParameters()
     ) {
-        layout = BackendSIMDLayout(isNear: isNear ?? backends.map { _ in true })
+        layout = BackendSIMDLayout(zoneRanks: zoneRanks ?? backends.map { _ in 0 })
         self.tuning = constants
         self.nodeName = nodeName
         backendNames = backends
@@ -148,7 +148,7 @@ package struct ClusterLoadEstimator: Sendable {
 
     // MARK: Input
 
-    /// Sets the weights in configured order, scaled for slow start and success rate.
+    /// Sets the weights in configured order, scaled for slow start and response time.
     ///
     /// Zero means no new work.
     package mutating func setWeights(_ weightsByBackend: [Float]) {
@@ -294,7 +294,7 @@ package struct ClusterLoadEstimator: Sendable {
             now: now + tuning.reportAgeOffset
         )
         for (tier, vectors) in layout.tierVectorRanges.enumerated() {
-            var mass = tuning.extraLoad + tuning.unreportedLoadFactor * (tier == 0 ? unseen.near : unseen.far)
+            var mass = tuning.extraLoad + tuning.unreportedLoadFactor * unseen[tier]
             var (held, count) = (Float(0), Float(0))
             for position in vectors.lowerBound * 8..<vectors.upperBound * 8 {
                 let index = layout.backendIndicesByLane[position]
@@ -326,8 +326,7 @@ package struct ClusterLoadEstimator: Sendable {
     /// under heavy load. Under light load it is not counted, since low-weight backends would starve.
     static func incomingRequestWeight(meanInFlight: Float) -> Float { min(1, max(0, (meanInFlight - 3) / 2)) }
 
-    /// Each backend's target share of this node's load, in configuration order; the shares sum to 1 among same-zone
-    /// backends, and likewise among the rest.
+    /// Each backend's target share of this node's load, in configuration order; the shares sum to 1 for each zone rank.
     package var targetSharesByBackend: [Float] { layout.positionsByBackend.map { targetShares[$0 / 8][$0 % 8] } }
 
     /// The peers' estimated in-flight request count for each backend, in configuration order.

@@ -16,19 +16,19 @@ struct LeastLoadedBackendScanner: Sendable {
     }
 
     private let blocks: [Block]
-    /// The ranges of blocks that hold the local-zone (near) and remote-zone (far) backends.
-    private let zoneBlockRanges: (near: Range<Int>, far: Range<Int>)
+    /// The range of blocks for each zone rank.
+    private let zoneBlockRanges: [Range<Int>]
     private let hasConnectionLimits: Bool
 
     /// Packs the backends into SIMD blocks of eight, or creates an empty scanner if `targetTrafficShares` is nil.
-    init(slots: [WeightedLoad], targetTrafficShares: TargetTrafficShares?) {
+    init(slots: [WeightedLoad], isHealthy: (Int) -> Bool, targetTrafficShares: TargetTrafficShares?) {
         hasConnectionLimits = slots.contains { $0.maxInFlight != .max && $0.maxInFlight != 0 }
-        let layout = targetTrafficShares?.layout ?? BackendSIMDLayout(isNear: [])
-        zoneBlockRanges = (layout.tierVectorRanges.first ?? 0..<0, layout.tierVectorRanges.dropFirst().first ?? 0..<0)
+        let layout = targetTrafficShares?.layout ?? BackendSIMDLayout(zoneRanks: [])
+        zoneBlockRanges = layout.tierVectorRanges
         blocks = (0..<layout.vectorCount).map { number in
             let indices = layout.backendIndicesByLane[number * 8..<number * 8 + 8]
             let lanes: [WeightedLoad?] = indices.map {
-                $0 >= 0 && slots[$0].maxInFlight > 0 ? slots[$0] : nil
+                $0 >= 0 && slots[$0].maxInFlight > 0 && isHealthy($0) ? slots[$0] : nil
             }
             let salt = SIMD2(HashMixer.mix(UInt64(2 * number)), HashMixer.mix(UInt64(2 * number + 1)))
             var block = Block(
@@ -48,14 +48,14 @@ struct LeastLoadedBackendScanner: Sendable {
     /// computed only for SIMD blocks that could still win. With many backends, only a window of adjacent blocks at a
     /// random offset is scanned.
     func leastLoadedBackend(
-        inRemoteZone isRemoteZone: Bool,
+        zoneRank: Int,
         targetTrafficShares: TargetTrafficSharesView,
         random: inout FastRandomGenerator,
         tried: TriedBackendIndices
     )
         -> Int?
     {
-        let numbers = isRemoteZone ? zoneBlockRanges.far : zoneBlockRanges.near
+        let numbers = zoneBlockRanges[zoneRank]
         var best = BestCandidate(
             randomBits: unsafeBitCast(SIMD2<UInt64>(random.next(), random.next()), to: SIMD8<UInt16>.self)
         )

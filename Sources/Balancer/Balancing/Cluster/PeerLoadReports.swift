@@ -23,8 +23,8 @@ struct PeerLoadReports: Sendable {
         var arrivalRate: Float = 0
         /// When the member's last load report arrived.
         var receivedAt: Duration?
-        /// The share of the member's exchanges that go to backends in this node's zone.
-        var localZoneShare: Float = 1
+        /// The share of the member's exchanges that go to each zone rank.
+        var zoneShares: SIMD8<Float> = .one
         /// The fraction of the member's recent periodic load reports that revealed an in-flight count change not already sent.
         var missedChangeRate: Float = 0
     }
@@ -148,14 +148,16 @@ struct PeerLoadReports: Sendable {
             entries[slot].arrivalRate = Float(min(rate, Self.maxArrivalRate))
         }
         entries[slot].receivedAt = now
-        entries[slot].localZoneShare = Self.localZoneShare(of: entries[slot].inFlightCounts, layout: layout)
+        entries[slot].zoneShares = Self.zoneShares(of: entries[slot].inFlightCounts, layout: layout)
     }
 
-    private static func localZoneShare(of inFlightCounts: [SIMD8<Float>], layout: BackendSIMDLayout) -> Float {
-        guard layout.tierVectorRanges.count > 1 else { return 1 }
-        let sums = layout.tierVectorRanges.map { vectors in vectors.reduce(Float(0)) { $0 + inFlightCounts[$1].sum() } }
-        let total = sums[0] + sums[1]
-        return total > 0 ? sums[0] / total : 0.5
+    private static func zoneShares(of inFlightCounts: [SIMD8<Float>], layout: BackendSIMDLayout) -> SIMD8<Float> {
+        guard layout.tierVectorRanges.count > 1 else { return .one }
+        var sums: SIMD8<Float> = .zero
+        for (rank, vectors) in layout.tierVectorRanges.enumerated() {
+            for number in vectors { sums[rank] += inFlightCounts[number].sum() }
+        }
+        return sums.sum() > 0 ? sums / sums.sum() : .one / Float(layout.tierVectorRanges.count)
     }
 
     /// Adds each peer's reported in-flight counts to `remoteInFlight`, decayed by the age of its load report.
@@ -175,16 +177,15 @@ struct PeerLoadReports: Sendable {
     }
 
     /// Estimates the requests that peers have sent since their last load reports and that are still in flight, for
-    /// same-zone (`near`) and other (`far`) backends.
-    func estimateUnreportedLoad(meanRequestSeconds: Float, now: Duration) -> (near: Float, far: Float) {
-        guard meanRequestSeconds > 0 else { return (0, 0) }
-        var sums: (near: Float, far: Float) = (0, 0)
+    /// each zone rank.
+    func estimateUnreportedLoad(meanRequestSeconds: Float, now: Duration) -> SIMD8<Float> {
+        guard meanRequestSeconds > 0 else { return .zero }
+        var sums: SIMD8<Float> = .zero
         for entry in entries where !overdueMembers.contains(entry.name) {
             guard let at = entry.receivedAt else { continue }
             let age = Float(max(.zero, now - at) / .seconds(1))
             let sent = entry.arrivalRate * meanRequestSeconds * (1 - exponential(-age / meanRequestSeconds))
-            sums.near += sent * entry.localZoneShare
-            sums.far += sent * (1 - entry.localZoneShare)
+            sums += sent * entry.zoneShares
         }
         return sums
     }

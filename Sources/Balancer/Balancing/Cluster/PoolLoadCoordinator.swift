@@ -40,11 +40,10 @@ package struct PoolLoadCoordinator: Sendable {
         backends: [BackendSelectionTable.Backend],
         constants: ClusterLoadEstimator.TuningParameters = ClusterLoadEstimator.TuningParameters()
     ) {
-        let isNear = backends.map(\.isInLocalZone)
         loadEstimator = ClusterLoadEstimator(
             nodeName: node,
             backends: backends.map(\.name),
-            isNear: isNear,
+            zoneRanks: backends.map(\.zoneRank),
             constants: constants
         )
         targetTrafficShares = TargetTrafficShares(loadEstimator.layout)
@@ -58,6 +57,11 @@ package struct PoolLoadCoordinator: Sendable {
         writeTieBreakers()
     }
 
+    /// Whether ``setBackends(_:)`` accepts these backends, because their zones have the same order as before.
+    package func hasSameZoneRanks(as others: [BackendSelectionTable.Backend]) -> Bool {
+        backends.elementsEqual(others) { $0.zoneRank == $1.zoneRank }
+    }
+
     // MARK: Input
 
     /// Updates weights, shares, health and limits.
@@ -65,7 +69,7 @@ package struct PoolLoadCoordinator: Sendable {
     /// The backends, their order and their ``BackendLoad`` must be unchanged.
     package mutating func setBackends(_ backends: [BackendSelectionTable.Backend]) {
         self.backends = backends
-        loadEstimator.setWeights(backends.map { $0.isUsable ? $0.effectiveWeight : 0 })
+        loadEstimator.setWeights(backends.map { $0.isUsable && $0.rating.grade == .healthy ? $0.effectiveWeight : 0 })
         limitedBackendIndices = backends.indices.filter { backends[$0].maxConnections != nil }
         for (index, backend) in backends.enumerated() where backend.maxConnections == nil {
             targetTrafficShares.write(inFlightLimit: .max, forBackend: index)

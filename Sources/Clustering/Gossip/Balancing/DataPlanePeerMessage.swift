@@ -5,6 +5,10 @@ package enum DataPlanePeerMessage: Sendable, Equatable {
         package var key: BackendKey
         package var successes: UInt32
         package var failures: UInt32
+        /// The number of response times, and the mean and variance of their logarithms in thousandths.
+        ///
+        /// All are 0 from members below protocol 9.
+        package var (timeCount, timeMean, timeVariance): (UInt32, UInt32, UInt32) = (0, 0, 0)
 
         package init(key: BackendKey, successes: UInt32, failures: UInt32) {
             (self.key, self.successes, self.failures) = (key, successes, failures)
@@ -21,8 +25,9 @@ package enum DataPlanePeerMessage: Sendable, Equatable {
 
     /// The bytes left for a message's entries in one UDP packet, even if its header has the longest possible node name.
     package static let maxEntryBytesPerPacket: Int = 780
-    /// The number of per-backend entries, either in-flight counts or request outcomes, that always fit in one packet.
+    /// The number of in-flight counts that always fit in one packet.
     package static let maxBackendsPerPacket: Int = maxEntryBytesPerPacket / 18
+    package static let maxOutcomesPerPacket: Int = maxEntryBytesPerPacket / 29
 
     private var kind: MessageKind {
         switch self {
@@ -52,6 +57,12 @@ package enum DataPlanePeerMessage: Sendable, Equatable {
                 writer.writeFixed64(backend.key.rawValue)
                 writer.writeVarint(UInt64(backend.successes))
                 writer.writeVarint(UInt64(backend.failures))
+            }
+            guard backends.contains(where: { $0.timeCount > 0 }) else { break }
+            for backend in backends {
+                for field in [backend.timeCount, backend.timeMean, backend.timeVariance] {
+                    writer.writeVarint(UInt64(field))
+                }
             }
         }
         writer.endMessage(startingAt: mark)
@@ -92,6 +103,15 @@ package enum DataPlanePeerMessage: Sendable, Equatable {
             else { return nil }
             backends.append(
                 BackendOutcomeCounts(key: BackendKey(rawValue: key), successes: successes, failures: failures)
+            )
+        }
+        guard reader.remainingByteCount > 0 else { return .outcomes(backends) }
+        for index in backends.indices {
+            guard let count = reader.readVarint32(), let mean = reader.readVarint(max: 50_000),
+                let variance = reader.readVarint32()
+            else { return nil }
+            (backends[index].timeCount, backends[index].timeMean, backends[index].timeVariance) = (
+                count, UInt32(mean), variance
             )
         }
         return .outcomes(backends)

@@ -11,8 +11,9 @@ package enum GossipProtocolVersion {
     /// This release's protocol number.
     ///
     /// 2 adds the number itself, 3 connectivity surveys, 4 backend additions and removals, 5 peer DNS lookups, 6
-    /// certificate sharing and peer queries, 7 peer queries with a topic, and 8 balancing messages.
-    package static let current: UInt8 = 8
+    /// certificate sharing and peer queries, 7 peer queries with a topic, 8 balancing messages, and 9 response times and
+    /// adaptive queues.
+    package static let current: UInt8 = 9
     /// The first version that supports connectivity surveys.
     static let firstWithConnectivitySurveys: UInt8 = 3
     /// The first gossip protocol version that supports adding and removing backends at runtime.

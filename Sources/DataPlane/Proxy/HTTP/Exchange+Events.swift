@@ -159,6 +159,7 @@ extension Exchange {
 
     /// Handles the client's half-close, after which it may still want the response.
     func clientHalfClosed(now: UInt64) {
+        if self.connection.stream == nil { self.observeAbandonment(now: now) }
         if let waiter = self.extras?.queuedRequest, waiter.isQueuedAtFullPool {
             return waiter.clientHalfClosed(now: now)
         }
@@ -171,6 +172,7 @@ extension Exchange {
     }
 
     func clientDisconnected(now: UInt64) {
+        self.observeAbandonment(now: now)
         // The response can already be complete here only in a tunnel that both sides have half-closed.
         let isOver = self.stateMachine.response == .complete
         if isOver { Tunnel.closeBackend(of: self, now: now) }

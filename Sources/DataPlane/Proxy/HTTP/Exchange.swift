@@ -262,6 +262,7 @@ final class Exchange {
     /// Releases the exchange's resources and records it in metrics and logs.
     func releaseResourcesAndLog(_ reason: LocalResponseReason?, now: UInt64) {
         self.worker.inFlightCount -= 1
+        if self.stats.backendStatus != 0 { self.observeResponse(isComplete: reason == nil) }
         let trace = self.span == nil ? nil : ExchangeTracing.finishSpan(self, reason)
         let extras = self.extras.take()
         extras?.releaseResources(on: self.worker)

@@ -10,6 +10,10 @@ struct ExchangeStats {
     var responseStartedAt: UInt64 = 0
     /// The status that was sent to the client; 0 when none was.
     var status = 0
+    /// The backend's own status; 0 before its response, and once the attempt has counted as a failure.
+    var backendStatus: Int = 0
+    /// Whether the client stopped waiting for the response.
+    var isAbandoned: Bool = false
     /// The gRPC status, or nil for other requests.
     var grpcStatus: Int?
     /// Bytes of the response sent to the client, head included.
@@ -30,6 +34,8 @@ struct ExchangeStats {
         self.requestSentAt = 0
         self.responseStartedAt = 0
         self.status = 0
+        self.backendStatus = 0
+        self.isAbandoned = false
         self.bytesOut = 0
         self.retries = 0
         self.routeNumber = 0

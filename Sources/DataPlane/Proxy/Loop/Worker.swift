@@ -36,6 +36,7 @@ final class Worker: @unchecked Sendable {
     let errorResponseWriter: ErrorResponseWriter
     let filterResources: PerLoopFilterResources
     let requestRecorder = FinishedRequestRecorder()
+    let observations: ObservationBuffer
     var spanBuffer = PerLoopSpanBuffer()
     /// The loop's UDP state; nil in tests without real sockets.
     let udpListeners: PerLoopUDPListeners?
@@ -86,6 +87,7 @@ final class Worker: @unchecked Sendable {
         self.eventLoop = eventLoop
         self.monotonicClock = wallClock
         self.connector = connector
+        self.observations = ObservationBuffer(eventLoop: eventLoop)
         self.filterResources = PerLoopFilterResources(eventLoop: eventLoop)
         self.timers = TimerWheel(eventLoop: eventLoop, clock: wallClock)
         self.random = FastRandomGenerator(seed: seed)
@@ -285,6 +287,7 @@ final class Worker: @unchecked Sendable {
     /// Closes everything on this loop once the drain has finished or timed out.
     func stop() {
         self.isStopped = true
+        self.observations.deliver = { _ in }
         self.clients.closeAll()
         self.tcpStreams.endAll()
         self.udpListeners?.stop(now: self.now)

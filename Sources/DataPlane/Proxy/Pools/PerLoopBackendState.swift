@@ -31,6 +31,9 @@ final class PerLoopBackendState: @unchecked Sendable {
     var didCloseTCPStreams = false
     /// The sticky sessions that have used the backend since it stopped accepting new sessions; nil before the first.
     @Boxed var recentStickySessions: RecentStickySessions?
+    var observation: BackendObservation = BackendObservation()
+    /// Whether the ``ObservationBuffer`` holds this backend.
+    var hasObservation: Bool = false
     fileprivate var countsBox: BackendTrafficCountsBox
 
     /// Creates a backend with no connections, whose metrics accumulate in `counter`.

@@ -6,16 +6,27 @@ import Routing
 
 /// Passive health checks, based on live traffic.
 extension PerLoopPoolState {
+    /// Records a response head, whose success counts for weighting only when the response ends.
     func recordOutcome(status: Int, backend: PerLoopBackendState, of exchange: Exchange) {
         if status >= 500 {
-            self.recordFailure(.status(status), backend: backend, requestFingerprint: exchange.clientAndPathHash)
+            self.recordFailure(.status(status), backend: backend, of: exchange)
         } else {
-            self.recordSuccess(backend: backend)
+            backend.shared.failureStreak.recordSuccess()
         }
     }
 
-    /// Resets the backend's count of consecutive failures.
-    func recordSuccess(backend: PerLoopBackendState) {
+    func recordFailure(_ failure: BackendFailure, backend: PerLoopBackendState, of exchange: Exchange) {
+        let waited: UInt64? =
+            failure == .timeout && exchange.stateMachine.response == .pending
+            ? self.worker.now &- exchange.stats.requestSentAt : nil
+        self.observe(failure, at: backend, isAimed: exchange.isAimed, waited: waited)
+        exchange.stats.backendStatus = 0
+        self.countFailure(failure, backend: backend, requestFingerprint: exchange.clientAndPathHash)
+    }
+
+    /// Records the success of a tunnel, TCP stream, UDP session or mirrored request.
+    func recordSuccess(backend: PerLoopBackendState, isAimed: Bool = false) {
+        self.observeSuccess(at: backend, isAimed: isAimed)
         backend.shared.failureStreak.recordSuccess()
     }
 
@@ -23,7 +34,7 @@ extension PerLoopPoolState {
     ///
     /// A kind of failure that the pool is configured to ignore counts as neither failure nor success. `requestFingerprint` returns
     /// a hash that identifies the failed request, and is evaluated only if needed.
-    func recordFailure(
+    func countFailure(
         _ failure: BackendFailure,
         backend: PerLoopBackendState,
         requestFingerprint: @autoclosure () -> UInt64
@@ -50,6 +61,7 @@ extension PerLoopPoolState {
 
     /// Records a connect error or a broken connection.
     func recordFailure(_ reason: LocalResponseReason, backend: PerLoopBackendState) {
-        self.recordFailure(.connection(reason), backend: backend, requestFingerprint: 0)
+        self.observe(.connection(reason), at: backend)
+        self.countFailure(.connection(reason), backend: backend, requestFingerprint: 0)
     }
 }

@@ -162,7 +162,7 @@ enum ExchangeTracing {
             span.addAttribute("rpc.system", "grpc")
             if let status = stream.grpcStatus {
                 span.addAttribute("rpc.grpc.status_code", status)
-                error = error ?? self.serverErrorName(grpcStatus: status).map { "\($0)" }
+                error = error ?? GRPCStatus.serverErrorName(status).map { "\($0)" }
             }
         }
         if let error { span.addAttribute("error.type", error) }
@@ -175,19 +175,6 @@ enum ExchangeTracing {
                 hasFailed: error != nil,
                 into: &batch
             )
-        }
-    }
-
-    /// Returns the name of a gRPC status that is a server error, or nil for success and client errors.
-    private static func serverErrorName(grpcStatus status: Int) -> StaticString? {
-        switch status {
-        case 2: "UNKNOWN"
-        case 4: "DEADLINE_EXCEEDED"
-        case 12: "UNIMPLEMENTED"
-        case 13: "INTERNAL"
-        case 14: "UNAVAILABLE"
-        case 15: "DATA_LOSS"
-        default: nil
         }
     }
 }

@@ -127,7 +127,7 @@ enum NginxDirectiveTable {
         "keepalive_requests": .unneeded(idleConnectionReason),
         "keepalive_time": .unneeded(idleConnectionReason),
         "least_conn": .mappedKey(.pool, "algorithm", .constant("least_connections")),
-        "least_time": .mappedKey(.pool, "algorithm", .constant("least_connections")),
+        "least_time": .mappedKey(.pool, "algorithm", .constant("least_time")),
         "fair": .mappedKey(.pool, "algorithm", .constant("least_connections")),
         "ip_hash": .mappedKey(.pool, "algorithm", .constant("ip_hash")),
         "random": .mappedKey(

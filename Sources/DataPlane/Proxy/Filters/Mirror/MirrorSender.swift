@@ -123,7 +123,8 @@ final class MirrorSender {
         case .failed(let reason): failure = reason
         }
         let fingerprint = RequestFingerprint.make(clientAddress: request.clientAddress, requestHead: request.bytes)
-        self.pool.recordFailure(failure, backend: backend, requestFingerprint: fingerprint)
+        self.pool.observe(failure, at: backend)
+        self.pool.countFailure(failure, backend: backend, requestFingerprint: fingerprint)
     }
 
     /// Retries an idempotent request whose reused connection closed before any response.

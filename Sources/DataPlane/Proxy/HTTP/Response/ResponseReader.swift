@@ -224,6 +224,7 @@ enum ResponseReader {
         now: UInt64
     ) {
         exchange.stats.status = head.status
+        exchange.stats.backendStatus = head.status
         exchange.stats.responseStartedAt = now
         exchange.responseBodyReader = BodyReader(head.framing)
         if head.framing == .chunked { self.configureTrailerForwarding(of: exchange, rawHead) }

@@ -122,7 +122,7 @@ extension Exchange {
         if let extras = self.extras { RetryHandler.releaseRetryPermit(extras, pool: pool) }
         self.stats.status = 101
         self.stats.responseStartedAt = now
-        if let backend = self.backend { pool.recordSuccess(backend: backend) }
+        if let backend = self.backend { pool.recordSuccess(backend: backend, isAimed: self.isAimed) }
         // Count the 101 response now, because the tunnel may stay open for days.
         pool.metrics.countResponse(status: 101)
         pool.metrics.requestDurations.record(nanoseconds: now &- self.stats.startedAt)

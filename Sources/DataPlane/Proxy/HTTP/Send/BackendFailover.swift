@@ -117,7 +117,7 @@ enum BackendFailover {
             exchange.extras?.queuedRequest?.recoveryWait != nil
             && exchange.stateMachine.canWaitForBackendRecovery
         if action != .retryOnNewConnection, !isKnown, let cause {
-            pool.recordFailure(cause, backend: failed, requestFingerprint: exchange.clientAndPathHash)
+            pool.recordFailure(cause, backend: failed, of: exchange)
         }
         switch action {
         case .retryOnNewConnection: exchange.needsNewUpstreamConnection = true
@@ -132,7 +132,7 @@ enum BackendFailover {
     static func abandonBackend(_ exchange: Exchange, _ pool: PerLoopPoolState, after failure: BackendFailure) {
         guard let failed = exchange.backend else { return }
         exchange.cancelAttempt()
-        pool.recordFailure(failure, backend: failed, requestFingerprint: exchange.clientAndPathHash)
+        pool.recordFailure(failure, backend: failed, of: exchange)
         exchange.pickContext.triedBackends.insert(failed)
         self.recordRetry(of: exchange, after: failure, backend: failed)
     }
@@ -187,7 +187,7 @@ enum BackendFailover {
             exchange.pool?.recordFailure(
                 BackendFailure(reason),
                 backend: backend,
-                requestFingerprint: exchange.clientAndPathHash
+                of: exchange
             )
         }
         return .fail(reason)

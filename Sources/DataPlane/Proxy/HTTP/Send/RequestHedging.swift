@@ -126,7 +126,7 @@ enum RequestHedging {
         else { return false }
         if let backend = exchange.backend {
             if let failure {
-                pool.recordFailure(failure, backend: backend, requestFingerprint: exchange.clientAndPathHash)
+                pool.recordFailure(failure, backend: backend, of: exchange)
             }
             if !mayRetrySameBackend { exchange.pickContext.triedBackends.insert(backend) }
         }
@@ -147,7 +147,7 @@ enum RequestHedging {
         else {
             return false
         }
-        pool.recordFailure(failure, backend: upstream.backend, requestFingerprint: exchange.clientAndPathHash)
+        pool.recordFailure(failure, backend: upstream.backend, of: exchange)
         self.cancelEarlierAttempt(of: exchange)
         self.resetDeadline(exchange, pool, now: now)
         return true
@@ -173,7 +173,7 @@ enum RequestHedging {
             now &- sent >= RetryHandler.responseTimeout(for: exchange, pool)
         else { return true }
         self.cancelEarlierAttempt(of: exchange)
-        pool.recordFailure(.timeout, backend: backend, requestFingerprint: exchange.clientAndPathHash)
+        pool.recordFailure(.timeout, backend: backend, of: exchange)
         return false
     }
 

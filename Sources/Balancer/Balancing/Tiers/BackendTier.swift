@@ -1,15 +1,18 @@
-/// The usable backends either inside or outside this node's zone (``ZoneTrafficSplit``), with precomputed tables for
-/// non-hash algorithms.
+/// The usable backends with one ``TierID``, with precomputed tables for non-hash algorithms.
 ///
-/// Without zones, all backends form one tier.
-struct ZoneFailoverTier: Sendable {
+/// In a healthy pool without zones, all backends form one tier.
+struct BackendTier: Sendable {
     /// The maximum length of the round-robin schedule while weights are fractional, as during slow start.
     private static let maxScheduleLength = 1 << 16
     /// The factor that converts fractional effective weights, as during slow start, to integers for the round-robin
     /// schedule.
     private static let integerWeightScale = 64
 
-    let isRemoteZone: Bool
+    let id: TierID
+    /// The fraction that this tier gets of the requests that earlier tiers leave, in units of 2^-32.
+    var share: UInt64 = 1 << 32
+    /// The positions of the tiers that may take this tier's excess.
+    var spills: [(position: Int, isTrial: Bool)] = []
     let usableBackends: UsableBackends
     /// The round-robin schedule over the usable backends.
     let roundRobinSchedule: RoundRobinSchedule?
@@ -18,24 +21,28 @@ struct ZoneFailoverTier: Sendable {
     let aliasTable: WeightedSamplingAliasTable?
     private let weights: [Int]
 
-    /// Packs a zone tier's usable backends and builds the lookup tables for `algorithm`, reusing those of `previous` if
+    /// Packs a tier's usable backends and builds the lookup tables for `algorithm`, reusing those of `previous` if
     /// the weights are unchanged.
     init(
-        isRemoteZone: Bool,
+        _ id: TierID,
         _ algorithm: BalancingAlgorithm,
         _ backends: [BackendSelectionTable.Backend],
         slots: [WeightedLoad],
-        isIncluded: [Bool],
-        previous: ZoneFailoverTier?
+        previous: BackendTier?
     ) {
-        self.isRemoteZone = isRemoteZone
-        let chosen = backends.indices.filter { isIncluded[$0] && backends[$0].acceptsWork }
+        self.id = id
+        let chosen = backends.indices.filter {
+            backends[$0].acceptsWork && (algorithm.isHashBased || backends[$0].tier == id)
+        }
         usableBackends = UsableBackends(slots, chosen: chosen)
         weights = Self.integerWeights(of: backends, at: chosen)
         let kept = previous?.weights == weights ? previous : nil
         roundRobinSchedule =
-            algorithm == .roundRobin ? kept?.roundRobinSchedule ?? RoundRobinSchedule(weights: weights) : nil
-        let isDrawn = algorithm == .random || algorithm == .leastConnections && weights.min() != weights.max()
+            algorithm == .roundRobin && id.grade == .healthy
+            ? kept?.roundRobinSchedule ?? RoundRobinSchedule(weights: weights) : nil
+        let isDrawn =
+            id.grade != .healthy || algorithm == .random
+            || algorithm == .leastConnections && weights.min() != weights.max()
         aliasTable = isDrawn ? kept?.aliasTable ?? WeightedSamplingAliasTable(weights: weights) : nil
     }
 
@@ -46,7 +53,9 @@ struct ZoneFailoverTier: Sendable {
     private static func integerWeights(of backends: [BackendSelectionTable.Backend], at backendIndices: [Int]) -> [Int]
     {
         let weights = backendIndices.map { backends[$0].weight }
-        guard backendIndices.contains(where: { backends[$0].weightFactor < 1 }) else { return weights }
+        guard backendIndices.contains(where: { backends[$0].effectiveWeight < Float(backends[$0].weight) }) else {
+            return weights
+        }
         let sum = weights.reduce(0, +)
         var weightResolution = Self.integerWeightScale
         while weightResolution > 1, sum * weightResolution > maxScheduleLength { weightResolution /= 2 }

@@ -1,0 +1,89 @@
+import ApusConfiguration
+import Balancing
+import Base
+import Health
+import NIOConcurrencyHelpers
+
+/// Derives the selection table from the state of the backends.
+extension PoolSupervisor {
+    func rebuildSelectionTable() {
+        let (pool, now, wall) = (self.sharedPool.configuration, self.now(), WallClock.unixMilliseconds)
+        for index in self.backends.indices {
+            self.backends[index].state = self.backends[index].healthInputs.state
+            self.backends[index].slowStartBeganAt = pool.slowStart == nil ? nil : self.backends[index].upSince
+        }
+        self.updateUsableBackends(now: now)
+        for index in self.backends.indices {
+            self.backends[index].keepsStickySessions = self.backends[index].mayKeepStickySessions(
+                of: pool,
+                unixMilliseconds: wall
+            )
+            self.backends[index].shouldCloseTCPStreams = self.backends[index].mustCloseTCPStreams(
+                of: pool,
+                unixMilliseconds: wall
+            )
+            self.backends[index].drainDeadlineMilliseconds = self.backends[index].sessionDrainDeadline(of: pool)
+        }
+        let tiers: BackupTiers = self.backupTiers(now: now)
+        var active: [BackendSelectionTable.Backend] = tiers.activeBackends
+        self.rate(&active)
+        self.updateLoadCoordinator(active, now: now)
+        self.selectionTable = BackendSelectionTable(
+            algorithm: BalancingAlgorithm(pool.algorithm),
+            backends: active,
+            reusing: self.selectionTable,
+            targetTrafficShares: self.loadCoordinator?.targetTrafficShares,
+            hashLoadBound: self.sharedPool.hashLoadBound,
+            spills: self.weigher?.spills ?? [],
+            spares: tiers.standbyBackends
+        )
+        let states = self.backends.map(\.state)
+        self.isAnyBackendUp = states.contains(.up)
+        let isServing = self.backends.contains { $0.isUsable && $0.state != .unchecked && !$0.isReportedUpOnlyByPeers }
+        let unchecked = self.backends.count { $0.state == .unchecked || $0.state == .up && $0.isReportedUpOnlyByPeers }
+        self.sharedPool.idleFlag.markActive()
+        self.sharedPool.backendStates.withLockedValue { $0 = states }
+        self.sharedPool.hasReachedUsableBackend.withLockedValue { $0 = isServing }
+        self.sharedPool.uncheckedBackendCount.withLockedValue { $0 = unchecked }
+    }
+
+    /// Returns the entries for the selection table, without their ratings.
+    func backupTiers(now: Duration) -> BackupTiers {
+        let zone: String? = self.dependencies.zone
+        let isZoned: Bool = zone != nil && self.backends.contains { $0.configuration.zone == zone }
+        return BackupTiers(
+            self.backends.indices.map { index in
+                self.backends[index].selectionTableEntry(
+                    slowStartFactor: self.slowStartFactor(ofBackend: index, now: now),
+                    zoneRank: isZoned && self.backends[index].configuration.zone != zone ? 1 : 0
+                )
+            }
+        )
+    }
+
+    /// Determines which backends may receive new traffic.
+    ///
+    /// If there are none, it falls back to backends that are ejected, overloaded, newly added, or reported down only by
+    /// other members.
+    private func updateUsableBackends(now: Duration) {
+        let wasUsable = self.backends.contains(where: \.isUsable)
+        let rule = PanicThreshold(maxDownPercent: self.sharedPool.configuration.panicThresholdPercent)
+        for (index, isUsable) in rule.usabilityOfBackends(in: self.backends.map(\.state)).enumerated() {
+            self.backends[index].isUsable = isUsable
+        }
+        let tierInUse = self.backends.lazy.filter { $0.isUsable && $0.weight > 0 }.map(\.configuration.backupLevel)
+            .min()
+        for index in self.backends.indices {
+            let standsIn =
+                tierInUse.map(self.backends[index].isPreferredWhileUnchecked(overBackupTier:))
+                ?? self.backends[index].isUsableAsLastResort
+            if standsIn { self.backends[index].isUsable = true }
+            if self.backends[index].isUnresolved { self.backends[index].isUsable = false }
+        }
+        if !self.backends.contains(where: \.isUsable) {
+            self.sharedPool.outageTracker.beginOutage(now: now.nanoseconds)
+        } else if !wasUsable {
+            self.sharedPool.outageTracker.endOutage()
+        }
+    }
+}

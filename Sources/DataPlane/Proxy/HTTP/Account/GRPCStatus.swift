@@ -1,0 +1,14 @@
+enum GRPCStatus {
+    /// Returns the name of a gRPC status that is a server error, or nil for success and client errors.
+    static func serverErrorName(_ status: Int) -> StaticString? {
+        switch status {
+        case 2: "UNKNOWN"
+        case 4: "DEADLINE_EXCEEDED"
+        case 12: "UNIMPLEMENTED"
+        case 13: "INTERNAL"
+        case 14: "UNAVAILABLE"
+        case 15: "DATA_LOSS"
+        default: nil
+        }
+    }
+}

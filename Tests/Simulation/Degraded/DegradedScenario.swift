@@ -1,0 +1,82 @@
+/// A workload and a fault for ``DegradedSimulation``; times are in seconds.
+struct DegradedScenario {
+    static let faultPeriod = 8.0..<43.0
+
+    var rate: Double
+    /// The request rate during the fault.
+    var peak: Double?
+    var backends = 5
+    /// The number of requests that a backend serves at once. It queues the rest, unless it sheds them with an error.
+    var slots = 4
+    var sheds = false
+    var work = 0.1
+    /// The share of requests that take longer, and by what factor.
+    var costly = (share: 0.0, factor: 1.0)
+    /// The time after which a client cancels. The backend still does the work.
+    var patience = 10.0
+    /// The share of clients that cancel at a random moment instead.
+    var cancelling = 0.0
+    /// The slowdowns and failure rates of the first backends during the fault.
+    var slowness: [Double] = []
+    var failing: [Double] = []
+    /// The round trip to each zone, among which the backends are divided evenly.
+    var zones = [0.0]
+    var gossipDelay = 0.002
+    var gossipLoss = 0.0
+
+    func zone(of backend: Int) -> Int { backend * zones.count / backends }
+
+    private static let sites = [0, 0.03, 0.15]
+
+    static let named: [String: DegradedScenario] = [
+        "partial": .init(rate: 30, failing: [0.3]),
+        "broken": .init(rate: 30, work: 0.2, failing: [1]),
+        "broken, long requests": .init(rate: 30, slots: 32, work: 1.3, failing: [1]),
+        "broken, high rate": .init(rate: 1_000, slots: 500, work: 0.5, failing: [1]),
+        "partial, high rate": .init(rate: 1_000, slots: 50, work: 0.01, failing: [0.3]),
+        "broken, bad network": .init(rate: 30, failing: [1], gossipDelay: 0.5, gossipLoss: 0.3),
+        "one of two broken": .init(rate: 30, backends: 2, slots: 8, failing: [1]),
+        "most broken": .init(rate: 100, slots: 16, failing: [1, 1, 1]),
+        "hanging": .init(rate: 15, patience: 1, slowness: [1_000]),
+        "slow": .init(rate: 8, slowness: [10]),
+        "unequal": .init(rate: 25, slowness: [3, 3, 2]),
+        "healthy": .init(rate: 80, slots: 2),
+        "mixed": .init(rate: 50, slots: 2, work: 0.05, costly: (0.05, 30)),
+        "long polls": .init(rate: 25, slots: 100, costly: (0.1, 100), patience: 40),
+        "needed": .init(rate: 45, slots: 2, work: 0.2, patience: 2, failing: [0.1]),
+        "bad page": .init(rate: 44, slots: 2, work: 0.2, failing: Array(repeating: 0.2, count: 5)),
+        "bad page, two": .init(rate: 18, backends: 2, slots: 2, work: 0.2, failing: [0.2, 0.2]),
+        "cancelling": .init(rate: 80, slots: 2, cancelling: 0.3),
+        "shedding": .init(rate: 100, peak: 300, sheds: true),
+        "zone full": .init(rate: 8, peak: 28, backends: 6, slots: 2, work: 0.2, patience: 2, zones: sites),
+        "zone full, high rate": .init(
+            rate: 400,
+            peak: 1_400,
+            backends: 6,
+            slots: 10,
+            work: 0.02,
+            patience: 1,
+            zones: sites
+        ),
+        "two zones full": .init(rate: 8, peak: 46, backends: 6, slots: 2, work: 0.2, patience: 3, zones: sites),
+        "zone slow": .init(rate: 8, backends: 6, slots: 2, work: 0.2, patience: 5, slowness: [10, 10], zones: sites),
+        "zone broken": .init(rate: 300, backends: 6, slots: 32, failing: [1, 1], zones: sites),
+        "zone busy": .init(rate: 40, backends: 6, slots: 32, work: 0.4, zones: sites),
+        "zones, mixed": .init(rate: 40, backends: 6, slots: 32, work: 0.02, costly: (0.3, 50), zones: sites),
+        "zones, all slow": .init(
+            rate: 60,
+            backends: 6,
+            slots: 100,
+            slowness: Array(repeating: 5, count: 6),
+            zones: sites
+        ),
+        "zones, bad page": .init(
+            rate: 12,
+            backends: 6,
+            slots: 2,
+            work: 0.2,
+            failing: Array(repeating: 0.3, count: 6),
+            zones: sites
+        ),
+    ]
+}
