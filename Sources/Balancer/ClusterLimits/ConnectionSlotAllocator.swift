@@ -1,3 +1,4 @@
+import Balancing
 import Gossip
 
 /// Divides the slots of one `max_connections` limit into member quotas, on the coordinator.
@@ -22,9 +23,19 @@ final class ConnectionSlotAllocator {
         /// An upper bound on the number of connection slots that the member is using.
         var maxSlotsInUse: Int { max(claim.slotsInUse, claim.slotQuota, unconfirmedQuota) }
         var demand: Int { claim.slotsInUse + claim.waitingRequestCount }
-        /// The arrival time of the member's oldest queued request, converted to the coordinator's clock.
-        var oldestArrival: Microseconds {
-            claim.oldestWaiterArrivalMicroseconds + member.link.peerClock.peerToLocalClockOffset
+        var isNewestFirst: Bool { QueueRank.isNewestFirst(claim.oldestWaiterArrivalMicroseconds) }
+        /// How much older the member's requests count in newest-first order, because of the slots that it holds.
+        ///
+        /// Otherwise a busy member would always have the newest request, and keep every slot.
+        var handicap: Microseconds {
+            isNewestFirst
+                ? Int(4 * Double(member.queueJumpTolerance) * min(1, Double(claim.slotsInUse) / Double(claim.limit)))
+                : 0
+        }
+        /// The ``QueueRank`` of the member's next request, on the coordinator's clock.
+        var rank: Microseconds {
+            QueueRank.shift(claim.oldestWaiterArrivalMicroseconds, by: member.link.peerClock.peerToLocalClockOffset)
+                + handicap
         }
     }
 
@@ -86,11 +97,12 @@ final class ConnectionSlotAllocator {
             let isFull: Bool = staysFull || inUse >= limit && (isWaiting || grant.slotsUsedByOthers > 0)
             grant.slotsUsedByOthers = isFull ? max(0, account.claim.limit - account.claim.slotsInUse) : 0
             if isWaiting, !reservesSlotsInAdvance, account.targetQuota > 0 {
-                let competitor: Microseconds = unserved.first { $0 !== account }?.oldestArrival ?? now
+                let competitor: Microseconds =
+                    unserved.first { $0 !== account }?.rank ?? (account.isNewestFirst ? QueueRank.last : now)
+                let cutoff: Microseconds = competitor + account.member.queueJumpTolerance - account.handicap
                 grant.requestArrivalCutoffMicroseconds = max(
                     0,
-                    competitor + account.member.queueJumpTolerance
-                        - account.member.link.peerClock.peerToLocalClockOffset
+                    QueueRank.shift(cutoff, by: -account.member.link.peerClock.peerToLocalClockOffset)
                 )
                 if account.targetQuota > account.claim.slotsInUse {
                     grant.requestArrivalCutoffMicroseconds = max(
@@ -118,13 +130,12 @@ final class ConnectionSlotAllocator {
         return true
     }
 
-    /// Assigns free connection slots in order of request arrival, and returns the members that still have queued
-    /// requests, oldest first.
+    /// Assigns free connection slots by rank, and returns the members that still have queued requests, in order.
     private func assignSlotsToWaiters(for activeAllocations: [MemberAllocation], freeSlots: Int) -> [MemberAllocation] {
         for account in activeAllocations { account.targetQuota = account.claim.slotsInUse }
         var freeSlots: Int = freeSlots
         let waiting: [MemberAllocation] = activeAllocations.filter { $0.claim.waitingRequestCount > 0 }
-            .sorted { ($0.oldestArrival, $0.member.identity) < ($1.oldestArrival, $1.member.identity) }
+            .sorted { ($0.rank, $0.member.identity) < ($1.rank, $1.member.identity) }
         return waiting.filter { account in
             let wanted: Int = max(0, min(account.demand, account.claim.limit) - account.claim.slotsInUse)
             let offered: Int = min(freeSlots, wanted)

@@ -8,9 +8,9 @@ package final class LocalConnectionLimit {
     package let limitKey: UInt64
     package let slots: ConnectionSlotQuota
     package var maxConnections: Int
-    /// The number of requests queued for a connection slot, and the arrival time of the oldest one that this limit
+    /// The number of requests queued for a connection slot, and the ``QueueRank`` of the first one that this limit
     /// could admit.
-    package var queuedRequests: (count: Int, oldestArrival: Microseconds)?
+    package var queuedRequests: (count: Int, firstRank: Microseconds)?
     /// The mean duration of the pool's requests, or 0 if it is unknown.
     package var meanRequestDuration: Microseconds = 0
     /// Whether the connection limit was removed from the configuration.
@@ -58,16 +58,16 @@ package final class LocalConnectionLimit {
         var claim = ConnectionSlotClaim()
         if isEnforced, !isEnforcedApproximately {
             let hasEligibleWaiter: Bool =
-                queuedRequests.map { $0.oldestArrival <= grant.requestArrivalCutoffMicroseconds } ?? false
+                queuedRequests.map { $0.firstRank <= grant.requestArrivalCutoffMicroseconds } ?? false
             if !grant.mayKeepIdleSlots, !hasEligibleWaiter { slotQuota = min(slotQuota, slots.inUse) }
             let selectionLimit: Int = max(0, maxConnections - grant.slotsUsedByOthers)
             claim.slotsInUse = slots.enforce(
                 quota: slotQuota,
-                requestArrivalCutoff: grant.mayKeepIdleSlots ? .max : grant.requestArrivalCutoffMicroseconds,
+                rankCutoff: grant.mayKeepIdleSlots ? .max : grant.requestArrivalCutoffMicroseconds,
                 inFlightLimits: selectionLimit...selectionLimit
             )
             (claim.waitingRequestCount, claim.oldestWaiterArrivalMicroseconds) =
-                queuedRequests.map { (min($0.count, maxConnections), $0.oldestArrival) } ?? (0, 0)
+                queuedRequests.map { (min($0.count, maxConnections), $0.firstRank) } ?? (0, 0)
         } else {
             slots.stopEnforcingQuota(minLocalLimit: 1)
             claim.slotsInUse = slots.inUse

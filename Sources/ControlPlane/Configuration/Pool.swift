@@ -225,6 +225,13 @@ package struct Pool: Sendable, Equatable {
         ///
         /// Default 5 s.
         package var timeout: Duration
+        package var order: Order = .arrival
+
+        package enum Order: String, Sendable, CaseIterable {
+            case arrival
+            /// Newest first while clients give up on queued requests, and oldest first otherwise.
+            case adaptive
+        }
     }
 }
 

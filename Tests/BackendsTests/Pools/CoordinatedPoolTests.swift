@@ -303,7 +303,7 @@ import Testing
         let bridge = self.bridge(of: supervisor, among: members)
         #expect(bridge.approximateLimitReason(ofPool: supervisor.sharedPool.settings.name) == "older_member")
         #expect(
-            supervisor.sharedPool.connectionQuota?.admits(requestArrivedAt: 0) == true
+            supervisor.sharedPool.connectionQuota?.admits(rank: 0) == true
                 && supervisor.sharedPool.requestSlots?.capacity == 5
         )
     }

@@ -44,9 +44,9 @@ import Testing
             self.list.insert(handler)
         }
         let order = [1, 3, 2, 0, 4].map { ObjectIdentifier(handlers[$0]) }
-        #expect(self.waiting.map { ObjectIdentifier($0) } == order && self.list.oldestArrivalTime == 10)
+        #expect(self.waiting.map { ObjectIdentifier($0) } == order && self.list.firstRank == 10)
         for handler in handlers { _ = self.list.remove(handler) }
-        #expect(self.list.oldestArrivalTime == .max)
+        #expect(self.list.firstRank == .max)
     }
 
     @Test func removing_a_non_member_does_nothing() throws {

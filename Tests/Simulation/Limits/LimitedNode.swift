@@ -43,7 +43,7 @@ final class LimitedNode {
         for (position, request) in queue.enumerated() {
             let open = limits.indices.dropFirst(request.isRetry ? 1 : 0).filter { !isFull($0, now: now) }
             if let backend = open.min(by: { limits[$0].slots.inUse < limits[$1].slots.inUse }),
-                limits[backend].slots.acquire(requestArrivedAt: UInt64(clock(request.arrival)) * 1_000)
+                limits[backend].slots.acquire(rank: UInt64(clock(request.arrival)) * 1_000)
             {
                 return (queue.remove(at: position), backend)
             }

@@ -67,6 +67,8 @@ extension DataPlaneClusterBridge {
             report.isCountUpdate = true
             self.loadTable.markActive(poolAt: pool)
             supervisor.receive(report, from: member.name, at: PoolSupervisor.now)
+        case .overload(let key):
+            if let pool = self.poolIndexByGossipID[key] { self.supervisors[pool].queueOverloaded() }
         case .outcomes(let backends):
             for outcomes in backends {
                 guard let (pool, backend) = self.indices(of: outcomes.key) else { continue }
@@ -105,9 +107,19 @@ extension DataPlaneClusterBridge {
         for supervisor in self.supervisors { supervisor.removeMemberReports(member.name) }
     }
 
-    /// Applies what one of this node's event loops has seen of the backends.
-    package func record(_ observations: [(SharedBackendState, BackendObservation)]) {
-        for (backend, observation) in observations {
+    /// Applies what one of this node's event loops has observed.
+    package func record(_ observations: LoopObservations) {
+        // An older coordinator would compare newest-first ranks from different clocks, and starve some members.
+        for (name, time) in observations.wastedQueueTime
+        where self.transport.minProtocolVersion >= GossipProtocolVersion.firstWithAdaptiveQueues {
+            let key: PoolKey = GossipKeyHasher.poolKey(name)
+            guard let pool = self.poolIndexByGossipID[key].map({ self.supervisors[$0] }),
+                pool.queueOverload.addWastedTime(time, now: pool.now())
+            else { continue }
+            pool.queueOverloaded()
+            if pool.queueOverload.endsAt != nil { self.transport.broadcast(.overload(key)) }
+        }
+        for (backend, observation) in observations.backends {
             guard let pool = self.poolIndexByBackend[backend.gossipID],
                 let index = self.supervisors[pool].backendList.index(of: backend)
             else { continue }

@@ -10,6 +10,8 @@ final class DataPlanePeerMessageSender: @unchecked Sendable {
     var eventLoop: (any EventLoop)?
     var sendPacket: (DataPlanePeerMessage, [PeerAddress]) -> Void = { _, _ in }
     private(set) var hasMemberOnOlderRelease: Bool = false
+    /// The lowest protocol version that a live member has announced.
+    private(set) var minProtocolVersion: UInt8 = .max
     private(set) var peers: [MemberIdentity: PeerAddress] = [:]
 
     var now: Microseconds { Int(NIODeadline.now().uptimeNanoseconds / 1_000) }
@@ -22,6 +24,7 @@ final class DataPlanePeerMessageSender: @unchecked Sendable {
             $0.protocolNumber ?? .max >= GossipProtocolVersion.firstWithDataPlaneMessages
         }
         self.hasMemberOnOlderRelease = supporting.count < others.count
+        self.minProtocolVersion = others.lazy.compactMap(\.protocolNumber).min() ?? .max
         self.peers = Dictionary(supporting.map { ($0.identity, $0.address) }) { first, _ in first }
     }
 

@@ -161,14 +161,14 @@ final class LimitEnforcer: @unchecked Sendable {
                 self?.advanceStateMachine()
             }
         }
-        var arrivals: [UInt64: UInt64] = shared.queuedDemand.oldestQueuedArrivalByBackend()
+        var ranks: [UInt64: UInt64] = shared.queuedDemand.firstRankByBackend()
         // Ignore queued requests whose backends are all full. They cannot use a free slot of the pool's
         // `max_connections`, and would block newer requests that can.
         let fullBackends = Set(pool.limits.lazy.filter { $0.isFull }.map { $0.limitKey })
-        arrivals[key.rawValue] = arrivals.lazy.filter { !fullBackends.contains($0.key) }.map(\.value).min()
+        ranks[key.rawValue] = ranks.lazy.filter { !fullBackends.contains($0.key) }.map(\.value).min()
         let waiterCount: Int = max(1, shared.queuedRequestCount)
         for limit in pool.limits {
-            limit.queuedRequests = arrivals[limit.limitKey].map { (waiterCount, Int($0 / 1_000)) }
+            limit.queuedRequests = ranks[limit.limitKey].map { (waiterCount, Int($0 / 1_000)) }
             limit.meanRequestDuration = pool.holdTime.meanHoldTime
             self.stateMachine.reportUsageToCoordinator(of: limit)
         }

@@ -4,17 +4,17 @@ import Synchronization
 
 /// The backends that a pool's queued requests could use, written by the event loops and read by the control plane.
 package final class QueuedRequestBackendDemand: Sendable {
-    /// The oldest of a group of queued requests that can all use the same backends.
+    /// The first of a group of queued requests that can all use the same backends.
     package struct Waiter: Sendable, Equatable {
-        /// The queued request's arrival time in monotonic nanoseconds.
-        package let arrivedAt: UInt64
+        /// The queued request's ``QueueRank`` in nanoseconds.
+        package let rank: UInt64
         package let triedBackends: TriedBackendIndices
         /// The index of the backend that the request's sticky session is bound to, if any.
         package let stickyBackendIndex: Int?
 
-        package init(arrivedAt: UInt64, triedBackends: TriedBackendIndices, stickyBackendIndex: Int?) {
-            (self.arrivedAt, self.triedBackends, self.stickyBackendIndex) = (
-                arrivedAt, triedBackends, stickyBackendIndex
+        package init(rank: UInt64, triedBackends: TriedBackendIndices, stickyBackendIndex: Int?) {
+            (self.rank, self.triedBackends, self.stickyBackendIndex) = (
+                rank, triedBackends, stickyBackendIndex
             )
         }
     }
@@ -55,20 +55,20 @@ package final class QueuedRequestBackendDemand: Sendable {
         self.changeSignal.raise()
     }
 
-    /// Returns the arrival time of the oldest queued request that could use each backend, keyed by ``BackendKey`` raw
+    /// Returns the rank of the first queued request that could use each backend, keyed by ``BackendKey`` raw
     /// value.
-    func oldestQueuedArrivalByBackend() -> [UInt64: UInt64] {
-        var arrivals: [UInt64: UInt64] = [:]
+    func firstRankByBackend() -> [UInt64: UInt64] {
+        var ranks: [UInt64: UInt64] = [:]
         for demand in self.demandByEventLoop.withLock({ Array($0.values) }) {
             for waiter in demand.waiters {
                 for index in demand.table.candidateBackends(excluding: waiter.triedBackends)
                     + (waiter.stickyBackendIndex.map { [$0] } ?? [])
                 {
                     let key: UInt64 = demand.backendList.gossipIDs[index].rawValue
-                    arrivals[key] = min(arrivals[key] ?? .max, waiter.arrivedAt)
+                    ranks[key] = min(ranks[key] ?? .max, waiter.rank)
                 }
             }
         }
-        return arrivals
+        return ranks
     }
 }

@@ -14,3 +14,12 @@ package struct BackendObservation: Sendable {
 
     package init() {}
 }
+
+/// One event loop's report to the control plane.
+package struct LoopObservations: Sendable {
+    package var backends: [(SharedBackendState, BackendObservation)] = []
+    /// How long abandoned and timed-out requests were queued, by pool name.
+    package var wastedQueueTime: [String: Duration] = [:]
+
+    package init() {}
+}

@@ -20,6 +20,8 @@ package struct PoolSnapshot: Sendable {
     package let isDrainingByBackend: [Bool]
     /// Whether each backend's TCP streams must be closed.
     package let shouldCloseTCPStreamsByBackend: [Bool]
+    /// Whether the queue is adaptive and overloaded.
+    package var servesNewestFirst: Bool = false
 
     /// Whether every backend is in service, so no in-flight request needs to fail over and no TCP stream needs closing.
     package var areAllBackendsInService: Bool {

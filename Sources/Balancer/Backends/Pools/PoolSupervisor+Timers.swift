@@ -13,6 +13,7 @@ extension PoolSupervisor {
         guard !self.hasSlowStartChanged else { return self.publishSnapshot() }
         let (now, slowStart) = (self.now(), self.slowStart)
         var next: Duration? = .earlier(self.nextDrainDeadline(now: now), self.nextRemovalDeadline)
+        next = .earlier(next, self.queueOverload.endsAt)
         // Loop by index, since an iterator would copy each large record.
         for index in self.backends.indices {
             next = .earlier(next, self.backends[index].nextTimerDeadline(slowStart, now: now))
@@ -43,6 +44,7 @@ extension PoolSupervisor {
         var isChanged = self.endExpiredEjections(now: now)
         self.closeStreamsPastDrainDeadline(now: now)
         if self.fireHealthStateTimers(now: now) { isChanged = true }
+        if self.endQueueOverload(now: now) { isChanged = true }
         let isRamping = self.slowStart != nil && self.backends.contains { $0.slowStartBeganAt != nil }
         if isChanged || isRamping || self.hasDrainDeadlinePassed {
             self.publishSnapshot()

@@ -20,6 +20,8 @@ package final class PoolSupervisor: @unchecked Sendable {
     var ejectionLimitLog: LogThrottle<BackendKey> = LogThrottle()
     var degradedLog: LogThrottle<BackendKey> = LogThrottle()
     var weigher: PoolWeigher?
+    var queueOverload: QueueOverload = QueueOverload()
+    var overloadLog: LogThrottle<String> = LogThrottle()
     /// The current backend list, which all indices refer to.
     package private(set) var backendList: PoolBackendList
     /// The state of each backend.
@@ -27,7 +29,7 @@ package final class PoolSupervisor: @unchecked Sendable {
     let dependencies: PoolSupervisorDependencies
     let eventLoop: any EventLoop
     let loopCallbacks: EventLoopCallbacks
-    private let logger: Logger
+    let logger: Logger
     var random: FastRandomGenerator
     private(set) var isRunning = false
     /// Whether a new snapshot is scheduled, and how soon.
@@ -115,6 +117,7 @@ package final class PoolSupervisor: @unchecked Sendable {
             cursor: previous == nil ? Self.initialRoundRobinCursor(dependencies, seed: seed) : nil
         )
         self.weigher = previous?.weigher
+        self.queueOverload = previous?.queueOverload ?? QueueOverload()
         // Do not take over the health checkers yet: they keep running for the previous supervisor until this one
         // starts.
         for index in self.backends.indices { self.backends[index].checker = nil }
@@ -205,7 +208,9 @@ package final class PoolSupervisor: @unchecked Sendable {
             isDownByBackend: flagsByBackend(\.isDown),
             keepsIdleConnectionsByBackend: flagsByBackend { $0.isUsable || $0.keepsStickySessions },
             isDrainingByBackend: flagsByBackend { $0.state == .draining },
-            shouldCloseTCPStreamsByBackend: flagsByBackend(\.shouldCloseTCPStreams)
+            shouldCloseTCPStreamsByBackend: flagsByBackend(\.shouldCloseTCPStreams),
+            servesNewestFirst: self.queueOverload.endsAt != nil
+                && self.sharedPool.configuration.queue.order == .adaptive
         )
     }
 

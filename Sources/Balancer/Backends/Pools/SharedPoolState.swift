@@ -51,21 +51,20 @@ package final class SharedPoolState: Sendable {
     private let currentBackendList: NIOLockedValueBox<PoolBackendList>
     /// The number of queued requests on all event loops.
     private let queuedRequestTotal = Atomic<Int>(0)
-    /// The arrival time of the oldest queued request on each event loop.
-    private let oldestWaiterByLoop: [OldestWaiter]
+    /// The rank of the first queued request on each event loop.
+    private let firstWaiterByLoop: [FirstWaiter]
     /// The earliest time at which DNS resolution may be requested again, in monotonic nanoseconds.
     private let nextDNSLookupAt = Atomic<UInt64>(0)
     private let failureThresholdHandler = NIOLockedValueBox<(@Sendable (SharedBackendState, BackendFailure) -> Void)?>(
         nil
     )
 
-    /// Boxes an atomic timestamp so that it can be stored in an array.
+    /// Boxes an atomic rank so that it can be stored in an array.
     ///
     /// Only its event loop writes it.
-    private final class OldestWaiter: Sendable {
-        /// When the event loop's oldest queued request arrived, in monotonic nanoseconds; `UInt64.max` if none is
-        /// queued.
-        let arrivedAt = Atomic<UInt64>(.max)
+    private final class FirstWaiter: Sendable {
+        /// The ``QueueRank`` in nanoseconds, or `UInt64.max` if no request is queued.
+        let rank = Atomic<UInt64>(.max)
     }
 
     /// Creates a pool.
@@ -118,7 +117,7 @@ package final class SharedPoolState: Sendable {
         let state = configuration.healthCheck == nil ? BackendState.up : .unchecked
         self.backendStates = NIOLockedValueBox(configuration.backends.map { _ in state })
         self.hasReachedUsableBackend = NIOLockedValueBox(state == .up)
-        self.oldestWaiterByLoop = (0..<loops).map { _ in OldestWaiter() }
+        self.firstWaiterByLoop = (0..<loops).map { _ in FirstWaiter() }
     }
 
     /// The latest backend list.
@@ -179,7 +178,7 @@ package final class SharedPoolState: Sendable {
     ///
     /// Call this after releasing a slot.
     ///
-    /// The fence pairs with the one in ``tryEnterQueue(loopIndex:arrivedAt:)``: either the request being queued sees the free slot when
+    /// The fence pairs with the one in ``tryEnterQueue(loopIndex:rank:)``: either the request being queued sees the free slot when
     /// it checks again, or this call sees the request.
     package func hasWaitersAfterSlotRelease() -> Bool {
         atomicMemoryFence(ordering: .sequentiallyConsistent)
@@ -189,47 +188,50 @@ package final class SharedPoolState: Sendable {
     /// The number of queued requests on this node.
     package var queuedRequestCount: Int { self.queuedRequestTotal.load(ordering: .sequentiallyConsistent) }
 
-    /// Reserves a queue slot for a request that arrived at `arrivalTime`; returns false if the queue is full.
+    /// Reserves a queue slot for a request of this rank; returns false if the queue is full.
     ///
     /// On success, the caller must check once more for a free backend.
-    package func tryEnterQueue(loopIndex: Int, arrivedAt arrivalTime: UInt64) -> Bool {
+    package func tryEnterQueue(loopIndex: Int, rank: UInt64) -> Bool {
         let limit: Int =
             self.settings.maxQueuedRequests
             + (self.queuedDemand.isAwaitingClusterConnectionSlot
                 ? QueuedRequestBackendDemand.maxExtraWaitersForClusterSlots : 0)
         guard self.queuedRequestTotal.tryIncrement(max: limit) else { return false }
-        let oldest = self.oldestWaiterByLoop[loopIndex]
-        if arrivalTime < oldest.arrivedAt.load(ordering: .relaxed) {
-            oldest.arrivedAt.store(arrivalTime, ordering: .sequentiallyConsistent)
+        let first = self.firstWaiterByLoop[loopIndex]
+        if rank < first.rank.load(ordering: .relaxed) {
+            first.rank.store(rank, ordering: .sequentiallyConsistent)
         }
         atomicMemoryFence(ordering: .sequentiallyConsistent)
         return true
     }
 
-    /// Releases a queue slot.
-    ///
-    /// `oldestRemainingArrival` is the arrival time of the oldest request still queued on the loop.
-    package func leaveQueue(loop: Int, oldestRemainingArrival: UInt64) {
-        self.oldestWaiterByLoop[loop].arrivedAt.store(oldestRemainingArrival, ordering: .sequentiallyConsistent)
+    /// Sets the rank of an event loop's first queued request.
+    package func setFirstRank(_ rank: UInt64, loop: Int) {
+        self.firstWaiterByLoop[loop].rank.store(rank, ordering: .sequentiallyConsistent)
+    }
+
+    /// Releases a queue slot; `firstRank` belongs to the loop's first remaining request.
+    package func leaveQueue(loop: Int, firstRank: UInt64) {
+        self.setFirstRank(firstRank, loop: loop)
         self.queuedRequestTotal.wrappingSubtract(1, ordering: .sequentiallyConsistent)
     }
 
-    /// The event loop with the oldest waiting request, which gets the next free slot; nil when none waits.
-    package func loopWithOldestWaiter(preferring localLoopIndex: Int) -> Int? {
+    /// The event loop with the first waiting request, which gets the next free slot; nil when none waits.
+    package func loopWithFirstWaiter(preferring localLoopIndex: Int) -> Int? {
         var best = localLoopIndex
-        var oldest = self.oldestWaiterByLoop[localLoopIndex].arrivedAt.load(ordering: .sequentiallyConsistent)
-        for (loop, waiting) in self.oldestWaiterByLoop.enumerated() {
-            let time = waiting.arrivedAt.load(ordering: .sequentiallyConsistent)
-            if time < oldest { (best, oldest) = (loop, time) }
+        var first = self.firstWaiterByLoop[localLoopIndex].rank.load(ordering: .sequentiallyConsistent)
+        for (loop, waiting) in self.firstWaiterByLoop.enumerated() {
+            let time = waiting.rank.load(ordering: .sequentiallyConsistent)
+            if time < first { (best, first) = (loop, time) }
         }
-        return oldest < .max ? best : nil
+        return first < .max ? best : nil
     }
 
     /// The next event loop to wake if no request queued on loop `localLoopIndex` can use the free connection slots; nil after
     /// the last one.
     package func nextLoopWithWaiters(after localLoopIndex: Int) -> Int? {
-        let times = self.oldestWaiterByLoop.map { $0.arrivedAt.load(ordering: .sequentiallyConsistent) }
-        // Event loops are woken in order of their oldest queued request. If this loop has none, sort it first, so that
+        let times = self.firstWaiterByLoop.map { $0.rank.load(ordering: .sequentiallyConsistent) }
+        // Event loops are woken in order of their first queued request. If this loop has none, sort it first, so that
         // every other loop is tried.
         let own = times[localLoopIndex] == .max ? (0, -1) : (times[localLoopIndex], localLoopIndex)
         return times.indices.filter { times[$0] < .max && (times[$0], $0) > own }.min { times[$0] < times[$1] }

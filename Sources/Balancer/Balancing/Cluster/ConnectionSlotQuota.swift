@@ -12,7 +12,7 @@ package struct ConnectionSlotQuota: Sendable, Equatable {
     /// The cache line whose upper half holds this quota's atomics; ``BackendLoad`` uses the lower half.
     private let storage: PaddedCounter
     private var quotaAndInUse: UnsafeMutablePointer<Atomic<Int>> { storage.address + 4 }
-    private var requestArrivalCutoff: UnsafeMutablePointer<Atomic<Int>> { storage.address + 5 }
+    private var rankCutoff: UnsafeMutablePointer<Atomic<Int>> { storage.address + 5 }
     private var minInFlightLimit: UnsafeMutablePointer<Atomic<Int>> { storage.address + 6 }
     private var maxInFlightLimit: UnsafeMutablePointer<Atomic<Int>> { storage.address + 7 }
 
@@ -32,15 +32,15 @@ package struct ConnectionSlotQuota: Sendable, Equatable {
 
     // MARK: Event loops
 
-    /// Whether ``acquire(requestArrivedAt:)`` would succeed now.
-    package func admits(requestArrivedAt arrival: UInt64) -> Bool {
-        admits(requestArrivedAt: arrival, quotaAndInUse: quotaAndInUse.pointee.load(ordering: .sequentiallyConsistent))
+    /// Whether ``acquire(rank:)`` would succeed now.
+    package func admits(rank: UInt64) -> Bool {
+        admits(rank: rank, quotaAndInUse: quotaAndInUse.pointee.load(ordering: .sequentiallyConsistent))
     }
 
-    /// Tries to take a connection slot for a request that arrived at `arrival`, in monotonic nanoseconds.
-    package func acquire(requestArrivedAt arrival: UInt64) -> Bool {
+    /// Tries to take a connection slot for a request with this ``QueueRank`` in nanoseconds.
+    package func acquire(rank: UInt64) -> Bool {
         var state: Int = quotaAndInUse.pointee.load(ordering: .sequentiallyConsistent)
-        while admits(requestArrivedAt: arrival, quotaAndInUse: state) {
+        while admits(rank: rank, quotaAndInUse: state) {
             let result = quotaAndInUse.pointee.compareExchange(
                 expected: state,
                 desired: state &+ 1,
@@ -60,27 +60,27 @@ package struct ConnectionSlotQuota: Sendable, Equatable {
     package func release() -> Bool {
         let state: Int = quotaAndInUse.pointee.wrappingSubtract(1, ordering: .sequentiallyConsistent).oldValue
         assert(state & Self.inUseMask > 0, "more slots were released than acquired")
-        return state & Self.inUseMask > state >> 32 || requestArrivalCutoff.pointee.load(ordering: .relaxed) != .max
+        return state & Self.inUseMask > state >> 32 || rankCutoff.pointee.load(ordering: .relaxed) != .max
     }
 
-    private func admits(requestArrivedAt arrival: UInt64, quotaAndInUse state: Int) -> Bool {
-        state & Self.inUseMask < state >> 32 && arrival / 1_000 <= requestArrivalCutoff.pointee.load(ordering: .relaxed)
+    private func admits(rank: UInt64, quotaAndInUse state: Int) -> Bool {
+        state & Self.inUseMask < state >> 32 && rank / 1_000 <= rankCutoff.pointee.load(ordering: .relaxed)
     }
 
     // MARK: Control plane
 
     /// Sets how many connection slots this node may use, and returns the number in use at that moment.
     ///
-    /// Requests that arrive after `requestArrivalCutoff`, in monotonic microseconds, must wait for older ones on other nodes.
+    /// Requests with a rank above `rankCutoff`, in microseconds, must wait for those on other nodes.
     @discardableResult
     package func enforce(
         quota: Int,
-        requestArrivalCutoff arrivalCutoff: Int,
+        rankCutoff: Int,
         inFlightLimits selectionLimits: ClosedRange<Int>
     ) -> Int {
         minInFlightLimit.pointee.store(selectionLimits.lowerBound, ordering: .relaxed)
         maxInFlightLimit.pointee.store(selectionLimits.upperBound, ordering: .relaxed)
-        self.requestArrivalCutoff.pointee.store(arrivalCutoff, ordering: .relaxed)
+        self.rankCutoff.pointee.store(rankCutoff, ordering: .relaxed)
         while true {
             let state: Int = quotaAndInUse.pointee.load(ordering: .relaxed)
             let desired: Int = min(quota, Self.unlimited) << 32 | state & Self.inUseMask
@@ -97,7 +97,7 @@ package struct ConnectionSlotQuota: Sendable, Equatable {
     /// Stops enforcing the exact quota and falls back to this node's approximate share of the limit, but at least
     /// `minLocalLimit`.
     package func stopEnforcingQuota(minLocalLimit: Int = 0) {
-        enforce(quota: Self.unlimited, requestArrivalCutoff: .max, inFlightLimits: minLocalLimit...Int.max)
+        enforce(quota: Self.unlimited, rankCutoff: .max, inFlightLimits: minLocalLimit...Int.max)
     }
 
     /// Returns the local in-flight count at which backend selection treats the backend or pool as full.

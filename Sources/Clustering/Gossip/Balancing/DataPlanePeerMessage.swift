@@ -22,6 +22,8 @@ package enum DataPlanePeerMessage: Sendable, Equatable {
     /// The sequence number detects reordered packets.
     case countUpdate(sequence: UInt64, [LoadReport.BackendCount])
     case outcomes([BackendOutcomeCounts])
+    /// The sender has proof that this pool's queue is overloaded.
+    case overload(PoolKey)
 
     /// The bytes left for a message's entries in one UDP packet, even if its header has the longest possible node name.
     package static let maxEntryBytesPerPacket: Int = 780
@@ -35,6 +37,7 @@ package enum DataPlanePeerMessage: Sendable, Equatable {
         case .grants: .slotGrants
         case .countUpdate: .countUpdate
         case .outcomes: .outcomes
+        case .overload: .overload
         }
     }
 
@@ -44,6 +47,7 @@ package enum DataPlanePeerMessage: Sendable, Equatable {
         switch self {
         case .claims(let message): message.write(to: &writer)
         case .grants(let message): message.write(to: &writer)
+        case .overload(let pool): writer.writeFixed64(pool.rawValue)
         case .countUpdate(let sequence, let counts):
             writer.writeVarint(sequence)
             writer.writeVarint(UInt64(counts.count))
@@ -78,6 +82,7 @@ package enum DataPlanePeerMessage: Sendable, Equatable {
             case .slotGrants: ConnectionSlotMessage(from: &reader).map(Self.grants)
             case .countUpdate: Self.readInFlightCountUpdate(&reader)
             case .outcomes: Self.readBackendOutcomeCounts(&reader)
+            case .overload: reader.readFixed64().map { .overload(PoolKey(rawValue: $0)) }
             default: nil
             }
         guard let message else { return nil }

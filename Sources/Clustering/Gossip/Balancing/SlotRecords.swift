@@ -19,6 +19,8 @@ package struct ConnectionSlotClaim: ConnectionLimitWireRecord {
     package var lastAppliedGrantSequence: Int = 0
     package var waitingRequestCount: Int = 0
     /// When the oldest request that is waiting for a connection slot arrived, in microseconds on the member's clock.
+    ///
+    /// An overloaded adaptive queue sends the `QueueRank` of its newest request instead.
     package var oldestWaiterArrivalMicroseconds: Int = 0
     /// Whether the member's latency to the coordinating node is too high to enforce the connection limit exactly.
     ///

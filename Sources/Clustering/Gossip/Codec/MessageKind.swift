@@ -62,6 +62,7 @@ enum MessageKind: UInt8, Sendable {
     case slotGrants = 26
     case countUpdate = 27
     case outcomes = 28
+    case overload = 29
 }
 
 /// Constants of the gossip wire format.

@@ -28,4 +28,6 @@ package enum GossipProtocolVersion {
     package static let firstWithQueryTopics: UInt8 = 7
     /// The first version that supports ``DataPlanePeerMessage``.
     package static let firstWithDataPlaneMessages: UInt8 = 8
+    /// The first version whose limit coordinator can serve the newest request first.
+    package static let firstWithAdaptiveQueues: UInt8 = 9
 }

@@ -34,6 +34,7 @@ extension Pool {
         if let queue = section.section("queue") {
             pool.queue.maxQueuedRequests = queue.integer("limit") ?? pool.queue.maxQueuedRequests
             pool.queue.timeout = queue.duration("timeout") ?? pool.queue.timeout
+            pool.queue.order = queue.choice("order") ?? pool.queue.order
         }
         pool.isRequiredForReadiness = section.boolean("critical") ?? pool.isRequiredForReadiness
         pool.slowStart = section.section("slow_start").map { $0.duration("window").map(SlowStart.init) ?? .defaults }

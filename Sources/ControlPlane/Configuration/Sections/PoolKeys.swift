@@ -65,7 +65,10 @@ package enum PoolKeys {
         Key("connect", .timeout, .tenants), Key("response", .timeout, .tenants), Key("idle", .timeout, .tenants),
         Key("keepalive", .timeout, .tenants), Key("tunnel", .timeout, .tenants),
     ]
-    static let queue: [Key] = [Key("limit", .integer(0...1_000_000), .tenants), Key("timeout", .timeout, .tenants)]
+    static let queue: [Key] = [
+        Key("limit", .integer(0...1_000_000), .tenants), Key("timeout", .timeout, .tenants),
+        Key("order", .cases(Pool.Queue.Order.self), .tenants),
+    ]
     static let slowStart: [Key] = [Key("window", .duration(.seconds(1) ... .seconds(3_600)), .tenants)]
     static let sticky: [Key] = [
         Key("cookie", .section(cookie), .tenants), Key("app_cookie", .section(appCookie), .tenants),

@@ -28,6 +28,7 @@ enum ExchangeTimeoutHandler {
     static func handleExpiry(of exchange: Exchange, now: UInt64) -> BackendFailover.Step {
         if exchange.extras?.isWaitingForFilter == true { return .fail(.responseTimeout) }
         if let waiter = exchange.extras?.queuedRequest, waiter.isQueued {
+            waiter.observeWastedWait(now: now)
             return .fail(waiter.queueTimeoutReason)
         }
         if exchange.stateMachine.isTunnel {

@@ -6,9 +6,11 @@ import NIOCore
 ///
 /// Requests therefore write no memory that other event loops use. Confined to its event loop.
 final class ObservationBuffer {
-    var deliver: ([(SharedBackendState, BackendObservation)]) -> Void = { _ in }
+    var deliver: (LoopObservations) -> Void = { _ in }
     private let eventLoop: any EventLoop
     private var backends: [PerLoopBackendState] = []
+
+    private var batch: LoopObservations = LoopObservations()
 
     init(eventLoop: any EventLoop) {
         self.eventLoop = eventLoop
@@ -16,14 +18,25 @@ final class ObservationBuffer {
 
     /// Includes a backend in the next batch.
     func add(_ backend: PerLoopBackendState) {
+        self.scheduleFlush()
         backend.hasObservation = true
         self.backends.append(backend)
-        guard self.backends.count == 1 else { return }
+    }
+
+    func addWastedQueueTime(_ nanoseconds: UInt64, in pool: PerLoopPoolState) {
+        self.scheduleFlush()
+        self.batch.wastedQueueTime[pool.settings.name, default: .zero] += .nanoseconds(nanoseconds)
+    }
+
+    private func scheduleFlush() {
+        guard self.backends.isEmpty, self.batch.wastedQueueTime.isEmpty else { return }
         self.eventLoop.assumeIsolated().scheduleTask(in: TimeAmount(PoolWeigher.updateInterval)) { self.flush() }
     }
 
     private func flush() {
-        self.deliver(self.backends.map { ($0.shared, $0.observation) })
+        self.batch.backends = self.backends.map { ($0.shared, $0.observation) }
+        self.deliver(self.batch)
+        self.batch = LoopObservations()
         for backend in self.backends { (backend.observation, backend.hasObservation) = (BackendObservation(), false) }
         self.backends.removeAll(keepingCapacity: true)
     }

@@ -8,7 +8,12 @@ extension PerLoopPoolState {
     ///
     /// Returns false if the queue is full.
     func enqueue(_ waiter: any PoolWaiter) -> Bool {
-        guard self.shared.tryEnterQueue(loopIndex: self.worker.index, arrivedAt: waiter.arrivalTime) else {
+        guard
+            self.shared.tryEnterQueue(
+                loopIndex: self.worker.index,
+                rank: self.waitQueue.rank(arrivedAt: waiter.arrivalTime)
+            )
+        else {
             return false
         }
         self.waitQueue.insert(waiter)
@@ -29,7 +34,7 @@ extension PerLoopPoolState {
             self.waitersForStickyOnlyBackends.remove(at: position)
             self.shared.queuedDemand.stickyRequestsAllowedToSkipQueue.release()
         }
-        self.shared.leaveQueue(loop: self.worker.index, oldestRemainingArrival: self.waitQueue.oldestArrivalTime)
+        self.shared.leaveQueue(loop: self.worker.index, firstRank: self.waitQueue.firstRank)
         if self.dispatchingRequestArrivalTime == nil { self.publishQueuedRequestDemand() }
     }
 
@@ -42,7 +47,7 @@ extension PerLoopPoolState {
             ? index : nil
     }
 
-    /// Publishes which backends the oldest queued requests could use, for sharing connection limits across the cluster.
+    /// Publishes which backends the first queued requests could use, for sharing connection limits across the cluster.
     func publishQueuedRequestDemand() {
         guard self.shared.isClustered else { return }
         var demand: [QueuedRequestBackendDemand.Waiter] = []
@@ -53,18 +58,28 @@ extension PerLoopPoolState {
                 self.currentSnapshot.keepsIdleConnectionsByBackend[$0] && !tried.contains($0) ? $0 : nil
             }
             if !demand.contains(where: { $0.triedBackends == tried && $0.stickyBackendIndex == preferred }) {
-                demand.append(.init(arrivedAt: waiter.arrivalTime, triedBackends: tried, stickyBackendIndex: preferred))
+                demand.append(
+                    .init(
+                        rank: self.waitQueue.rank(arrivedAt: waiter.arrivalTime),
+                        triedBackends: tried,
+                        stickyBackendIndex: preferred
+                    )
+                )
             }
             // Stop at the first queued request that is not a retry. A retry avoids the backends that it has tried, so
             // the requests behind it may need backends that it does not.
-            candidate = waiter.triedBackends.isEmpty ? nil : waiter.nextWaiter
+            candidate = waiter.triedBackends.isEmpty ? nil : self.waitQueue.next(after: waiter)
         }
         for waiter in self.waitersForStickyOnlyBackends {
             guard let index = self.stickyOnlyBackendIndex(of: waiter),
                 !demand.contains(where: { $0.stickyBackendIndex == index })
             else { continue }
             demand.append(
-                .init(arrivedAt: waiter.arrivalTime, triedBackends: TriedBackendIndices(), stickyBackendIndex: index)
+                .init(
+                    rank: self.waitQueue.rank(arrivedAt: waiter.arrivalTime),
+                    triedBackends: TriedBackendIndices(),
+                    stickyBackendIndex: index
+                )
             )
         }
         self.shared.queuedDemand.publish(demand, loop: self.worker.index, snapshot: self.currentSnapshot)
@@ -82,6 +97,8 @@ extension PerLoopPoolState {
     /// Moves a retired pool's waiters to its successor; without one, they keep waiting for this pool's backends.
     func continueQueues(in successor: PerLoopPoolState?) {
         if let successor {
+            // Appending to a queue is cheapest in arrival order.
+            self.waitQueue.isNewestFirst = false
             while let waiter = self.waitQueue.first ?? self.recoveryQueue?.oldestWaiter { waiter.move(to: successor) }
             return
         }
@@ -105,9 +122,9 @@ extension PerLoopPoolState {
         pool.dispatchQueuedRequests()
     }
 
-    /// Makes the event loop that has the pool's oldest queued request retry that request's backend pick.
+    /// Makes the event loop that has the pool's first queued request retry that request's backend pick.
     func dispatchQueuedRequests() {
-        guard let loop = self.shared.loopWithOldestWaiter(preferring: self.worker.index) else { return }
+        guard let loop = self.shared.loopWithFirstWaiter(preferring: self.worker.index) else { return }
         if loop == self.worker.index {
             self.dispatchQueueOrWakeOtherLoop()
         } else {
@@ -129,12 +146,12 @@ extension PerLoopPoolState {
         {
             self.rejectClusterQuotaWaiters()
         }
-        while self.isQueueOverLimit, let youngest = self.waitQueue.last { youngest.rejectAsQueueFull() }
+        while self.isQueueOverLimit, let last = self.waitQueue.last { last.rejectAsQueueFull() }
         guard self.shared.queuedRequestCount > 0 else { return }
         // This loop's next request is waiting for a share of a cluster-wide connection limit. Wake the loop with the
-        // oldest queued request, for which this node's current share may suffice.
+        // first queued request, for which this node's current share may suffice.
         if hasDispatched, self.shared.queuedDemand.isAwaitingClusterConnectionSlot,
-            let loop = self.shared.loopWithOldestWaiter(preferring: self.worker.index), loop != self.worker.index
+            let loop = self.shared.loopWithFirstWaiter(preferring: self.worker.index), loop != self.worker.index
         {
             self.worker.wakeQueuedRequests(in: self.shared, onLoop: loop)
         } else if mayHaveFreeSlots || self.isQueueOverLimit
@@ -151,7 +168,7 @@ extension PerLoopPoolState {
     /// finish.
     private func rejectClusterQuotaWaiters() {
         guard let first = self.waitQueue.first else { return }
-        let rejected: [QuotaWaiter] = sequence(first: first) { $0.nextWaiter }.compactMap {
+        let rejected: [QuotaWaiter] = sequence(first: first) { self.waitQueue.next(after: $0) }.compactMap {
             $0 as? QuotaWaiter
         }
         for waiter in rejected where waiter.isQueued { waiter.rejectAsQueueFull() }
@@ -165,13 +182,15 @@ extension PerLoopPoolState {
             && !self.shared.queuedDemand.isAwaitingClusterConnectionSlot
     }
 
-    /// Dispatches queued requests, oldest first, until the pool is full.
+    /// Dispatches queued requests in order until the pool is full.
     private func dispatchThisLoopsQueuedRequests() -> (hasDispatched: Bool, mayHaveFreeSlots: Bool) {
         defer { self.dispatchingRequestArrivalTime = nil }
         var hasDispatched: Bool = false
         for waiter in self.waitersForStickyOnlyBackends where waiter.isQueued {
             guard self.stickyOnlyBackendIndex(of: waiter) != nil,
-                waiter.preferredBackend?.shared.load.connectionQuota.admits(requestArrivedAt: waiter.arrivalTime)
+                waiter.preferredBackend?.shared.load.connectionQuota.admits(
+                    rank: self.waitQueue.rank(arrivedAt: waiter.arrivalTime)
+                )
                     == true
             else { continue }
             self.dispatchingRequestArrivalTime = waiter.arrivalTime
@@ -189,7 +208,7 @@ extension PerLoopPoolState {
                 )
             } else {
                 // This request has already tried the backends with free slots, but later requests may use them.
-                candidate = waiter.nextWaiter
+                candidate = self.waitQueue.next(after: waiter)
             }
         }
         return (hasDispatched, true)

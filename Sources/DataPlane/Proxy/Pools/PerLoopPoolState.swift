@@ -37,7 +37,7 @@ final class PerLoopPoolState: @unchecked Sendable {
     var waitersForStickyOnlyBackends: [any PoolWaiter] = []
     /// The number of queued UDP sessions, mirrored requests and retries that await a share of a cluster-wide connection limit.
     var clusterQuotaWaiterCount: Int = 0
-    /// The arrival time of the queued request that is being dispatched, or nil if the queue is not being dispatched.
+    /// The rank time of the queued request that is being dispatched, or nil if the queue is not being dispatched.
     var dispatchingRequestArrivalTime: UInt64?
     /// The requests waiting for a backend to recover; created on first use.
     var recoveryQueue: RecoveryQueue?
@@ -70,6 +70,7 @@ final class PerLoopPoolState: @unchecked Sendable {
         }
         self.inFlightCounter = previous?.inFlightCounter ?? PerLoopPoolInFlightCounter()
         self.inFlightCounter.applyReloadedLimit(of: shared)
+        self.waitQueue.isNewestFirst = snapshot.servesNewestFirst
         self.metrics = previous?.metrics ?? PoolMetrics()
         self.retryBudget = RetryBudget(
             retryPercent: shared.settings.retryBudgetPercent,
@@ -115,7 +116,11 @@ final class PerLoopPoolState: @unchecked Sendable {
         let wasSteady = self.areAllBackendsInService
         self.areAllBackendsInService = snapshot.areAllBackendsInService
         if !wasSteady || !self.areAllBackendsInService { self.moveTrafficOffOutOfServiceBackends() }
-        if self.waitQueue.first != nil { self.publishQueuedRequestDemand() }
+        self.waitQueue.isNewestFirst = snapshot.servesNewestFirst
+        if self.waitQueue.first != nil {
+            self.shared.setFirstRank(self.waitQueue.firstRank, loop: self.worker.index)
+            self.publishQueuedRequestDemand()
+        }
         self.dispatchQueueOrWakeOtherLoop()
         if snapshot.isUsableByBackend.contains(true) { self.recoveryQueue?.retryOldestRequest() }
     }
@@ -350,16 +355,16 @@ final class PerLoopPoolState: @unchecked Sendable {
     ///
     /// Returns false and counts nothing if either share is exhausted.
     private func acquireClusterQuota(at backend: PerLoopBackendState, now: UInt64) -> Bool {
-        let arrival: UInt64 = self.dispatchingRequestArrivalTime ?? now
+        let rank: UInt64 = self.waitQueue.rank(arrivedAt: self.dispatchingRequestArrivalTime ?? now)
         guard let poolQuota = self.inFlightCounter.clusterQuota else {
-            return backend.shared.load.connectionQuota.acquire(requestArrivedAt: arrival)
+            return backend.shared.load.connectionQuota.acquire(rank: rank)
         }
-        guard poolQuota.admits(requestArrivedAt: arrival),
-            backend.shared.load.connectionQuota.acquire(requestArrivedAt: arrival)
+        guard poolQuota.admits(rank: rank),
+            backend.shared.load.connectionQuota.acquire(rank: rank)
         else {
             return false
         }
-        if poolQuota.acquire(requestArrivedAt: arrival) { return true }
+        if poolQuota.acquire(rank: rank) { return true }
         if backend.shared.load.connectionQuota.release() { self.shared.queuedDemand.changeSignal.raise() }
         return false
     }

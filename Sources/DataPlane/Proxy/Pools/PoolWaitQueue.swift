@@ -1,26 +1,40 @@
-/// One event loop's queue of requests and streams waiting for a backend, oldest first.
+import Balancing
+
+/// One event loop's queue of requests and streams waiting for a backend.
 ///
 /// Age counts from arrival, so a retried request goes ahead of newer ones.
 ///
 /// The list is intrusive and never allocates. Removal is O(1), as is insertion except for retries. Forward links own
 /// the members; backward links are unowned, since members are removed before they are deallocated.
 final class PoolWaitQueue {
-    private(set) var first: (any PoolWaiter)?
-    private(set) unowned(unsafe) var last: (any PoolWaiter)?
+    private var oldest: (any PoolWaiter)?
+    private unowned(unsafe) var newest: (any PoolWaiter)?
+    var isNewestFirst: Bool = false
 
-    /// The arrival time of the oldest waiter in monotonic nanoseconds, or `UInt64.max` if there is none.
-    var oldestArrivalTime: UInt64 { self.first?.arrivalTime ?? .max }
+    /// The waiter to serve next.
+    var first: (any PoolWaiter)? { self.isNewestFirst ? self.newest : self.oldest }
+    var last: (any PoolWaiter)? { self.isNewestFirst ? self.oldest : self.newest }
+    /// The rank of the first waiter, or `UInt64.max` if there is none.
+    var firstRank: UInt64 { self.first.map { self.rank(arrivedAt: $0.arrivalTime) } ?? .max }
+
+    func next(after waiter: any PoolWaiter) -> (any PoolWaiter)? {
+        self.isNewestFirst ? waiter.previousWaiter : waiter.nextWaiter
+    }
+
+    func rank(arrivedAt time: UInt64) -> UInt64 {
+        QueueRank.nanoseconds(arrivedAt: time, isNewestFirst: self.isNewestFirst)
+    }
 
     /// Inserts a waiter, which must not be queued yet, in arrival order.
     func insert(_ waiter: any PoolWaiter) {
         waiter.isQueued = true
-        var before = self.last
+        var before = self.newest
         while let last = before, last.arrivalTime > waiter.arrivalTime { before = last.previousWaiter }
-        let after = before.map(\.nextWaiter) ?? self.first
+        let after = before.map(\.nextWaiter) ?? self.oldest
         waiter.previousWaiter = before
         waiter.nextWaiter = after
-        if let before { before.nextWaiter = waiter } else { self.first = waiter }
-        if let after { after.previousWaiter = waiter } else { self.last = waiter }
+        if let before { before.nextWaiter = waiter } else { self.oldest = waiter }
+        if let after { after.previousWaiter = waiter } else { self.newest = waiter }
     }
 
     /// Removes a waiter from the queue.
@@ -33,8 +47,8 @@ final class PoolWaitQueue {
         let after = waiter.nextWaiter
         waiter.previousWaiter = nil
         waiter.nextWaiter = nil
-        if let before { before.nextWaiter = after } else { self.first = after }
-        if let after { after.previousWaiter = before } else { self.last = before }
+        if let before { before.nextWaiter = after } else { self.oldest = after }
+        if let after { after.previousWaiter = before } else { self.newest = before }
         return true
     }
 }

@@ -4,8 +4,6 @@ protocol PoolWaiter: AnyObject {
     /// The backend that has the waiter's sticky session or pinned connection, if any.
     var preferredBackend: PerLoopBackendState? { get }
     /// The arrival time in monotonic nanoseconds.
-    ///
-    /// The oldest waiter is served first.
     var arrivalTime: UInt64 { get }
 
     // Whether the request or TCP stream is in the pool's wait queue.

@@ -191,6 +191,9 @@ extension TCPProxyStream {
         self.worker.timers.remove(self)
         if self.isQueued { self.pool?.dequeue(self) }
         self.releaseLease()
+        if let pool = self.pool, self.stats.failureReason == .queueTimeout {
+            self.worker.observations.addWastedQueueTime(pool.settings.queueTimeout, in: pool)
+        }
         if let tls = self.clientTLS { self.listener.handshakeQueue.remove(tls) }
         self.clientHelloHandler = nil
         self.worker.tcpStreams.remove(self)

@@ -40,6 +40,7 @@ extension Exchange {
     /// It counts only before the response head, which could tell the client which backend it has.
     func observeAbandonment(now: UInt64) {
         guard self.stateMachine.response == .pending, !self.stats.isAbandoned else { return }
+        self.extras?.queuedRequest?.observeWastedWait(now: now)
         guard let pool = self.pool, let backend = self.backend, let pickedAt = self.attempt?.lease.acquiredAt,
             self.extras?.isHedged != true
         else { return }

@@ -16,6 +16,7 @@ final class QueuedRequest: PoolWaiter {
     /// Why earlier attempts failed before the request was queued.
     private var failureBeforeQueueing: LocalResponseReason?
     private var queuedAt: UInt64 = 0
+    private var hasUnreportedWait: Bool = false
 
     private init(_ exchange: Exchange) { self.exchange = exchange }
 
@@ -40,6 +41,7 @@ final class QueuedRequest: PoolWaiter {
             return true
         }
         if self.hasClientDisconnected(now: now) {
+            self.observeWastedWait(now: now)
             pool.dequeue(self)
             self.exchange.abort(.clientGone, now: now)
             return true
@@ -103,6 +105,15 @@ final class QueuedRequest: PoolWaiter {
         }
     }
 
+    /// Records that the request timed out or its client gave up, if the queue is to blame.
+    func observeWastedWait(now: UInt64) {
+        guard self.recoveryWait == nil, self.hasUnreportedWait, let pool = self.exchange.pool else { return }
+        self.hasUnreportedWait = false
+        let waited: UInt64 = max(self.queuedAt, self.exchange.attempt?.lease.acquiredAt ?? now) - self.queuedAt
+        guard waited >= max(Exchange.minAbandonedWait, (now &- self.queuedAt) / 4) else { return }
+        pool.worker.observations.addWastedQueueTime(waited, in: pool)
+    }
+
     func rejectAsQueueFull() {
         self.leaveQueue()
         self.exchange.respond(.queueFull, now: self.exchange.worker.now)
@@ -132,6 +143,7 @@ final class QueuedRequest: PoolWaiter {
         }
         self.recoveryWait = nil
         self.queuedAt = now
+        self.hasUnreportedWait = true
         if reason != .noBackend { self.failureBeforeQueueing = reason }
         self.exchange.stateMachine.requestQueued()
         self.exchange.connection.setDeadline(.exchange, now: now, after: pool.settings.queueTimeout)
