@@ -110,6 +110,7 @@ extension Node {
         discovery.setPeerFallbackLookups(PeerAssistedDiscoveryLookups(of: cluster))
         certificates.enableClusterSharing(over: cluster)
         rpc.setCluster(cluster)
+        dataPlane.onHealthReportsChanged = { [weak cluster] in cluster?.healthReportsChanged() }
         dataPlane.configureTransport(on: eventLoop) { [weak cluster] in cluster?.send($0, to: $1) }
         return cluster
     }

@@ -54,6 +54,8 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
     private let inFlightCountBroadcaster: InFlightCountBroadcaster
     let outcomeCollector: OutcomeCollector
     var silentMemberDetector: SilentMemberDetector
+    /// Called when a health report changes, so that it is sent without waiting for the periodic sample.
+    package var onHealthReportsChanged: () -> Void = {}
     private var timer: Scheduled<Void>?
 
     package init(
@@ -145,6 +147,7 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
             guard old !== supervisor else { continue }
             if !self.liveMembers.isEmpty { supervisor.apply(self.liveMembers) }
             supervisor.setFaultyMembers(self.faultyMembers)
+            supervisor.onHealthReportChanged = { [weak self] in self?.onHealthReportsChanged() }
             if let old { supervisor.copyLoadReports(from: old) }
             self.applyOverrides(to: supervisor)
         }

@@ -152,8 +152,12 @@ extension PoolSupervisor {
         let (wasUnverifiedUp, wasUnverifiedDown) = (
             self.backends[backendIndex].isReportedUpOnlyByPeers, self.backends[backendIndex].isReportedDownOnlyByPeers
         )
+        let wasUp: Bool? = self.backends[backendIndex].healthState?.localObservation(now: self.now())?.isUp
         let isChanged = self.updateHealthState(ofBackend: backendIndex, reason: reason) {
             $0.recordCheck(history, now: $1)
+        }
+        if wasUp != self.backends[backendIndex].healthState?.localObservation(now: self.now())?.isUp {
+            self.onHealthReportChanged()
         }
         let isBack = history.lastCheckPassed && self.endEjectionIfRecovered(ofBackend: backendIndex)
         let (isUnverifiedUp, isUnverifiedDown) = (

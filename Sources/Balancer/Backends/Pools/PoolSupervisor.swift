@@ -53,6 +53,8 @@ package final class PoolSupervisor: @unchecked Sendable {
 
     /// The live members that run health checks, including this node unless it is draining.
     package var healthCheckingMembers: [String]
+    /// Called when this node's own verdict on a backend changes.
+    var onHealthReportChanged: () -> Void = {}
     /// Members whose health reports are ignored.
     var faultyMembers: Set<String> = []
     /// The live cluster members, in the form that ``PoolLoadCoordinator`` needs for load balancing.
