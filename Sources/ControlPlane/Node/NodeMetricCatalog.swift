@@ -230,6 +230,16 @@ enum NodeMetricCatalog {
     private static let backendMetrics: [MetricDefinition<BackendReport>] = [
         .gauge("apus_backend_up", "Whether the backend takes new requests.") { $0.state == .up ? 1 : 0 },
         .gauge("apus_backend_weight", "The backend's weight.") { $0.weight },
+        .doubleGauge("apus_backend_effective_weight", "The weight after failures, response time and slow start.") {
+            $0.effectiveWeight
+        },
+        .gauge(
+            "apus_backend_degraded",
+            "Present while the backend has a reduced weight or keeps failing.",
+            by: "reason"
+        ) { backend in
+            (backend.failing == nil ? backend.weightReason : "failures").map { [$0: 1] } ?? [:]
+        },
         .gauge("apus_backend_in_flight", "Requests, TCP connections and UDP sessions in flight.") { $0.inFlight.local },
         .gauge("apus_backend_idle_connections", "Idle keep-alive connections.") { $0.idleConnections },
         .gauge(

@@ -17,11 +17,17 @@ package struct BackendReport: Sendable, Equatable {
     package var state = State.draining
     /// The reason and duration if the backend is down.
     @Boxed package var downStatus: DownStatus?
-    /// The effective weight, 0 to 256: the override or else the configured weight.
+    /// The weight, 0 to 256: the override or else the configured weight.
     package var weight = 0
     package var configuredWeight = 0
     /// The percentage of its weight that the backend gets during slow start.
     package var slowStartPercent = 100
+    /// The percentage of its weight that remains after failures, response time and slow start.
+    package var weightPercent: Int = 100
+    /// The main reason for a reduced weight: `failures`, `response_time` or `slow_start`.
+    package var weightReason: String?
+    /// How the backend fails, if it is up although its last requests all failed.
+    package var failing: String?
     @Boxed package var weightOverride: ActiveOverride<Int>?
     /// An operator's override of whether the backend is draining.
     @Boxed package var drainOverride: ActiveOverride<Bool>?
@@ -133,6 +139,11 @@ package struct BackendReport: Sendable, Equatable {
 
 // Derived properties for serializing a backend report, both for other cluster members and for the `/v1/cluster` endpoint.
 extension BackendReport {
+    package var effectiveWeight: Double {
+        get { Double(weight) * Double(weightPercent) / 100 }
+        set { if weight > 0 { weightPercent = Int(UInt32(clamping: (newValue * 100 / Double(weight)).rounded())) } }
+    }
+
     package var downReason: String? {
         get { downStatus?.reason }
         set { downStatus = newValue.map { DownStatus(reason: $0, elapsedSeconds: downStatus?.elapsedSeconds ?? 0) } }

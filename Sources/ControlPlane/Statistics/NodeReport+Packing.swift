@@ -44,6 +44,9 @@ extension BackendReport: BinaryPackable {
         traffic.pack(&packer)
         packer.packInteger(&lastSuccessUnixSeconds)
         packer.packOptional(&recentStickySessions)
+        packer.packInteger(&weightPercent)
+        packer.packString(&weightReason)
+        packer.packString(&failing)
     }
 }
 

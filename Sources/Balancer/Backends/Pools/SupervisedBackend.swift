@@ -117,6 +117,13 @@ package struct SupervisedBackend: Sendable {
 extension SupervisedBackend {
     package var configuration: Pool.Backend { self.configurationEntry.list[self.configurationEntry.index] }
 
+    /// Describes the failures of a backend that is up although its last requests all failed.
+    package var failureDescription: String? {
+        guard self.state == .up, let (count, last) = self.recentFailures, count >= (last.isConnectFailure ? 1 : 5)
+        else { return nil }
+        return count == 1 ? last.message : "\(count) consecutive failures, last: \(last.message)"
+    }
+
     var isEjected: Bool { self.ejection?.isEjected == true }
 
     var weight: Int { self.overrides.effectiveWeight(configuredWeight: self.configuration.weight) }

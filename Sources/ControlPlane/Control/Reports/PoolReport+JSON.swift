@@ -62,6 +62,9 @@ extension BackendReport: JSONFieldCodable {
         try json.field("last_success", &lastSuccessUnixSeconds)
         try json.field("weight", &weight)
         try json.fieldWithDefault("configured_weight", &configuredWeight, ifMissing: weight)
+        try json.fieldWithDefault("effective_weight", &effectiveWeight, ifMissing: Double(weight))
+        try json.optionalField("weight_reason", &weightReason)
+        try json.optionalField("failing", &failing)
         try json.fieldWithDefault("keeps_sessions", &servesStickySessions, ifMissing: false)
         var number = recentStickySessions?.estimate
         try json.optionalField("sessions", &number)

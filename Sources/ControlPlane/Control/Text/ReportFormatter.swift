@@ -49,20 +49,25 @@ package enum ReportFormatter {
         -> [String]
     {
         let isAnyDown = pools.contains { $0.backends.contains { $0.downStatus != nil } }
+        let isAnyDegraded: Bool = pools.contains { $0.backends.contains { degradation(of: $0) != nil } }
         var table = TextTable(
             [
                 ("POOL", .left), ("BACKEND", .left), ("ADDRESS", .left), ("STATE", .left), ("WEIGHT", .right),
                 ("IN FLIGHT", .right), ("IN CLUSTER", .right), ("REQUESTS", .right), ("FAILURES", .right),
-            ] + (isAnyDown ? [("DOWN BECAUSE", .left)] : [])
+            ] + (isAnyDown ? [("DOWN BECAUSE", .left)] : []) + (isAnyDegraded ? [("DEGRADED", .left)] : [])
         )
         for pool in pools {
             for backend in pool.backends {
-                table.add([
-                    pool.name, backend.name, addressLabel(of: backend, pool), backend.state.rawValue,
-                    weightLabel(of: backend),
-                    "\(backend.inFlight.local)", "\(backend.inFlight.cluster)", "\(backend.counts.requests)",
-                    "\(backend.counts.failures)", downReason(of: backend) ?? "",
-                ])
+                let notes: [String] =
+                    (isAnyDown ? [downReason(of: backend) ?? ""] : []) + [degradation(of: backend) ?? ""]
+                table.add(
+                    [
+                        pool.name, backend.name, addressLabel(of: backend, pool), backend.state.rawValue,
+                        weightLabel(of: backend),
+                        "\(backend.inFlight.local)", "\(backend.inFlight.cluster)", "\(backend.counts.requests)",
+                        "\(backend.counts.failures)",
+                    ] + notes
+                )
             }
         }
         return table.lines + maxConnectionsModeLines(pools) + backendSourceLines(pools) + sourceErrorLines(sourceErrors)
@@ -76,6 +81,13 @@ package enum ReportFormatter {
         var table = TextTable([("POOL", .left), ("MAX_CONNECTIONS", .left), ("REASON", .left)])
         for row in rows { table.add(row) }
         return rows.isEmpty ? [] : [""] + table.lines
+    }
+
+    /// Describes the reduced weight and the failures of a backend that is up; nil if it has neither.
+    private static func degradation(of backend: BackendReport) -> String? {
+        let weight: String? = backend.weightReason.map { "effective weight \(backend.effectiveWeight) (\($0))" }
+        let parts: [String] = [weight, backend.failing].compactMap(\.self)
+        return backend.state != .up || parts.isEmpty ? nil : parts.joined(separator: "; ")
     }
 
     /// Why a backend is down, and for how long; nil when it is not.

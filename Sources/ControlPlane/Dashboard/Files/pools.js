@@ -25,13 +25,18 @@ export function reasons(backend) {
   }
   if (backend.keeps_sessions) texts.push("keeps its sessions");
   if (backend.state === "up" && backend.warmth < 100) texts.push(`warming up: ${backend.warmth} % of its weight`);
+  if (backend.state === "up" && backend.failing) texts.push(backend.failing);
+  if (backend.state === "up" && backend.weight_reason === "failures") texts.push("fails more than the others");
+  if (backend.state === "up" && backend.weight_reason === "response_time") texts.push("responds more slowly than the others");
   for (const { member, state, reason } of (backend.elsewhere ?? []).slice(0, 3)) {
     texts.push(`${state} at ${member}${reason ? `: ${reason}` : ""}`);
   }
   return texts.join("; ");
 }
 
-const weight = ({ weight, configured_weight: configured }) => weight === configured ? String(weight) : `${weight} (${configured})`;
+function weight({ weight, effective_weight: effective = weight, configured_weight: configured }) {
+  return effective === configured ? String(effective) : `${effective} (${configured})`;
+}
 
 function cells(tag, classes) {
   return classes.map((name) => make([tag, ...name.split(" ")].join(".")));
@@ -74,7 +79,7 @@ function backendRow(pool, actions) {
     reason.hidden = !why;
     reason.classList.toggle("bad", backend.state === "down");
     row.dataset.state = backend.state;
-    sign.update(backend.state);
+    sign.update(backend.state === "up" && (backend.failing || backend.weight_reason === "failures") ? "degraded" : backend.state);
     setText(weighed, weight(backend));
     showTraffic(numbers, backend.traffic, backend.in_flight_here);
     const verb = backend.drain_decision ? "Undrain" : "Drain";

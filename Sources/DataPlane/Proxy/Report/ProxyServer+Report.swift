@@ -240,7 +240,8 @@ extension ProxyServer {
             backend.drainOverride = overrides.drain.flatMap { .init($0, now: now) { $0 > 0 } }
             backend.state = BackendReport.State(rawValue: known.state.reportedName) ?? .down
             backend.inFlight.cluster += supervisorState.remoteInFlightByBackend[index]
-            backend.slowStartPercent = Int(supervisorState.slowStartFactors[index] * 100)
+            backend.setWeightFactors(known.rating, slowStart: supervisorState.slowStartFactors[index])
+            backend.failing = known.failureDescription
             backend.servesStickySessions = known.keepsStickySessions
             if known.keepsStickySessions { backend.recentStickySessions = sum?.stickySessionCount }
             backend.drainDeadlineUnixSeconds = known.drainDeadlineMilliseconds.map { Int(clamping: $0 / 1_000) }
@@ -275,6 +276,16 @@ extension NodeReport {
 }
 
 extension BackendReport {
+    fileprivate mutating func setWeightFactors(_ rating: BackendRating, slowStart: Double) {
+        let factors: [(reason: String, value: Double)] = [
+            ("failures", Double(rating.failureFactor)), ("response_time", Double(rating.speedFactor)),
+            ("slow_start", slowStart),
+        ]
+        self.slowStartPercent = Int(slowStart * 100)
+        self.weightPercent = max(1, Int(factors.reduce(100) { $0 * $1.value }.rounded()))
+        self.weightReason = self.weightPercent < 100 ? factors.min { $0.value < $1.value }?.reason : nil
+    }
+
     /// Creates a backend's status report with only its configuration and its number of in-flight requests.
     fileprivate init(_ configured: Pool.Backend, _ shared: SharedBackendState) {
         self.init()
