@@ -73,6 +73,7 @@ package struct Pool: Sendable, Equatable {
         ///
         /// Nil (`off`) by default: if every backend is unhealthy, a 503 serves the client better.
         package var panicThresholdPercent: Int?
+        package var zoneRouting: ZoneRouting = .nearest
         /// Sticky session settings; off by default.
         @Boxed package var stickySessions: StickySettings?
         /// The PROXY protocol version sent to backends; none by default.
@@ -108,6 +109,14 @@ package struct Pool: Sendable, Equatable {
         ///
         /// Nil, the default, waits indefinitely for them to close.
         package var drainDeadline: Duration?
+    }
+
+    /// How a node with a zone uses the backends of other zones.
+    package enum ZoneRouting: String, Sendable, CaseIterable {
+        /// In order of distance, when nearer zones are unavailable or overloaded.
+        case nearest
+        /// All alike, when the node's own zone is unavailable.
+        case local
     }
 
     /// A version of the PROXY protocol.

@@ -27,7 +27,7 @@ enum NodeMetricCatalog {
             + MetricFamily.makeFamilies(self.listenerMetrics, listeners)
             + MetricFamily.makeFamilies(self.routeMetrics, self.labeledRoutes(listeners))
             + MetricFamily.makeFamilies(self.poolMetrics, pools)
-            + self.connectionLimitModeFamilies(pools)
+            + self.connectionLimitModeFamilies(pools) + self.zoneFamilies(pools)
             + MetricFamily.makeFamilies(self.backendMetrics, backends) + self.backendCounterFamilies(report.pools)
             + MetricFamily.makeFamilies(self.certificateMetrics, self.labeledCertificates(report))
             + MetricFamily.makeFamilies(self.tlsListenerMetrics, listeners)
@@ -205,6 +205,23 @@ enum NodeMetricCatalog {
         let help: String = "Always 1; the labels say whether max_connections is exact or approximate, and why."
         return MetricFamily.makeFamilies([.gauge("apus_pool_limit_mode", help) { _ in 1 }], limited)
     }
+
+    private static func zoneFamilies(_ pools: [([Label], PoolReport)]) -> [MetricFamily] {
+        let zones: [([Label], PoolReport.Zone)] = pools.flatMap { labels, pool in
+            (pool.zones ?? []).map { (labels + [Label("zone", $0.name)], $0) }
+        }
+        return MetricFamily.makeFamilies(self.zoneMetrics, zones)
+    }
+
+    private static let zoneMetrics: [MetricDefinition<PoolReport.Zone>] = [
+        .doubleGauge("apus_zone_round_trip_seconds", "The round-trip time to the zone's backends.") {
+            $0.roundTripSeconds
+        },
+        .doubleGauge("apus_zone_share", "The fraction of the latest requests that the zone served.") { $0.share },
+        .gauge("apus_zone_spilling", "Present while requests pass the zone for a farther one.", by: "reason") { zone in
+            zone.spillReason.map { [$0: 1] } ?? [:]
+        },
+    ]
 
     private static let discoverySourceMetrics: [MetricDefinition<PoolReport.DiscoverySource>] = [
         .gauge("apus_source_current", "Whether a service discovery source's last lookup succeeded.") {

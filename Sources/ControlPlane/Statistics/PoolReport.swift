@@ -24,6 +24,8 @@ package struct PoolReport: Sendable, Equatable {
     package var connectionLimitMode: String?
     /// Why `max_connections` is enforced only approximately, such as `member_unreachable`.
     package var approximateLimitReason: String?
+    /// The zones in order of preference; nil if the pool does not route by zone.
+    package var zones: [Zone]?
     /// The service discovery sources, such as files and DNS names; nil if an older node does not report them.
     package var discoverySources: [DiscoverySource]?
     /// The counters of removed backends, which keep the pool's totals monotonic.
@@ -55,6 +57,25 @@ package struct PoolReport: Sendable, Equatable {
     /// How many backends are in each state.
     package var backendCountsByState: [String: Int] {
         backends.reduce(into: [:]) { $0[$1.state.rawValue, default: 0] += 1 }
+    }
+
+    package struct Zone: Sendable, Equatable, Codable {
+        package var name: String
+        package var roundTripSeconds: Double?
+        /// The fraction of this node's latest requests that the zone served.
+        package var share: Double
+        /// Why requests pass this zone for a farther one.
+        package var spillReason: String?
+
+        private enum CodingKeys: String, CodingKey {
+            case name, roundTripSeconds = "round_trip_seconds", share, spillReason = "spill_reason"
+        }
+
+        package init(name: String, roundTripSeconds: Double?, share: Double, spillReason: String?) {
+            (self.name, self.roundTripSeconds, self.share, self.spillReason) = (
+                name, roundTripSeconds, share, spillReason
+            )
+        }
     }
 
     /// A service discovery source of a pool.

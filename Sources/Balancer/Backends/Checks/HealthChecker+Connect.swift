@@ -41,6 +41,7 @@ extension HealthChecker {
         // The backend's last address needs no connect timeout: there is no other address to fail over to, and the
         // health check has its own timeout.
         let timeout: TimeAmount = attempt.isLastAddress ? .hours(24) : .nanoseconds(Int64(clamping: attempt.timeout))
+        let startedAt: NIODeadline = .now()
         ClientBootstrap(group: self.eventLoop)
             .connectTimeout(timeout)
             .channelInitializer { channel in
@@ -68,6 +69,7 @@ extension HealthChecker {
             .connect(to: attempt.address)
             .whenComplete { result in
                 if self.currentCheckID == check { self.pendingConnection = nil }
+                if case .success = result { self.roundTrip = Int((NIODeadline.now() - startedAt).nanoseconds / 1_000) }
                 switch result {
                 // With TLS a connection counts as established once the handshake is done.
                 case .success(let channel) where tls != nil: self.awaitTLSHandshake(channel, checkID: check)
@@ -91,7 +93,9 @@ extension HealthChecker {
         let connection = self.scheduler.sockets.connect(to: attempt.address, handler: handler) { result in
             if self.currentCheckID == check { self.pendingConnection = nil }
             switch result {
-            case .success(let connection): self.connected(.socket(connection), checkID: check)
+            case .success(let connection):
+                if self.measuresRoundTrip { self.roundTrip = connection.roundTrip }
+                self.connected(.socket(connection), checkID: check)
             case .failure(let error): self.connectFailed(error, attempt, checkID: check)
             }
         }

@@ -61,6 +61,9 @@ final class HealthChecker: TimerWheelEntry, @unchecked Sendable {
     var currentCheckID: UInt64?
     /// Why the last check failed, if its outcome does not already say so.
     var failureReason: String?
+    var measuresRoundTrip: Bool = false
+    /// The round-trip time of the last connection in microseconds.
+    var roundTrip: Int?
     /// The phase in which the last check timed out; nil if it did not time out.
     private(set) var lastTimeoutPhase: BackendOverloadDetector.CheckTimeoutPhase?
 

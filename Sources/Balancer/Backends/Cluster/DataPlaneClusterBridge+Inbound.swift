@@ -72,6 +72,8 @@ extension DataPlaneClusterBridge {
         case .outcomes(let backends):
             for outcomes in backends {
                 guard let (pool, backend) = self.indices(of: outcomes.key) else { continue }
+                // Members in other zones have other distances to the backends, and other clients.
+                if self.supervisors[pool].zoneMap != nil, !self.transport.peersInZone.contains(member) { continue }
                 self.outcomeCollector.receive(outcomes, ofBackend: backend, in: self.supervisors[pool])
             }
         }

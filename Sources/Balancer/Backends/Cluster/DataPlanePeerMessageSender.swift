@@ -12,6 +12,8 @@ final class DataPlanePeerMessageSender: @unchecked Sendable {
     private(set) var hasMemberOnOlderRelease: Bool = false
     /// The lowest protocol version that a live member has announced.
     private(set) var minProtocolVersion: UInt8 = .max
+    /// The peers in this node's zone.
+    private(set) var peersInZone: Set<MemberIdentity> = []
     private(set) var peers: [MemberIdentity: PeerAddress] = [:]
 
     var now: Microseconds { Int(NIODeadline.now().uptimeNanoseconds / 1_000) }
@@ -25,6 +27,8 @@ final class DataPlanePeerMessageSender: @unchecked Sendable {
         }
         self.hasMemberOnOlderRelease = supporting.count < others.count
         self.minProtocolVersion = others.lazy.compactMap(\.protocolNumber).min() ?? .max
+        let zone: String? = view.liveMembers.first { $0.identity == view.localIdentity }?.metadata.zone
+        self.peersInZone = Set(others.lazy.filter { $0.metadata.zone == zone }.map(\.identity))
         self.peers = Dictionary(supporting.map { ($0.identity, $0.address) }) { first, _ in first }
     }
 

@@ -11,6 +11,8 @@ package struct BackendObservation: Sendable {
     /// The number of failures since the last success.
     package var failureStreak: Int = 0
     package var lastFailure: BackendFailure?
+    /// The round-trip time of a new connection in microseconds, in pools with zones.
+    package var roundTrip: Int?
 
     package init() {}
 }

@@ -22,6 +22,8 @@ package struct PoolSnapshot: Sendable {
     package let shouldCloseTCPStreamsByBackend: [Bool]
     /// Whether the queue is adaptive and overloaded.
     package var servesNewestFirst: Bool = false
+    /// Whether the pool routes by zone, so that event loops measure round-trip times.
+    package var hasZones: Bool = false
 
     /// Whether every backend is in service, so no in-flight request needs to fail over and no TCP stream needs closing.
     package var areAllBackendsInService: Bool {

@@ -118,6 +118,7 @@ extension PoolSupervisor {
             reportOutcome: { [weak self] in self?.checkCompleted(for: shared, outcome: $0) }
         )
         self.backends[backendIndex].checker = checker
+        checker.measuresRoundTrip = self.zoneMap != nil
         checker.start()
     }
 
@@ -131,6 +132,8 @@ extension PoolSupervisor {
         }
         guard let checker = self.backends[backend].checker else { return }
         let now = self.now()
+        self.record(roundTrip: checker.roundTrip.take(), ofBackend: backend)
+        checker.measuresRoundTrip = self.zoneMap != nil
         self.backends[backend].healthCheckEnded(timeoutPhase: checker.lastTimeoutPhase, now: now)
         let reason = outcome.failure?.message(detail: checker.failureReason)
         if let reason { self.backends[backend].downCauses.updateCheckFailure(reason) }

@@ -89,6 +89,9 @@ extension PoolSupervisor {
             self.previousLoadCoordinator = nil
             return
         }
+        if self.loadCoordinator?.hasSameZoneRanks(as: backends) == false {
+            self.previousLoadCoordinator = self.loadCoordinator.take().map { ($0, Array(backends.indices)) }
+        }
         guard self.loadCoordinator == nil else {
             self.loadCoordinator?.setBackends(backends)
             return

@@ -24,6 +24,7 @@ extension PoolSupervisor {
             )
             self.backends[index].drainDeadlineMilliseconds = self.backends[index].sessionDrainDeadline(of: pool)
         }
+        self.rankZones()
         let tiers: BackupTiers = self.backupTiers(now: now)
         var active: [BackendSelectionTable.Backend] = tiers.activeBackends
         self.rate(&active)
@@ -49,13 +50,11 @@ extension PoolSupervisor {
 
     /// Returns the entries for the selection table, without their ratings.
     func backupTiers(now: Duration) -> BackupTiers {
-        let zone: String? = self.dependencies.zone
-        let isZoned: Bool = zone != nil && self.backends.contains { $0.configuration.zone == zone }
-        return BackupTiers(
+        BackupTiers(
             self.backends.indices.map { index in
                 self.backends[index].selectionTableEntry(
                     slowStartFactor: self.slowStartFactor(ofBackend: index, now: now),
-                    zoneRank: isZoned && self.backends[index].configuration.zone != zone ? 1 : 0
+                    zone: self.zoneMap?.zones[self.backends[index].zoneName]
                 )
             }
         )

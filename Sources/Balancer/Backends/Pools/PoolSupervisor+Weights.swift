@@ -12,7 +12,11 @@ extension PoolSupervisor {
         guard !BalancingAlgorithm(pool.algorithm).isHashBased, self.backends.count > 1 else { return nil }
         // Without its failures, `least_time` would prefer a backend that fails fast.
         let isTimed: Bool = pool.algorithm == .leastTime
-        return PoolWeigher.Settings(weighsFailures: pool.passiveHealth != nil || isTimed, weighsTimes: isTimed)
+        return PoolWeigher.Settings(
+            weighsFailures: pool.passiveHealth != nil || isTimed,
+            weighsTimes: isTimed,
+            spillsToZones: pool.zoneRouting == .nearest
+        )
     }
 
     func record(_ observation: BackendObservation, ofBackend index: Int) {
@@ -20,6 +24,14 @@ extension PoolSupervisor {
         if observation.failureStreak > 0, let last = observation.lastFailure {
             let earlier: Int = self.backends[index].recentFailures?.count ?? 0
             self.backends[index].recentFailures = (earlier + observation.failureStreak, last)
+        }
+        if self.zoneMap != nil {
+            self.record(roundTrip: observation.roundTrip, ofBackend: index)
+            self.zoneMap?.count(
+                requests: observation.outcomes.count,
+                in: self.backends[index].zoneName,
+                now: self.now()
+            )
         }
         var outcomes: BackendOutcomes = observation.outcomes
         outcomes.failures += observation.connectFailures

@@ -20,6 +20,8 @@ package final class PoolSupervisor: @unchecked Sendable {
     var ejectionLimitLog: LogThrottle<BackendKey> = LogThrottle()
     var degradedLog: LogThrottle<BackendKey> = LogThrottle()
     var weigher: PoolWeigher?
+    /// Nil unless the node has a zone and the pool has several.
+    var zoneMap: ZoneMap?
     var queueOverload: QueueOverload = QueueOverload()
     var overloadLog: LogThrottle<String> = LogThrottle()
     /// The current backend list, which all indices refer to.
@@ -119,6 +121,7 @@ package final class PoolSupervisor: @unchecked Sendable {
             cursor: previous == nil ? Self.initialRoundRobinCursor(dependencies, seed: seed) : nil
         )
         self.weigher = previous?.weigher
+        self.zoneMap = previous?.zoneMap
         self.queueOverload = previous?.queueOverload ?? QueueOverload()
         // Do not take over the health checkers yet: they keep running for the previous supervisor until this one
         // starts.
@@ -212,7 +215,8 @@ package final class PoolSupervisor: @unchecked Sendable {
             isDrainingByBackend: flagsByBackend { $0.state == .draining },
             shouldCloseTCPStreamsByBackend: flagsByBackend(\.shouldCloseTCPStreams),
             servesNewestFirst: self.queueOverload.endsAt != nil
-                && self.sharedPool.configuration.queue.order == .adaptive
+                && self.sharedPool.configuration.queue.order == .adaptive,
+            hasZones: self.zoneMap != nil
         )
     }
 

@@ -209,7 +209,7 @@ extension SupervisedBackend {
     }
 
     /// Returns the backend's entry for the load balancing table.
-    func selectionTableEntry(slowStartFactor: Double, zoneRank: Int) -> BackendSelectionTable.Backend {
+    func selectionTableEntry(slowStartFactor: Double, zone: ZoneMap.Zone?) -> BackendSelectionTable.Backend {
         var choice = BackendSelectionTable.Backend(
             name: self.sharedState.name,
             weight: self.weight,
@@ -217,8 +217,9 @@ extension SupervisedBackend {
             load: self.sharedState.load,
             maxConnections: self.configuration.maxConnections,
             weightFactor: Float(slowStartFactor),
-            zoneRank: zoneRank
+            zoneRank: zone?.rank ?? 0
         )
+        choice.distance = zone?.distance ?? 0
         choice.servesStickySessions = self.keepsStickySessions
         choice.backupTier = self.configuration.backupLevel
         return choice

@@ -42,6 +42,8 @@ package struct PoolWeigher: Sendable {
 
     package let settings: Settings
     package private(set) var spills: [TierSpill] = []
+    /// When each zone rank last had permission to send its excess to a farther one.
+    package private(set) var spilledAt: [Int: Duration] = [:]
     /// Whether any backend has failed recently.
     private(set) var hasFailures: Bool = false
     private(set) var backends: [BackendSelectionTable.Backend] = []
@@ -100,6 +102,9 @@ package struct PoolWeigher: Sendable {
         if hasFailures { weighFailures(after: seconds) }
         if settings.weighsTimes { for zone in zones { weighTimes(of: zone) } }
         spills = planSpills(after: seconds)
+        for spill in spills where spill.kind == .excess && spill.to.zoneRank > spill.from.zoneRank {
+            spilledAt[spill.from.zoneRank] = now
+        }
         for index in histories.indices { histories[index].pending = BackendOutcomes() }
         return before != (histories.map(\.rating), spills)
     }

@@ -51,6 +51,7 @@ extension Pool {
         pool.abortsOnClientHalfClose = section.boolean("abort_on_close") ?? pool.abortsOnClientHalfClose
         pool.buffersRequests = section.boolean("request_buffering") ?? pool.buffersRequests
         pool.onBackendDown = section.choice("on_down") ?? pool.onBackendDown
+        pool.zoneRouting = section.choice("zone_routing") ?? pool.zoneRouting
         pool.drainDeadline = section.duration("drain_deadline")
         return pool
     }

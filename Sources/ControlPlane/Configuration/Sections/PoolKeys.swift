@@ -23,6 +23,7 @@ package enum PoolKeys {
         Key("on_down", .cases(Pool.OnDown.self), .tenants), Key("drain_deadline", upToOneDay, .tenants),
         Key("abort_on_close", .boolean, .tenants), Key("request_buffering", .boolean, .tenants),
         Key("hash_balance_factor", .integer(100...100_000), .tenants),
+        Key("zone_routing", .cases(Pool.ZoneRouting.self), .tenants),
     ]
     static let hashKey: [Key] = [
         Key("header", .text, .tenants), Key("cookie", .text, .tenants),

@@ -23,6 +23,7 @@ extension PoolReport: JSONFieldCodable {
             try json.optionalField("limit_mode", &connectionLimitMode)
             try json.optionalField("limit_mode_reason", &approximateLimitReason)
             try json.field("backends", &backends)
+            try json.optionalField("zones", &zones)
             try json.optionalField("sources", &discoverySources)
         }
     }

@@ -1,3 +1,4 @@
+import Base
 package import Statistics
 
 /// Formats reports as text and tables for the terminal.
@@ -70,7 +71,22 @@ package enum ReportFormatter {
                 )
             }
         }
-        return table.lines + maxConnectionsModeLines(pools) + backendSourceLines(pools) + sourceErrorLines(sourceErrors)
+        return table.lines + zoneLines(pools) + maxConnectionsModeLines(pools) + backendSourceLines(pools)
+            + sourceErrorLines(sourceErrors)
+    }
+
+    private static func zoneLines(_ pools: [PoolReport]) -> [String] {
+        var table: TextTable = TextTable([
+            ("POOL", .left), ("ZONE", .left), ("ROUND TRIP", .right), ("SHARE", .right), ("SPILLS BECAUSE", .left),
+        ])
+        for pool in pools {
+            for zone in pool.zones ?? [] {
+                let distance: String = zone.roundTripSeconds.map { "\(($0 * 10_000).rounded() / 10) ms" } ?? "-"
+                let share: String = "\(UInt32(clamping: (zone.share * 100).rounded()))%"
+                table.add([pool.name, zone.name.isEmpty ? "-" : zone.name, distance, share, zone.spillReason ?? "-"])
+            }
+        }
+        return pools.contains { $0.zones != nil } ? [""] + table.lines : []
     }
 
     /// Formats a table of whether each pool's cluster-wide `max_connections` is enforced exactly or approximately, and why.

@@ -76,6 +76,9 @@ open class Connection: SocketEventSource {
     /// A live host acknowledges window probes even if its application does not read.
     open var isPeerUnresponsive: Bool { false }
 
+    /// The shortest round-trip time that TCP has measured, in microseconds.
+    open var roundTrip: Int? { nil }
+
     /// Whether the peer has closed its side, even if received data is still unread.
     open var hasPeerClosed: Bool { false }
 

@@ -144,6 +144,8 @@ final class NIOChannelConnectionAdapter: Connection, ChannelInboundHandler, Remo
 
     override var unacknowledgedBytes: Int { self.socketConnection?.unacknowledgedBytes ?? 0 }
 
+    override var roundTrip: Int? { self.socketConnection?.roundTrip }
+
     override var isPeerUnresponsive: Bool { self.socketConnection?.isPeerUnresponsive ?? false }
 
     override var hasPeerClosed: Bool { self.socketConnection?.hasPeerClosed ?? false }

@@ -203,6 +203,8 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         self.queuedBytes + (self.socket >= 0 ? StreamSocket.unacknowledgedBytes(self.socket) : 0)
     }
 
+    package override var roundTrip: Int? { self.socket >= 0 ? StreamSocket.roundTrip(of: self.socket) : nil }
+
     package override var isPeerUnresponsive: Bool { self.socket >= 0 && StreamSocket.isPeerUnresponsive(self.socket) }
 
     package override var hasPeerClosed: Bool { self.socket >= 0 && StreamSocket.hasPeerClosed(self.socket) }

@@ -71,6 +71,17 @@ package enum StreamSocket {
         return poll(&request, 1, 0) > 0
     }
 
+    /// Returns `tcpi_min_rtt` in microseconds, which unlike `tcpi_rtt` excludes delayed acknowledgments.
+    static func roundTrip(of socket: CInt) -> Int? {
+        // The `tcp_info` of glibc ends before this field, which is the 38th 32-bit word.
+        var words: [UInt32] = Array(repeating: .max, count: 38)
+        var length: socklen_t = socklen_t(words.count * 4)
+        guard getsockopt(socket, CInt(IPPROTO_TCP), TCP_INFO, &words, &length) == 0, words[37] != .max else {
+            return nil
+        }
+        return Int(words[37])
+    }
+
     /// Returns TCP_INFO (tcp(7)), or nil for other kinds of socket.
     private static func tcpInfo(of socket: CInt) -> tcp_info? {
         var info = tcp_info()

@@ -10,6 +10,7 @@ final class UpstreamHTTP2Stream: StreamConnectionAdapter, @unchecked Sendable {
     private static let endStreamTimeout = TimeAmount.seconds(5)
 
     private let connection: UpstreamHTTP2Connection
+    override var roundTrip: Int? { self.connection.transport?.roundTrip }
     private var endStreamTimer: Scheduled<Void>?
 
     init(connection: UpstreamHTTP2Connection) {

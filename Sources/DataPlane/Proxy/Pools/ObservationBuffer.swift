@@ -1,5 +1,6 @@
 import Backends
 import Balancing
+import EventLoops
 import NIOCore
 
 /// Reports one event loop's observations of backends to the control plane in batches.
@@ -46,6 +47,12 @@ final class ObservationBuffer {
 ///
 /// A request `isAimed` if the client could choose its backend. Its outcome is shown to operators but changes no weight.
 extension PerLoopPoolState {
+    func observeRoundTrip(of connection: Connection?, to backend: PerLoopBackendState) {
+        guard self.currentSnapshot.hasZones, backend.observation.roundTrip == nil else { return }
+        if !backend.hasObservation { self.worker.observations.add(backend) }
+        backend.observation.roundTrip = connection?.roundTrip
+    }
+
     func observeSuccess(at backend: PerLoopBackendState, isAimed: Bool = false, nanoseconds: UInt64? = nil) {
         if !backend.hasObservation { self.worker.observations.add(backend) }
         backend.observation.hasSuccess = true

@@ -29,6 +29,7 @@ extension ProxyServer {
         /// The fraction of its weight that each backend gets during slow start.
         let slowStartFactors: [Double]
         let removedBackends: [RemovedBackend]
+        let zones: [ZoneStatus]
         var limitFallbackReason: String?
 
         init(_ supervisor: PoolSupervisor, withBackends: Bool = true) {
@@ -36,6 +37,7 @@ extension ProxyServer {
             self.backends = withBackends ? supervisor.backends : []
             self.removedBackendHealthCheckCounts = supervisor.removedBackendCheckCounts
             self.remoteInFlightByBackend = self.backends.indices.map(supervisor.remoteInFlightCount)
+            self.zones = supervisor.zoneStatuses
             let now = supervisor.now()
             self.slowStartFactors = self.backends.indices.map { supervisor.slowStartFactor(ofBackend: $0, now: now) }
             self.removedBackends = supervisor.removedBackends.filter { $0.sharedState.load.inFlight > 0 }
@@ -203,6 +205,16 @@ extension ProxyServer {
         if supervisorState.backendList.hasConnectionLimits {
             pool.connectionLimitMode = supervisorState.limitFallbackReason == nil ? "exact" : "approximate"
             pool.approximateLimitReason = supervisorState.limitFallbackReason
+        }
+        if !supervisorState.zones.isEmpty {
+            pool.zones = supervisorState.zones.map { zone in
+                PoolReport.Zone(
+                    name: zone.name,
+                    roundTripSeconds: zone.roundTripMicroseconds.map { Double($0) / 1e6 },
+                    share: (zone.share * 1_000).rounded() / 1_000,
+                    spillReason: zone.spillReason?.rawValue
+                )
+            }
         }
         pool.queuedRequestCount = sharedPool.queuedRequestCount + sharedPool.outageTracker.waitingRequestCount
         pool.add(loopMetrics.metricsByPoolName[pool.name] ?? PoolMetrics())

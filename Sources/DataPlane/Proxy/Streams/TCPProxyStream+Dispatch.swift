@@ -200,6 +200,7 @@ extension TCPProxyStream {
         backend.counts.requests &+= 1
         self.addressFailover = nil
         self.stats.connectedAt = now
+        pool.observeRoundTrip(of: upstream.connection, to: backend)
         self.stats.trafficCounter = self.listener.tcpCounters.countConnection(at: backend.shared, of: pool)
         upstream.startForwarding(client)
         client.startForwarding(upstream)
