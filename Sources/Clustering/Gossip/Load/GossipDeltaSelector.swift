@@ -8,6 +8,13 @@ struct GossipDeltaSelector: Sendable {
         var lastSentValue: UInt64?
         /// How many times the key's removal has been gossiped, which is done by sending the value 0.
         var removalResendCount = 0
+        var sentInTick: UInt64?
+        /// How often 0 has been sent since the last other value, and in which tick that value was replaced.
+        var zeroSends: (count: Int, since: UInt64) = (.max, 0)
+
+        mutating func inheritSends(from old: Entry) {
+            (lastSentValue, sentInTick, zeroSends) = (old.lastSentValue, old.sentInTick, old.zeroSends)
+        }
     }
 
     /// How many times a key's removal is gossiped, by sending the value 0, before the key is forgotten.
@@ -22,6 +29,33 @@ struct GossipDeltaSelector: Sendable {
     /// The remaining elements are removed keys whose removal is still being gossiped.
     private var activeEntryCount = 0
     private var resendCursor = 0
+    /// Whether zeros are omitted from the rotation once the peers must have received them.
+    private var omitsZeros: Bool = false
+    private var tick: UInt64 = 0
+
+    /// The number of entries up to which zeros are always repeated, since that costs little.
+    private static let maxDenseCount: Int = 32
+    /// The minimum number of ticks for which a new zero is repeated, to outlast a short outage.
+    private static let minZeroTicks: UInt64 = 50
+
+    /// Starts a gossip interval, and moves the rotation past the entries that the last one sent.
+    mutating func beginTick(omitsZeros: Bool) {
+        for _ in entries.indices {
+            resendCursor %= entries.count
+            guard entries[resendCursor].sentInTick == tick || isOmitted(resendCursor) else { break }
+            resendCursor += 1
+        }
+        self.omitsZeros = omitsZeros && entries.count > Self.maxDenseCount
+        tick += 1
+    }
+
+    private func isOmitted(_ index: Int) -> Bool {
+        guard omitsZeros, index < activeEntryCount else { return false }
+        let entry: Entry = entries[index]
+        guard entry.value == 0, entry.lastSentValue ?? 0 == 0 else { return false }
+        return entry.zeroSends.count == .max
+            || entry.zeroSends.count >= Self.maxResendsOfRemovedKey && tick - entry.zeroSends.since >= Self.minZeroTicks
+    }
 
     /// The number of keys, including removed ones whose removal is still being gossiped.
     var count: Int { entries.count }
@@ -54,35 +88,38 @@ struct GossipDeltaSelector: Sendable {
         }
     }
 
-    /// Returns the entries to send, most urgent first: those due for a periodic resend, then those that changed most.
+    /// Returns the entries to send, alternating between those that changed most and those due for a periodic resend.
     ///
     /// - Parameter resendFraction: The fraction of all entries to resend now, 0 to 1.
     /// - Returns: The entries' indices, without duplicates.
     func indicesToSend(resendFraction: Double) -> [Int] {
         guard !entries.isEmpty else { return [] }
-        let quota = min(entries.count, Int((Double(entries.count) * max(0, resendFraction)).rounded(.up)))
-        var due: [Int] = []
-        due.reserveCapacity(entries.count)
-        let start = resendCursor < entries.count ? resendCursor : 0
-        for step in 0..<quota { due.append((start + step) % entries.count) }
-        var changed: [(index: Int, change: UInt64)] = []
-        for index in entries.indices {
-            let entry = entries[index]
-            guard entry.lastSentValue != entry.value else { continue }
-            let isInRound = (index - start + entries.count) % entries.count < quota
-            if !isInRound { changed.append((index, Self.changeSinceLastSent(of: entry))) }
+        let start: Int = resendCursor < entries.count ? resendCursor : 0
+        let rotation: [Int] = [start..<entries.count, 0..<start].joined().filter { !isOmitted($0) }
+        let quota: Int = min(rotation.count, Int((Double(rotation.count) * max(0, resendFraction)).rounded(.up)))
+        let changed: [Int] = rotation.filter { entries[$0].lastSentValue != entries[$0].value }.sorted {
+            Self.changeSinceLastSent(of: entries[$0]) > Self.changeSinceLastSent(of: entries[$1])
         }
-        if changed.count > 1 {
-            changed.sort { $0.change == $1.change ? $0.index < $1.index : $0.change > $1.change }
+        // One omitted zero per tick eventually corrects a peer that missed every repetition.
+        var due: [Int] = [Int(tick % UInt64(entries.count))].filter(isOmitted)
+        var isDue: [Bool] = Array(repeating: false, count: entries.count)
+        func add(_ index: Int) {
+            if !isDue[index] { due.append(index) }
+            isDue[index] = true
         }
-        for item in changed { due.append(item.index) }
+        for step in 0..<max(quota, changed.count) {
+            if step < quota { add(rotation[step]) }
+            if step < changed.count { add(changed[step]) }
+        }
         return due
     }
 
     mutating func markSent(_ index: Int) {
-        entries[index].lastSentValue = entries[index].value
+        guard !isOmitted(index) else { return }
+        if entries[index].value == 0, entries[index].lastSentValue ?? 0 != 0 { entries[index].zeroSends = (0, tick) }
+        if entries[index].zeroSends.count < Self.maxResendsOfRemovedKey { entries[index].zeroSends.count += 1 }
+        (entries[index].lastSentValue, entries[index].sentInTick) = (entries[index].value, tick)
         if index >= activeEntryCount { entries[index].removalResendCount += 1 }
-        if index == (resendCursor < entries.count ? resendCursor : 0) { resendCursor = index + 1 }
     }
 
     private static func changeSinceLastSent(of entry: Entry) -> UInt64 {
@@ -107,8 +144,9 @@ struct GossipDeltaSelector: Sendable {
             let (key, value) = entryAt(index)
             let near = position..<min(position + Self.maxEntriesForLinearSearch, entries.count)
             let found = near.first { entries[$0].key == key }
-            next.append(Entry(key: key, value: value, lastSentValue: found.flatMap { entries[$0].lastSentValue }))
+            next.append(Entry(key: key, value: value))
             if let found {
+                next[index].inheritSends(from: entries[found])
                 passed += entries[position..<found]
                 position = found + 1
             } else {
@@ -116,11 +154,9 @@ struct GossipDeltaSelector: Sendable {
             }
         }
         passed += entries[position...]
-        var old = Dictionary(passed.map { ($0.key, $0.lastSentValue) }, uniquingKeysWith: { $1 })
+        var old = Dictionary(passed.map { ($0.key, $0) }, uniquingKeysWith: { $1 })
         for index in new {
-            if let lastSentValue = old.removeValue(forKey: next[index].key) {
-                next[index].lastSentValue = lastSentValue
-            }
+            if let known = old.removeValue(forKey: next[index].key) { next[index].inheritSends(from: known) }
         }
         if sendsRemovedAsZero {
             for entry in passed where old[entry.key] != nil && entry.removalResendCount < Self.maxResendsOfRemovedKey {
@@ -131,7 +167,8 @@ struct GossipDeltaSelector: Sendable {
                         key: entry.key,
                         value: 0,
                         lastSentValue: lastSentValue,
-                        removalResendCount: entry.removalResendCount
+                        removalResendCount: entry.removalResendCount,
+                        sentInTick: entry.sentInTick
                     )
                 )
             }

@@ -6,9 +6,18 @@ struct LoadReportMessageBuilder: Sendable {
     private static let maxMessagesPerTick = 4
     /// The maximum size in bytes of a load message without its rates, counts and health reports.
     private static let messageOverheadBytes = 48
+    private static let maxEntryBytes: Int = 21
     /// The maximum number of unchanged per-client connection counts resent per gossip interval, which leaves room for
     /// changed ones.
     private static let maxUnchangedClientCountsPerTick = 128
+
+    /// The number of rate limit buckets whose unsent usage is carried over to the next tick.
+    private static let maxUnsentBuckets: Int = 4_096
+
+    /// The kinds of state, which take turns in filling the packets so that none crowds out another.
+    private enum Kind: Int, CaseIterable {
+        case health, essentialCounts, poolRates, backendCounts, clientCounts, rateLimitUsage
+    }
 
     /// The sequence number of the last gossip interval in which load was sent.
     private(set) var sequence: UInt64 = 0
@@ -16,21 +25,31 @@ struct LoadReportMessageBuilder: Sendable {
     private var report = LoadReport()
     private var healthReports: [HealthReport] = []
     private var healthReportsUpdatedAt = Duration.zero
-    private var poolRateDeltaSelector = GossipDeltaSelector()
-    private var backendCountDeltaSelector = GossipDeltaSelector()
-    private var healthReportDeltaSelector = GossipDeltaSelector()
-    private var clientCountDeltaSelector = GossipDeltaSelector()
+    /// A selector for each kind except rate limit usage, which is sent only once.
+    private var selectors: [GossipDeltaSelector] = Kind.allCases.dropLast().map { _ in GossipDeltaSelector() }
+    private var unsentUsage: [LoadReport.RateLimitBucketUsage] = []
 
     /// Replaces the node's load.
     mutating func update(_ report: LoadReport) {
         self.report = report
-        poolRateDeltaSelector.replaceEntries(count: report.poolRates.count, sendsRemovedAsZero: true) {
+        // A backend that stops being essential still has its count, so removals are not sent as 0.
+        selectors[Kind.essentialCounts.rawValue].replaceEntries(
+            count: report.essentialCounts.count,
+            sendsRemovedAsZero: false
+        ) {
+            (report.essentialCounts[$0].key.rawValue, UInt64(report.essentialCounts[$0].inFlight))
+        }
+        selectors[Kind.poolRates.rawValue].replaceEntries(count: report.poolRates.count, sendsRemovedAsZero: true) {
             (report.poolRates[$0].key.rawValue, UInt64(report.poolRates[$0].milliPicksPerSecond))
         }
-        backendCountDeltaSelector.replaceEntries(count: report.backendCounts.count, sendsRemovedAsZero: true) {
+        selectors[Kind.backendCounts.rawValue].replaceEntries(
+            count: report.backendCounts.count,
+            sendsRemovedAsZero: true
+        ) {
             (report.backendCounts[$0].key.rawValue, UInt64(report.backendCounts[$0].inFlight))
         }
-        clientCountDeltaSelector.replaceEntries(count: report.clientCounts.count, sendsRemovedAsZero: true) {
+        selectors[Kind.clientCounts.rawValue].replaceEntries(count: report.clientCounts.count, sendsRemovedAsZero: true)
+        {
             (report.clientCounts[$0].key.rawValue, report.clientCounts[$0].wireValue)
         }
     }
@@ -40,7 +59,7 @@ struct LoadReportMessageBuilder: Sendable {
         self.healthReports = healthReports.count > maxCount ? Array(healthReports.prefix(maxCount)) : healthReports
         healthReportsUpdatedAt = now
         let taken = self.healthReports
-        healthReportDeltaSelector.replaceEntries(count: taken.count, sendsRemovedAsZero: false) {
+        selectors[Kind.health.rawValue].replaceEntries(count: taken.count, sendsRemovedAsZero: false) {
             (taken[$0].key.rawValue, taken[$0].isUp ? 1 : 0)
         }
     }
@@ -56,73 +75,99 @@ struct LoadReportMessageBuilder: Sendable {
     ///   - refreshPeriod: The period within which every value is sent. Zero sends everything now.
     ///   - maxMessageBytes: The maximum message size in bytes.
     ///   - wantsRelay: Whether receivers should forward the messages.
+    ///   - bytesPerSecond: The budget for entries, or nil if an older member needs every value, including zeros.
     /// - Returns: One message per packet. There is always at least one, with the node's totals.
-    mutating func nextMessages(now: Duration, refreshPeriod: Duration, maxMessageBytes: Int, wantsRelay: Bool)
+    mutating func nextMessages(
+        now: Duration,
+        refreshPeriod: Duration,
+        maxMessageBytes: Int,
+        wantsRelay: Bool,
+        bytesPerSecond: Int? = nil
+    )
         -> [LoadReportMessage]
     {
         let elapsed = lastTickAt.map { now - $0 } ?? refreshPeriod
         // Resend 15 % more entries than the elapsed time requires, so that all are resent within the refresh period
         // even if timers fire late.
         let share = refreshPeriod > .zero ? min(1, elapsed / refreshPeriod * 1.15) : 1
+        addUsage(report.rateLimitUsage)
+        report.rateLimitUsage = []
         sequence &+= 1
         lastTickAt = now
-        var dueHealthReports = healthReportDeltaSelector.indicesToSend(resendFraction: share)[...]
-        var dueRates = poolRateDeltaSelector.indicesToSend(resendFraction: share)[...]
-        var dueCounts = backendCountDeltaSelector.indicesToSend(resendFraction: share)[...]
-        var dueClients = clientCountDeltaSelector.indicesToSend(
-            resendFraction: min(
-                share,
-                Double(Self.maxUnchangedClientCountsPerTick) / Double(max(1, clientCountDeltaSelector.count))
+        for kind in Kind.allCases.dropLast() {
+            selectors[kind.rawValue].beginTick(
+                omitsZeros: bytesPerSecond != nil && (kind == .poolRates || kind == .backendCounts)
             )
-        )[...]
-        var uses = report.rateLimitUsage[...]
-        report.rateLimitUsage = []
+        }
+        let clientShare: Double =
+            Double(Self.maxUnchangedClientCountsPerTick) / Double(max(1, selectors[Kind.clientCounts.rawValue].count))
+        var due: [ArraySlice<Int>] =
+            zip(Kind.allCases, selectors).map { kind, selector in
+                selector.indicesToSend(resendFraction: kind == .clientCounts ? min(share, clientShare) : share)[...]
+            } + [ArraySlice(unsentUsage.indices)]
+        var budget: Int = bytesPerSecond.map { Int(Double($0) * min(1, max(0.02, elapsed / .seconds(1)))) } ?? .max
         var parts: [LoadReportMessage] = []
+        var turn: Int = Int(sequence % UInt64(due.count))
+        var hasMore: Bool { budget > 0 && due.contains { !$0.isEmpty } }
         repeat {
             var part = LoadReportMessage(sequence: sequence, wantsRelay: wantsRelay)
             part.report.inFlight = report.inFlight
             part.report.sharedSocketConnections = report.sharedSocketConnections
             part.report.acceptCounter = report.acceptCounter
-            // Health reports initially get at most half of the packet, so that they never crowd out the request counts.
-            var remainingBytes = maxMessageBytes - Self.messageOverheadBytes
-            var half = remainingBytes / 2
-            remainingBytes -= half
-            appendHealthReports(to: &part.healthReports, from: &dueHealthReports, remainingBytes: &half, now: now)
-            remainingBytes += half
-            // Per-client connection counts are guaranteed a quarter of the packet's free space, plus any that remains
-            // at the end.
-            var quarter = remainingBytes / 4
-            remainingBytes -= quarter
-            appendClientCounts(to: &part.report.clientCounts, from: &dueClients, remainingBytes: &quarter)
-            remainingBytes += quarter
-            appendPoolRates(to: &part.report.poolRates, from: &dueRates, remainingBytes: &remainingBytes)
-            appendBackendCounts(to: &part.report.backendCounts, from: &dueCounts, remainingBytes: &remainingBytes)
-            Self.appendRateLimitUsage(to: &part.report.rateLimitUsage, from: &uses, remainingBytes: &remainingBytes)
-            appendHealthReports(
-                to: &part.healthReports,
-                from: &dueHealthReports,
-                remainingBytes: &remainingBytes,
-                now: now
-            )
-            appendClientCounts(to: &part.report.clientCounts, from: &dueClients, remainingBytes: &remainingBytes)
+            var space: Int = maxMessageBytes - Self.messageOverheadBytes
+            while space >= Self.maxEntryBytes, hasMore {
+                turn = (turn + 1) % due.count
+                guard let kind = Kind(rawValue: turn), let index = due[turn].popFirst() else { continue }
+                let size: Int = append(kind, at: index, to: &part, now: now)
+                (space, budget) = (space - size, budget - size)
+            }
             parts.append(part)
-        } while parts.count < Self.maxMessagesPerTick
-            && !(dueHealthReports.isEmpty && dueRates.isEmpty && dueCounts.isEmpty && dueClients.isEmpty
-                && uses.isEmpty)
+        } while parts.count < Self.maxMessagesPerTick && hasMore
+        unsentUsage = unsentUsage.suffix(due[Kind.rateLimitUsage.rawValue].count)
         return parts
     }
 
-    private static func appendRateLimitUsage(
-        to list: inout [LoadReport.RateLimitBucketUsage],
-        from unsentUsage: inout ArraySlice<LoadReport.RateLimitBucketUsage>,
-        remainingBytes: inout Int
-    ) {
-        while let use = unsentUsage.first {
-            let size = 8 + PayloadWriter.varintSize(of: use.refillMicroseconds)
-            guard size <= remainingBytes else { return }
-            remainingBytes -= size
-            list.append(use)
-            unsentUsage.removeFirst()
+    /// Adds an entry to a message and returns its size in bytes.
+    private mutating func append(_ kind: Kind, at index: Int, to message: inout LoadReportMessage, now: Duration) -> Int
+    {
+        guard kind != .rateLimitUsage else {
+            message.report.rateLimitUsage.append(unsentUsage[index])
+            return 8 + PayloadWriter.varintSize(of: unsentUsage[index].refillMicroseconds)
+        }
+        let (key, value): (UInt64, UInt64) = (
+            selectors[kind.rawValue].key(at: index), selectors[kind.rawValue].value(at: index)
+        )
+        selectors[kind.rawValue].markSent(index)
+        switch kind {
+        case .health:
+            let health: HealthReport = healthReport(index, now: now)
+            message.healthReports.append(health)
+            return 8 + PayloadWriter.varintSize(of: UInt64(health.consecutiveResults) << 1)
+                + PayloadWriter.varintSize(of: UInt64(health.ageMilliseconds))
+                + PayloadWriter.varintSize(of: health.backendUptimeWireValue)
+        case .poolRates:
+            message.report.poolRates.append(
+                .init(key: PoolKey(rawValue: key), milliPicksPerSecond: UInt32(clamping: value))
+            )
+        case .clientCounts:
+            message.report.clientCounts.append(.init(key: ConnectionLimitClientID(rawValue: key), encoded: value))
+        default:
+            message.report.backendCounts.append(
+                .init(key: BackendKey(rawValue: key), inFlight: UInt32(clamping: value))
+            )
+        }
+        return 8 + PayloadWriter.varintSize(of: value)
+    }
+
+    /// Adds new usage to what earlier ticks had no space for, keeping the largest first.
+    private mutating func addUsage(_ usage: [LoadReport.RateLimitBucketUsage]) {
+        guard !unsentUsage.isEmpty else { return unsentUsage = usage }
+        let sums: [UInt64: UInt64] = Dictionary(
+            (unsentUsage + usage).map { ($0.key.rawValue, $0.refillMicroseconds) },
+            uniquingKeysWith: &+
+        )
+        unsentUsage = sums.sorted { ($0.value, $0.key) > ($1.value, $1.key) }.prefix(Self.maxUnsentBuckets).map {
+            .init(key: RateLimitBucketID(rawValue: $0.key), refillMicroseconds: $0.value)
         }
     }
 
@@ -132,77 +177,5 @@ struct LoadReportMessageBuilder: Sendable {
         healthReport.ageMilliseconds = UInt32(clamping: UInt64(healthReport.ageMilliseconds) &+ elapsed)
         healthReport.upForMilliseconds = healthReport.upForMilliseconds.map { UInt32(clamping: UInt64($0) &+ elapsed) }
         return healthReport
-    }
-
-    private mutating func appendHealthReports(
-        to list: inout [HealthReport],
-        from dueIndices: inout ArraySlice<Int>,
-        remainingBytes: inout Int,
-        now: Duration
-    ) {
-        while let index = dueIndices.first {
-            let healthReport = healthReport(index, now: now)
-            let size =
-                8 + PayloadWriter.varintSize(of: UInt64(healthReport.consecutiveResults) << 1)
-                + PayloadWriter.varintSize(of: UInt64(healthReport.ageMilliseconds))
-                + PayloadWriter.varintSize(of: healthReport.backendUptimeWireValue)
-            guard size <= remainingBytes else { return }
-            remainingBytes -= size
-            list.append(healthReport)
-            healthReportDeltaSelector.markSent(index)
-            dueIndices.removeFirst()
-        }
-    }
-
-    private mutating func appendPoolRates(
-        to list: inout [LoadReport.PoolRate],
-        from dueIndices: inout ArraySlice<Int>,
-        remainingBytes: inout Int
-    ) {
-        while let index = dueIndices.first {
-            let value = poolRateDeltaSelector.value(at: index)
-            let size = 8 + PayloadWriter.varintSize(of: value)
-            guard size <= remainingBytes else { return }
-            remainingBytes -= size
-            let key = PoolKey(rawValue: poolRateDeltaSelector.key(at: index))
-            list.append(.init(key: key, milliPicksPerSecond: UInt32(clamping: value)))
-            poolRateDeltaSelector.markSent(index)
-            dueIndices.removeFirst()
-        }
-    }
-
-    private mutating func appendBackendCounts(
-        to list: inout [LoadReport.BackendCount],
-        from dueIndices: inout ArraySlice<Int>,
-        remainingBytes: inout Int
-    ) {
-        while let index = dueIndices.first {
-            let value = backendCountDeltaSelector.value(at: index)
-            let size = 8 + PayloadWriter.varintSize(of: value)
-            guard size <= remainingBytes else { return }
-            remainingBytes -= size
-            let key = BackendKey(rawValue: backendCountDeltaSelector.key(at: index))
-            list.append(.init(key: key, inFlight: UInt32(clamping: value)))
-            backendCountDeltaSelector.markSent(index)
-            dueIndices.removeFirst()
-        }
-    }
-
-    private mutating func appendClientCounts(
-        to list: inout [LoadReport.ClientCount],
-        from dueIndices: inout ArraySlice<Int>,
-        remainingBytes: inout Int
-    ) {
-        while let index = dueIndices.first {
-            let value = clientCountDeltaSelector.value(at: index)
-            let size = 8 + PayloadWriter.varintSize(of: value)
-            guard size <= remainingBytes else { return }
-            remainingBytes -= size
-            list.append(
-                .init(key: ConnectionLimitClientID(rawValue: clientCountDeltaSelector.key(at: index)), encoded: value)
-            )
-            clientCountDeltaSelector.markSent(index)
-            dueIndices.removeFirst()
-        }
     }
 }

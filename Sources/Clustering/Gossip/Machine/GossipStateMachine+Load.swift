@@ -7,6 +7,9 @@ extension GossipStateMachine {
     /// For how many resend periods a health report received from its author takes precedence over copies that others forward.
     private static let resendPeriodsToPreferDirectHealthReports = 3
 
+    /// The bytes of load entries that a node receives per second from all members together, at most.
+    private static let loadBytesPerSecond: Int = 1_200_000
+
     /// How long a health report stays valid without a refresh.
     var healthReportTTL: Duration { settings.unchangedReportResendPeriod * Self.healthReportTTLInResendPeriods }
 
@@ -35,7 +38,9 @@ extension GossipStateMachine {
             now: time,
             refreshPeriod: isFullReport ? .zero : settings.unchangedReportResendPeriod,
             maxMessageBytes: maxMessageBytes,
-            wantsRelay: wantsRelay
+            wantsRelay: wantsRelay,
+            bytesPerSecond: memberTable.minProtocolVersion >= GossipProtocolVersion.firstWithSparseLoad
+                ? Self.loadBytesPerSecond / max(1, memberTable.liveMemberSlots.count) : nil
         )
     }
 

@@ -30,4 +30,6 @@ package enum GossipProtocolVersion {
     package static let firstWithDataPlaneMessages: UInt8 = 8
     /// The first version whose limit coordinator can serve the newest request first.
     package static let firstWithAdaptiveQueues: UInt8 = 9
+    /// The first version that needs no load report entry for an idle backend.
+    static let firstWithSparseLoad: UInt8 = 9
 }

@@ -64,6 +64,10 @@ package struct LoadReport: Sendable, Equatable {
     /// In-flight counts by backend.
     package var backendCounts: [BackendCount]
     package var poolRates: [PoolRate]
+    /// Counts that are repeated every second however many others there are, and that arrive among ``backendCounts``.
+    ///
+    /// A pool's key with a count of 1 says that the member has run out of slots in that pool.
+    package var essentialCounts: [BackendCount] = []
     /// The member's in-flight requests and connections, summed over all pools.
     package var inFlight: UInt32
     /// The member's open client connections that came from listening sockets shared with other Apus processes on its host.
