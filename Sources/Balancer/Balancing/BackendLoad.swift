@@ -28,6 +28,9 @@ package final class BackendLoad: Sendable {
     /// This node's part of the backend's `max_connections` in a cluster.
     package let connectionQuota: ConnectionSlotQuota
 
+    /// The in-flight count up to which this node's approximate share of `max_connections` can grow, or 0 if it cannot.
+    let fullAt: Atomic<Int> = Atomic(0)
+
     package init() { connectionQuota = ConnectionSlotQuota(in: requestCounters) }
 
     /// The number of HTTP requests, TCP connections or UDP sessions now in flight to the backend.

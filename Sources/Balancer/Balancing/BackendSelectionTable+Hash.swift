@@ -24,7 +24,10 @@ extension BackendSelectionTable {
             else { return failureResult(tried: tried) }
             let overflow =
                 hasKey && hashLoadBound != nil ? boundedLoadFallback(for: first, hash: hash, tried: tried) : nil
-            guard tryAcquire(backendAt: overflow ?? first, tried: tried) else { continue }
+            guard tryAcquire(backendAt: overflow ?? first, tried: tried) else {
+                if mayGetShare(ofBackend: overflow ?? first) { return .awaitingShare }
+                continue
+            }
             if overflow != nil { hashLoadBound?.countDivertedRequest() }
             return .backend(overflow ?? first)
         }
@@ -47,6 +50,7 @@ extension BackendSelectionTable {
             where: { isAvailable($0, excluding: tried) }
         ) {
             if tryAcquire(backendAt: best, tried: tried) { return .backend(best) }
+            if mayGetShare(ofBackend: best) { return .awaitingShare }
         }
         return failureResult(tried: tried)
     }
@@ -57,11 +61,12 @@ extension BackendSelectionTable {
     /// unavailable.
     private static var maxRehashAttempts: Int { 32 }
 
-    /// Whether a backend is usable, untried and below its in-flight limit.
+    /// Whether a backend is usable, untried and not full.
     private func isAvailable(_ backendIndex: Int, excluding tried: TriedBackendIndices) -> Bool {
         let limit = inFlightLimit(ofBackend: backendIndex)
         return !tried.contains(backendIndex)
-            && (limit == .max || backendLoadsAndWeights[backendIndex].inFlight < Int(limit))
+            && (limit == .max || backendLoadsAndWeights[backendIndex].inFlight < Int(limit)
+                || acceptsNewRequests(backendIndex) && mayGetShare(ofBackend: backendIndex))
     }
 
     /// Returns the backend that the hash maps to or, if that one is unavailable, the next in the algorithm's order.

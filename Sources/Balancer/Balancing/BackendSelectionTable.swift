@@ -1,4 +1,5 @@
 package import Base
+import Synchronization
 
 /// An immutable snapshot of a pool's backends, from which all event loops pick without locks.
 ///
@@ -280,6 +281,21 @@ package final class BackendSelectionTable: Sendable {
 
     /// The reason why no backend was picked.
     func failureResult(tried: TriedBackendIndices) -> BalancingAlgorithmResult {
-        hasUntriedActiveBackend(excluding: tried) ? .full : .none
+        guard hasUntriedActiveBackend(excluding: tried) else { return .none }
+        return tiers.contains {
+            ($0.id.grade != .failing || $0.id == firstTier.id) && mayGetShare(in: $0, tried: tried)
+        } ? .awaitingShare : .full
+    }
+
+    /// Whether a backend has free slots beyond this node's approximate share.
+    package func mayGetShare(ofBackend index: Int) -> Bool {
+        targetSharesView != nil && inFlightCount(ofBackend: index) < loads[index].fullAt.load(ordering: .relaxed)
+    }
+
+    func mayGetShare(in tier: BackendTier, tried: TriedBackendIndices) -> Bool {
+        targetSharesView != nil
+            && tier.usableBackends.configuredBackendIndices.contains {
+                !tried.contains(Int($0)) && mayGetShare(ofBackend: Int($0))
+            }
     }
 }

@@ -6,6 +6,8 @@ package enum BalancingAlgorithmResult: Sendable, Equatable {
     case backend(Int)
     /// Backends could serve the request but all of them are at their `max_connections`: waiting may help.
     case full
+    /// A backend has room, but this node has used its share of the limit, which grows with the next load reports.
+    case awaitingShare
     /// No usable, untried backend is left, so waiting does not help.
     case none
 }

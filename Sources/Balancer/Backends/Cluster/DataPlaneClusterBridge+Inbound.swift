@@ -19,6 +19,9 @@ extension DataPlaneClusterBridge {
         var counts: [Int: [ClusterLoadEstimator.Report.BackendInFlight]] = [:]
         // Skip zero in-flight counts for idle pools to save work. The loop over pools below still updates them periodically.
         for count in report.backendCounts {
+            if let pool = self.poolIndexByGossipID[PoolKey(rawValue: count.key.rawValue)] {
+                self.supervisors[pool].setSaturated(count.inFlight > 0, member: member.name)
+            }
             guard let pool = self.poolIndexByBackend[count.key],
                 count.inFlight > 0 || !self.loadTable.isIdle(poolAt: pool),
                 let backend = self.supervisors[pool].backendList.index(of: count.key)

@@ -220,6 +220,14 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
         )
         self.updateSameHostInstanceTable { table, _ in table.recordLocalAcceptCount(load.acceptCounter, at: time) }
         for pool in self.supervisors.indices where !self.loadTable.isIdle(poolAt: pool) {
+            if let isSaturated = self.supervisors[pool].saturation(at: time) {
+                load.essentialCounts.append(
+                    .init(
+                        key: BackendKey(rawValue: self.loadTable.samplers[pool].poolGossipID.rawValue),
+                        inFlight: isSaturated ? 1 : 0
+                    )
+                )
+            }
             self.inFlightCountBroadcaster.enableOrDisableUpdates(
                 for: self.supervisors[pool],
                 roundTripTime: self.connectionLimitEnforcer.roundTripTime
@@ -228,6 +236,17 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
         self.loadTable.sampleDuePools(self.supervisors, at: time)
         (load.backendCounts, load.poolRates) = (self.loadTable.backendInFlightCounts, self.loadTable.poolRequestRates)
         for count in load.backendCounts { load.inFlight &+= count.inFlight }
+        // Members remove an override once no load report lists its backend.
+        for override in self.overridesByPoolName.values.joined() {
+            let key: BackendKey = GossipKeyHasher.backendKey(override.subject.backend, inPool: override.subject.pool)
+            guard let (pool, backend) = self.indices(of: key) else { continue }
+            load.essentialCounts.append(
+                .init(
+                    key: key,
+                    inFlight: UInt32(clamping: self.supervisors[pool].selectionTable.inFlightCount(ofBackend: backend))
+                )
+            )
+        }
         load.rateLimitUsage = self.rateLimitBuckets.takeUsageReport(maxBuckets: Self.maxReportedRateLimitBuckets)
         load.clientCounts = self.clientConnectionCounts.reportsForPeers(maxClients: Self.maxReportedClients).map {
             LoadReport.ClientCount($0)

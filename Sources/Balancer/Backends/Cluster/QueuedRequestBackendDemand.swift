@@ -37,6 +37,21 @@ package final class QueuedRequestBackendDemand: Sendable {
     package let stickyRequestsAllowedToSkipQueue = NonBlockingSemaphore()
     private let demandByEventLoop = Mutex<[Int: LoopDemand]>([:])
     private let awaitsClusterConnectionSlot = Atomic<Bool>(false)
+    private let saturated: Atomic<Bool> = Atomic(false)
+    private let poolShareCanGrow: Atomic<Bool> = Atomic(false)
+
+    /// Whether the pool's `max_connections` has free slots beyond this node's approximate share.
+    package var mayGetPoolShare: Bool {
+        get { self.poolShareCanGrow.load(ordering: .relaxed) }
+        set { self.poolShareCanGrow.store(newValue, ordering: .relaxed) }
+    }
+
+    /// Records that a request found no free slot, whether or not it can be queued.
+    package func markSaturated() {
+        if !self.saturated.load(ordering: .relaxed) { self.saturated.store(true, ordering: .relaxed) }
+    }
+
+    func takeSaturated() -> Bool { self.saturated.exchange(false, ordering: .relaxed) }
 
     /// Whether the last request without a connection slot was only waiting for the cluster to assign one to this node.
     ///

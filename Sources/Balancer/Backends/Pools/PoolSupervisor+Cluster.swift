@@ -1,6 +1,7 @@
 import ApusConfiguration
 import Balancing
 import Base
+import ClusterLimits
 import Gossip
 import Health
 
@@ -37,6 +38,7 @@ extension PoolSupervisor {
     /// Otherwise limits would be wrong for up to a second, until the members report again.
     func copyLoadReports(from previousSupervisor: PoolSupervisor) {
         let indices = self.backendList.backendIndices(in: previousSupervisor.backendList)
+        self.saturatedUntil = previousSupervisor.saturatedUntil
         self.connectionLimitShare = previousSupervisor.connectionLimitShare
         let now = self.now()
         if let coordinator = previousSupervisor.loadCoordinator {
@@ -66,12 +68,14 @@ extension PoolSupervisor {
         for member in members where self.loadCoordinator?.dropReports(from: member) == true {
             self.loopCallbacks.wakeQueuedRequests()
         }
+        for member in members { self.setSaturated(false, member: member) }
         self.membersExcludedFromLimits = members
         self.updateConnectionLimitShare()
     }
 
     /// Discards the reports of a member that died, left or restarted.
     func removeMemberReports(_ member: String) {
+        self.setSaturated(false, member: member)
         self.inFlightCountsByMember[member] = nil
         self.updateConnectionLimitShare()
         if self.loadCoordinator?.dropReports(from: member) == true { self.loopCallbacks.wakeQueuedRequests() }
@@ -232,16 +236,44 @@ extension PoolSupervisor {
         guard let slots = self.sharedPool.requestSlots, let max = self.sharedPool.configuration.maxConnections else {
             return
         }
-        let share = self.connectionLimitShare.localLimit(
+        let (share, fullAt): (Int, Int) = self.connectionLimitShare.localLimit(
             clusterLimit: max,
             peersInFlight: self.inFlightCountsByMember.reduce(0) {
                 self.membersExcludedFromLimits.contains($1.key) ? $0 : $1.value.reduce($0, +)
             },
+            saturatedPeers: self.saturatedMembers.compactMap { self.reportedUsage(of: $0, backend: nil)?.inFlight },
             nodeCount: Set(self.healthCheckingMembers).union([self.dependencies.nodeName]).count,
             arePeerCountsKnown: !self.inFlightCountsByMember.isEmpty
         )
         let limit: Int = self.sharedPool.connectionQuota?.inFlightLimit(approximateShare: share) ?? share
-        if slots.setLimit(limit) { self.loopCallbacks.wakeQueuedRequests() }
+        let couldGrow: Bool = self.sharedPool.queuedDemand.mayGetPoolShare
+        let canGrow: Bool = self.sharedPool.connectionQuota?.inFlightLimit(approximateShare: fullAt) ?? 0 > limit
+        self.sharedPool.queuedDemand.mayGetPoolShare = canGrow
+        if slots.setLimit(limit) || couldGrow && !canGrow { self.loopCallbacks.wakeQueuedRequests() }
+    }
+
+    /// Returns what a member last reported for a backend or the whole pool, or nil if it has gone silent.
+    func reportedUsage(of member: String, backend: Int?) -> ReportedUsage? {
+        guard let counts = self.inFlightCountsByMember[member], !self.membersExcludedFromLimits.contains(member) else {
+            return nil
+        }
+        return ReportedUsage(
+            inFlight: backend.map { counts[$0] } ?? counts.reduce(0, +),
+            isSaturated: self.saturatedMembers.contains(member)
+        )
+    }
+
+    func setSaturated(_ isSaturated: Bool, member: String) {
+        if isSaturated { self.saturatedMembers.insert(member) } else { self.saturatedMembers.remove(member) }
+        self.loadCoordinator?.saturatedMembers = self.saturatedMembers
+    }
+
+    /// Whether this node has run out of slots within the last second, or nil once the peers must know that it has not.
+    func saturation(at time: Duration) -> Bool? {
+        if self.sharedPool.queuedDemand.takeSaturated() || self.sharedPool.queuedRequestCount > 0 {
+            self.saturatedUntil = time + .seconds(1)
+        }
+        return self.saturatedUntil.flatMap { time < $0 + .seconds(10) ? time < $0 : nil }
     }
 
     /// Records the in-flight count that is being reported to other members.

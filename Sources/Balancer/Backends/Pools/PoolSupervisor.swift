@@ -71,6 +71,10 @@ package final class PoolSupervisor: @unchecked Sendable {
     /// The ``PoolLoadCoordinator`` from before the backend list changed, with each backend's former index; kept until its
     /// replacement is created.
     @Boxed var previousLoadCoordinator: (PoolLoadCoordinator, indices: [Int?])?
+    /// The peers that have run out of slots in this pool.
+    var saturatedMembers: Set<String> = []
+    /// Until when this node reports that it has run out of slots.
+    var saturatedUntil: Duration?
     /// This node's share of the pool-level `max_connections`.
     var connectionLimitShare = ClusterConnectionLimitShare()
 

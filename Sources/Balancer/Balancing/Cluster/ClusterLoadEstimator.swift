@@ -340,6 +340,10 @@ package struct ClusterLoadEstimator: Sendable {
         return Int(peerLoads.reportedInFlightTotals[position / 8][position % 8])
     }
 
+    func reportedInFlightCounts(of members: Set<String>, atBackend index: Int) -> [Int] {
+        peerLoads.inFlightCounts(of: members, at: layout.positionsByBackend[index])
+    }
+
     var targetShareVectors: [SIMD8<Float>] { targetShares }
 
     /// Decays the peers' estimated in-flight counts by the elapsed time.

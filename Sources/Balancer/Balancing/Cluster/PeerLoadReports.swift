@@ -171,6 +171,15 @@ struct PeerLoadReports: Sendable {
         }
     }
 
+    /// Returns the latest counts of these members at a position in the layout, omitting those without a report.
+    func inFlightCounts(of members: Set<String>, at position: Int) -> [Int] {
+        members.compactMap { name in
+            indicesByName[name].flatMap {
+                entries[$0].inFlightCounts.isEmpty ? nil : Int(entries[$0].inFlightCounts[position / 8][position % 8])
+            }
+        }
+    }
+
     /// Whether any member has reported at or after a time.
     func hasReport(since time: Duration) -> Bool {
         entries.contains { entry in entry.receivedAt.map { $0 >= time } ?? false }

@@ -1,3 +1,5 @@
+import Synchronization
+
 /// Coordinates the balancing of one pool on this node with the other nodes.
 ///
 /// It reads the event loops' counters, lets ``ClusterLoadEstimator`` compute targets, and publishes them. All its functions
@@ -30,6 +32,8 @@ package struct PoolLoadCoordinator: Sendable {
     /// recomputed.
     package private(set) var isIdle = true
     private var hadRequestsSinceRefresh = false
+    /// The peers that have run out of slots in this pool.
+    package var saturatedMembers: Set<String> = []
 
     /// Creates a coordinator that balances on local counts until it learns of peers.
     ///
@@ -216,13 +220,20 @@ package struct PoolLoadCoordinator: Sendable {
         var hasMoreCapacity = false
         for index in limitedBackendIndices {
             guard let max = backends[index].maxConnections else { continue }
-            let share = connectionLimits[index].localLimit(
+            let (share, fullAt): (Int, Int) = connectionLimits[index].localLimit(
                 clusterLimit: max,
                 peersInFlight: loadEstimator.reportedPeerInFlightCount(ofBackend: index),
+                saturatedPeers: loadEstimator.reportedInFlightCounts(of: saturatedMembers, atBackend: index),
                 nodeCount: loadEstimator.nodeCount,
                 arePeerCountsKnown: loadEstimator.usesClusterWideLoad
             )
             let limit: Int = backends[index].load.connectionQuota.inFlightLimit(approximateShare: share)
+            let ceiling: Int = backends[index].load.connectionQuota.inFlightLimit(approximateShare: fullAt)
+            // Requests that wait for a larger share must also learn that there will be none.
+            let awaitable: Int = ceiling > limit ? ceiling : 0
+            if backends[index].load.fullAt.exchange(awaitable, ordering: .relaxed) > 0, awaitable == 0 {
+                hasMoreCapacity = true
+            }
             if targetTrafficShares.write(inFlightLimit: Int32(clamping: limit), forBackend: index) {
                 hasMoreCapacity = true
             }

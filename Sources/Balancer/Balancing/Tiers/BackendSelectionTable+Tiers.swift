@@ -50,6 +50,7 @@ extension BackendSelectionTable {
                 break
             }
             if position != chosen, let index = acquire(tier: position, random: &random, tried: tried) { return index }
+            if mayGetShare(in: tiers[position], tried: tried) { break }
         }
         // A queued request picks many times, which must not multiply the turns of a failing tier.
         roundRobinCursor.rewind(RoundRobinCursor.tierChoice)

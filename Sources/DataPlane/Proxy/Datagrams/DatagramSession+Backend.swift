@@ -94,7 +94,7 @@ extension DatagramSession {
         let isBackendSilent = self.stateTracker.isBackendSilent(now: now)
         let isOver =
             backend.indexInPool.map {
-                pool.currentSnapshot.shouldEndUDPSession(onBackend: $0, isBackendSilent: isBackendSilent)
+                pool.snapshot.shouldEndUDPSession(onBackend: $0, isBackendSilent: isBackendSilent)
             } ?? true
         if isOver || self.isAddressStale(of: backend, isBackendSilent: isBackendSilent, now: now) {
             self.releaseBackend(now: now)

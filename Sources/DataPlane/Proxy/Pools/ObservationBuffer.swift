@@ -48,7 +48,7 @@ final class ObservationBuffer {
 /// A request `isAimed` if the client could choose its backend. Its outcome is shown to operators but changes no weight.
 extension PerLoopPoolState {
     func observeRoundTrip(of connection: Connection?, to backend: PerLoopBackendState) {
-        guard self.currentSnapshot.hasZones, backend.observation.roundTrip == nil else { return }
+        guard self.snapshot.hasZones, backend.observation.roundTrip == nil else { return }
         if !backend.hasObservation { self.worker.observations.add(backend) }
         backend.observation.roundTrip = connection?.roundTrip
     }

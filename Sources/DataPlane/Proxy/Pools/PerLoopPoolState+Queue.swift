@@ -42,8 +42,8 @@ extension PerLoopPoolState {
     /// sessions.
     private func stickyOnlyBackendIndex(of waiter: any PoolWaiter) -> Int? {
         guard waiter.triedBackends.isEmpty, let index = waiter.preferredBackend?.indexInPool else { return nil }
-        return self.currentSnapshot.keepsIdleConnectionsByBackend[index]
-            && !self.currentSnapshot.selectionTable.acceptsNewRequests(index)
+        return self.snapshot.keepsIdleConnectionsByBackend[index]
+            && !self.snapshot.selectionTable.acceptsNewRequests(index)
             ? index : nil
     }
 
@@ -55,7 +55,7 @@ extension PerLoopPoolState {
         while let waiter = candidate {
             let tried: TriedBackendIndices = waiter.triedBackends.indices
             let preferred: Int? = waiter.preferredBackend?.indexInPool.flatMap {
-                self.currentSnapshot.keepsIdleConnectionsByBackend[$0] && !tried.contains($0) ? $0 : nil
+                self.snapshot.keepsIdleConnectionsByBackend[$0] && !tried.contains($0) ? $0 : nil
             }
             if !demand.contains(where: { $0.triedBackends == tried && $0.stickyBackendIndex == preferred }) {
                 demand.append(
@@ -82,7 +82,7 @@ extension PerLoopPoolState {
                 )
             )
         }
-        self.shared.queuedDemand.publish(demand, loop: self.worker.index, snapshot: self.currentSnapshot)
+        self.shared.queuedDemand.publish(demand, loop: self.worker.index, snapshot: self.snapshot)
     }
 
     /// Whether any event loop has a request queued for this pool.

@@ -14,9 +14,7 @@ final class PerLoopPoolState: @unchecked Sendable {
     let shared: SharedPoolState
     let settings: PoolSettings
     /// The pool's latest backend list and load balancing table, replaced as a whole by ``applySnapshot(_:)``.
-    private var snapshot: PoolSnapshot
-    /// The pool's latest backend list and load balancing table, for read-only use by other types.
-    var currentSnapshot: PoolSnapshot { self.snapshot }
+    private(set) var snapshot: PoolSnapshot
     /// The pool's backend list as last published to this event loop.
     var backendList: PoolBackendList { self.snapshot.backendList }
     /// The per-backend state on this event loop.
@@ -301,90 +299,4 @@ final class PerLoopPoolState: @unchecked Sendable {
         guard let index = backend.indexInPool, self.settings.maxIdleConnections > 0 else { return false }
         return self.snapshot.keepsIdleConnectionsByBackend[index] && !self.worker.isStopped && !self.isReplacedByReload
     }
-
-    // MARK: Requests in flight
-
-    /// Chooses a backend and counts the request as in flight there.
-    func acquireBackend(hashKey: UInt64, tried: TriedBackends, now: UInt64) -> BackendPickResult {
-        guard self.acquirePoolWideSlot() else { return .full }
-        let pick = self.snapshot.selectionTable.acquire(key: hashKey, random: &self.worker.random, tried: tried.indices)
-        let result: BackendPickResult = self.makeLease(pick, now: now)
-        if result.isAwaitingClusterQuota, case .backend(let index) = pick {
-            self.snapshot.selectionTable.undoSelection(ofBackend: index, key: hashKey, tried: tried.indices)
-        }
-        return result
-    }
-
-    /// Counts a request against the pool's `max_connections`, or returns false if that limit is reached.
-    func acquirePoolWideSlot() -> Bool {
-        if self.inFlightCounter.requestSlots?.tryAcquire() ?? true { return true }
-        self.shared.queuedDemand.isAwaitingClusterConnectionSlot = false
-        return false
-    }
-
-    /// Converts the load balancing algorithm's choice into a ``BackendLease``, or the reason why there is none.
-    ///
-    /// The caller must already hold a slot in the pool's `max_connections`.
-    func makeLease(_ pick: BalancingAlgorithmResult, now: UInt64) -> BackendPickResult {
-        switch pick {
-        case .backend(let index):
-            let backend: PerLoopBackendState = self.backends[index]
-            if !self.shared.isClustered || self.acquireClusterQuota(at: backend, now: now) {
-                return .backend(BackendLease(backend, of: self, now: now))
-            }
-            backend.shared.load.decrementInFlight()
-            self.inFlightCounter.requestSlots?.release()
-            self.shared.queuedDemand.isAwaitingClusterConnectionSlot = true
-            return .awaitingGrant
-        case .full:
-            // The backends are full, so stop waiting for a larger share of the cluster-wide limit. Skip this for a
-            // retry that bypassed the queue, since queued requests may use backends that it has already tried.
-            if self.dispatchingRequestArrivalTime != nil || !self.hasQueuedRequests {
-                self.shared.queuedDemand.isAwaitingClusterConnectionSlot = false
-            }
-            self.inFlightCounter.requestSlots?.release()
-            return .full
-        case .none:
-            self.inFlightCounter.requestSlots?.release()
-            if self.backendList.mayBeMissingBackends { self.shared.requestDNSLookup(now: now) }
-            return .none
-        }
-    }
-
-    /// Counts a request against this node's share of both the backend's and the pool's cluster-wide limits.
-    ///
-    /// Returns false and counts nothing if either share is exhausted.
-    private func acquireClusterQuota(at backend: PerLoopBackendState, now: UInt64) -> Bool {
-        let rank: UInt64 = self.waitQueue.rank(arrivedAt: self.dispatchingRequestArrivalTime ?? now)
-        guard let poolQuota = self.inFlightCounter.clusterQuota else {
-            return backend.shared.load.connectionQuota.acquire(rank: rank)
-        }
-        guard poolQuota.admits(rank: rank),
-            backend.shared.load.connectionQuota.acquire(rank: rank)
-        else {
-            return false
-        }
-        if poolQuota.acquire(rank: rank) { return true }
-        if backend.shared.load.connectionQuota.release() { self.shared.queuedDemand.changeSignal.raise() }
-        return false
-    }
-
-    /// Stops counting a request as in flight at a backend.
-    ///
-    /// Only ``BackendLease`` calls this.
-    func leaseEnded(at backend: PerLoopBackendState, acquiredAt: UInt64) {
-        let load = backend.shared.load
-        var isWantedElsewhere: Bool = self.shared.isClustered && load.connectionQuota.release()
-        if self.inFlightCounter.releaseSlot() { isWantedElsewhere = true }
-        if self.backendList.usesClusterWideLoad {
-            let now = self.worker.now
-            load.recordCompletion(nanoseconds: now > acquiredAt ? now - acquiredAt : 0)
-        } else {
-            load.decrementInFlight()
-        }
-        self.backendSlotFreed()
-        if isWantedElsewhere { self.replacementOrSelf.shared.queuedDemand.changeSignal.raise() }
-        self.shared.inFlightChangeSignal.raise()
-    }
-
 }

@@ -8,19 +8,22 @@ extension PerLoopPoolState {
     /// Returns `none` if that backend is unavailable, or `full` if the pool is at its limit.
     func acquireStickyBackend(_ backend: PerLoopBackendState, tried: TriedBackends, now: UInt64) -> BackendPickResult {
         guard let index = backend.indexInPool else { return .none }
-        guard self.acquirePoolWideSlot() else { return .full }
-        let isTaken = self.currentSnapshot.selectionTable.acquire(stickyBackend: index, tried: tried.indices)
-        return self.makeLease(isTaken ? .backend(index) : .none, now: now)
+        guard self.inFlightCounter.requestSlots?.tryAcquire() ?? true else { return self.poolLimitResult() }
+        let isTaken = self.snapshot.selectionTable.acquire(stickyBackend: index, tried: tried.indices)
+        let mayWait: Bool =
+            !isTaken && !tried.contains(backend) && self.snapshot.keepsIdleConnectionsByBackend[index]
+            && self.snapshot.selectionTable.mayGetShare(ofBackend: index)
+        return self.makeLease(isTaken ? .backend(index) : mayWait ? .awaitingShare : .none, now: now)
     }
 
     /// Picks a substitute for an unavailable sticky backend.
     ///
     /// Every cluster node picks the same one.
     func acquireFallbackBackend(hashKey: UInt64, tried: TriedBackends, now: UInt64) -> BackendPickResult {
-        guard self.acquirePoolWideSlot() else { return .full }
+        guard self.inFlightCounter.requestSlots?.tryAcquire() ?? true else { return self.poolLimitResult() }
         let nameHashes = self.backendList.stickyTable?.backendNameHashes ?? []
         return self.makeLease(
-            self.currentSnapshot.selectionTable.acquire(
+            self.snapshot.selectionTable.acquire(
                 hashKey: hashKey,
                 backendNameHashes: nameHashes,
                 tried: tried.indices
@@ -30,7 +33,7 @@ extension PerLoopPoolState {
     }
 
     func stickyMissReason(_ backend: PerLoopBackendState, tried: TriedBackends) -> StickySession.Result {
-        let snapshot = self.currentSnapshot
+        let snapshot = self.snapshot
         if tried.contains(backend) { return .failed }
         guard let index = backend.indexInPool else { return .removed }
         if snapshot.isUsableByBackend[index] || snapshot.keepsIdleConnectionsByBackend[index] { return .full }

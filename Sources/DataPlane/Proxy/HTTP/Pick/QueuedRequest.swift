@@ -70,7 +70,7 @@ final class QueuedRequest: PoolWaiter {
         guard self.exchange.stateMachine.canWaitForBackendRecovery else { return }
         let isChanged = self.exchange.pickContext.triedBackends.removeAll { backend in
             backend.counts.lastSuccessTime > self.queuedAt
-                || backend.indexInPool.map { pool.currentSnapshot.isDownByBackend[$0] } == true
+                || backend.indexInPool.map { pool.snapshot.isDownByBackend[$0] } == true
         }
         if isChanged { pool.publishQueuedRequestDemand() }
     }
@@ -173,7 +173,7 @@ final class QueuedRequest: PoolWaiter {
         let awaited = self.recoveryWait
         // The last connect error is more informative than "no backend".
         let reason = latestReason == .noBackend ? awaited?.reason ?? latestReason : latestReason
-        guard pool.currentSnapshot.hasRecoverableBackend || latestReason != .noBackend,
+        guard pool.snapshot.hasRecoverableBackend || latestReason != .noBackend,
             let until = awaited?.deadline ?? self.recoveryDeadline(in: pool, after: reason, now: now), until > now,
             self.exchange.stateMachine.canWaitForBackendRecovery, !self.exchange.connection.input.isHalfClosed,
             pool.enqueueUntilBackendRecovers(self, hasWaitedBefore: awaited != nil, now: now)

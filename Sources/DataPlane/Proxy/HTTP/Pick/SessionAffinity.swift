@@ -25,7 +25,7 @@ final class SessionAffinity {
         var cookies = table.readSession(request.parser, request.headBytes, now: WallClock.unixSeconds)
         var index = cookies.backendIndex
         if !cookies.perAddressBackendIndices.isEmpty {
-            let usable = cookies.perAddressBackendIndices.filter { pool.currentSnapshot.isUsableByBackend[$0] }
+            let usable = cookies.perAddressBackendIndices.filter { pool.snapshot.isUsableByBackend[$0] }
             let hashKey = cookies.fallbackHashKey ?? pool.worker.random.next()
             index = table.chooseBackend(
                 among: usable.isEmpty ? cookies.perAddressBackendIndices : usable,
@@ -35,7 +35,7 @@ final class SessionAffinity {
         }
         self.cookieState = cookies
         self.stickyBackend = index.map { pool.backends[$0] }
-        if let index, countsSession, !pool.currentSnapshot.selectionTable.acceptsNewRequests(index) {
+        if let index, countsSession, !pool.snapshot.selectionTable.acceptsNewRequests(index) {
             let hashKey =
                 table.isCookieIssuedByProxy ? cookies.sessionHash(of: request.client) : cookies.fallbackHashKey
             let stickyBackend = pool.backends[index]
@@ -93,7 +93,7 @@ final class SessionAffinity {
     /// Other queued requests cannot use such a backend, so this request may bypass the queue.
     func acquireStickyOnlyBackend(from pool: PerLoopPoolState, tried: TriedBackends, now: UInt64) -> BackendLease? {
         guard let stickyBackend = self.stickyBackend, let index = stickyBackend.indexInPool,
-            !pool.currentSnapshot.selectionTable.acceptsNewRequests(index),
+            !pool.snapshot.selectionTable.acceptsNewRequests(index),
             case .backend(let lease) = pool.acquireStickyBackend(stickyBackend, tried: tried, now: now)
         else { return nil }
         self.cookieState.routingResult = .kept

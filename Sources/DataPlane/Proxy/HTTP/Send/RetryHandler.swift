@@ -67,7 +67,7 @@ enum RetryHandler {
             // Retry anyway if only the pool-wide concurrency limit is in the way, since discarding this response frees
             // the capacity needed.
             guard pool.inFlightCounter.requestSlots?.hasFreeSlot == false, !pool.hasQueuedRequests,
-                pool.currentSnapshot.selectionTable.hasFreeSlot(tried: tried.indices)
+                pool.snapshot.selectionTable.hasFreeSlot(tried: tried.indices)
             else { return nil }
         }
         exchange.pickContext.triedBackends = tried
@@ -172,7 +172,7 @@ enum RetryHandler {
     {
         var tried: TriedBackends = exchange.pickContext.triedBackends
         guard exchange.stateMachine.canFailOver, let backend = exchange.backend, tried.insert(backend),
-            pool.currentSnapshot.selectionTable.hasUntriedBackend(excluding: tried.indices),
+            pool.snapshot.selectionTable.hasUntriedBackend(excluding: tried.indices),
             self.acquireRetryPermit(for: exchange, pool: pool, now: now)
         else { return nil }
         return tried
