@@ -14,9 +14,12 @@ final class ConnectionLimitCoordinator {
     /// The deadline for a new coordinator to learn which connection slots its predecessor granted; nil once the
     /// takeover is complete.
     private var coordinatorTakeoverDeadline: Microseconds?
-    private var unreachableMemberCount: Int = 0
 
-    init(now: Microseconds) { coordinatorTakeoverDeadline = now + LimitTiming.unreachableTimeout }
+    private let context: LimitContext
+
+init(context: LimitContext, now: Microseconds) {
+self.context = context
+context.unreachableMembers = [] coordinatorTakeoverDeadline = now + LimitTiming.unreachableTimeout }
 
     var nextPacketAt: Microseconds { members.reduce(.max) { min($0, $1.link.nextPacketDeadline) } }
     var longestRoundTrip: Microseconds { members.reduce(0) { max($0, $1.link.peerClock.roundTrip) } }
@@ -73,11 +76,12 @@ final class ConnectionLimitCoordinator {
             updateReachability(of: member, now: now)
             member.link.scheduleImmediateSend()
         }
-        unreachableMemberCount = members.count { !$0.isReachable }
-        for key in limitKeysToReallocate.sorted() {
-            allocatorsByLimit[key]?.allocateQuotas(mayStartReservingInAdvance: true, now: now)
+        context.unreachableMembers = members.filter { !$0.isReachable }.map(\.identity)
+        if !context.unreachableMembers.isEmpty { limitKeysToReallocate.formUnion(allocatorsByLimit.keys) }
+for key in limitKeysToReallocate.sorted() {
+            allocatorsByLimit[key]?.allocateQuotas(context, isHeartbeat: true, now: now)
         }
-        limitKeysToReallocate = limitKeysToReallocate.filter { allocatorsByLimit[$0]?.hasWaiters == true }
+        limitKeysToReallocate = limitKeysToReallocate.filter { allocatorsByLimit[$0]?.needsHeartbeat == true }
     }
 
     private func updateReachability(of member: LimitCoordinatorMemberSession, now: Microseconds) {
@@ -85,6 +89,7 @@ final class ConnectionLimitCoordinator {
             member.link.isHealthy(now: now) && (member.isReachable || member.link.hasReceivedAllPeerRecords)
         guard member.isReachable != isReachable else { return }
         member.isReachable = isReachable
+context.unreachableMembers = members.filter { !$0.isReachable }.map(\.identity)
         changedLimitKeys.formUnion(allocatorsByLimit.keys)
     }
 
@@ -92,7 +97,7 @@ final class ConnectionLimitCoordinator {
     func takePackets(now: Microseconds) -> [(ConnectionSlotMessage<ConnectionSlotGrant>, MemberIdentity)] {
         if tryFinishCoordinatorTakeover(now: now) {
             for key in changedLimitKeys.sorted() {
-                allocatorsByLimit[key]?.allocateQuotas(mayStartReservingInAdvance: false, now: now)
+                allocatorsByLimit[key]?.allocateQuotas(context, isHeartbeat: false, now: now)
                 if allocatorsByLimit[key]?.isEmpty == true { allocatorsByLimit[key] = nil }
             }
             limitKeysToReallocate.formUnion(changedLimitKeys)
@@ -104,7 +109,7 @@ final class ConnectionLimitCoordinator {
                 (message.memberSessionID, message.coordinatorSessionID) = (
                     member.memberSessionID, member.coordinatorSessionID
                 )
-                message.unreachableMemberCount = unreachableMemberCount
+                message.unreachableMemberCount = context.unreachableMembers.count
                 packets.append((message, member.identity))
             }
         }
@@ -121,7 +126,7 @@ final class ConnectionLimitCoordinator {
                 || members.allSatisfy({ $0.link.hasReceivedAllPeerRecords && $0.membershipHash == membershipHash })
         else { return false }
         for member in members where !member.link.hasReceivedAllPeerRecords { member.isReachable = false }
-        unreachableMemberCount = members.count { !$0.isReachable }
+        context.unreachableMembers = members.filter { !$0.isReachable }.map(\.identity)
         coordinatorTakeoverDeadline = nil
         return true
     }

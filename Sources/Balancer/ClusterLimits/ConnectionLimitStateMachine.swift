@@ -17,6 +17,7 @@ package final class ConnectionLimitStateMachine {
     package private(set) var coordinatorIdentity: MemberIdentity?
     /// The reason why this node enforces all connection limits only approximately; nil if there is none.
     package private(set) var approximateLimitReason: InexactConnectionLimitReason?
+    package let context: LimitContext = LimitContext()
     private var localIdentity: MemberIdentity?
     private var membershipHash: Int = 0
     /// The coordinator of the cluster's connection limits if it runs on this node, otherwise nil.
@@ -103,7 +104,7 @@ package final class ConnectionLimitStateMachine {
             (coordinatorIdentity, localIdentity, approximateLimitReason, unreachableMemberCount) = (
                 oldest, local, obstacle, 0
             )
-            coordinator = oldest == local ? ConnectionLimitCoordinator(now: now) : nil
+            coordinator = oldest == local ? ConnectionLimitCoordinator(context: context, now: now) : nil
             (memberSessionID, coordinatorSessionID) = (memberSessionID + 1, 0)
             coordinatorLink = CoordinatorLink(packetInterval: 0, now: now)
             updateAllLimits { if !isSuccession { $0.dropSlotQuota() } }
@@ -170,6 +171,7 @@ package final class ConnectionLimitStateMachine {
         guard coordinatorIdentity != nil else { return false }
         updateApproximateLimitReason(now: now)
         coordinatorLink.scheduleImmediateSend()
+        if coordinator == nil { coordinatorLink.stalls.heartbeat() }
         coordinator?.heartbeat(now: now)
         return true
     }

@@ -6,6 +6,9 @@ import Gossip
 /// Far from the limit, all slots are reserved for members in advance. Near the limit, members keep only the slots that
 /// they use, and free slots go to the members with the oldest waiters. In both cases a member gets a slot only after
 /// its previous holder has confirmed giving it up.
+///
+/// Members with a slow or broken link use approximate shares instead. The others then divide one such share for their
+/// whole group.
 final class ConnectionSlotAllocator {
     private final class MemberAllocation {
         let member: LimitCoordinatorMemberSession
@@ -42,11 +45,16 @@ final class ConnectionSlotAllocator {
     private let limitKey: UInt64
     private var allocations: [MemberAllocation] = []
     private var reservesSlotsInAdvance: Bool = true
+    private var groupShare: ClusterConnectionLimitShare = ClusterConnectionLimitShare()
+    /// Until when slots count as scarce, so that none are reserved for members that would be slow to return them.
+    private var scarceUntil: Microseconds = 0
 
     init(limitKey: UInt64) { self.limitKey = limitKey }
 
     var isEmpty: Bool { allocations.isEmpty }
-    var hasWaiters: Bool { allocations.contains { $0.claim.waitingRequestCount > 0 } }
+    var needsHeartbeat: Bool {
+        allocations.contains { $0.claim.waitingRequestCount > 0 || $0.claim.isCoordinatorRTTTooHigh }
+    }
 
     func record(_ claim: ConnectionSlotClaim, of member: LimitCoordinatorMemberSession) {
         guard claim.limit > 0 else { return remove(member) }
@@ -67,34 +75,41 @@ final class ConnectionSlotAllocator {
 
     /// Recomputes each member's connection quota and queues the changes for sending.
     ///
-    /// `mayStartReserving` allows a switch to granting slots in advance. It is true only once per heartbeat, so that a
-    /// busy limit does not change mode with every request.
-    func allocateQuotas(mayStartReservingInAdvance mayStartReserving: Bool, now: Microseconds) {
-        for account in allocations where !account.member.isReachable {
-            account.targetQuota = 0
-            issue(account.grant, quota: 0, to: account)
+    /// Reserving slots in advance starts only at a heartbeat, so that a busy limit does not change mode with every request.
+    func allocateQuotas(_ context: LimitContext, isHeartbeat: Bool, now: Microseconds) {
+        let hasSlowMembers: Bool = allocations.contains { $0.member.isReachable && $0.claim.isCoordinatorRTTTooHigh }
+        var active: [MemberAllocation] = []
+        for account in allocations {
+            var grant: ConnectionSlotGrant = account.grant
+            grant.isLimitApproximate =
+                context.isolatesSlowMembers ? account.claim.isCoordinatorRTTTooHigh : hasSlowMembers
+            if account.member.isReachable, !grant.isLimitApproximate {
+                active.append(account)
+            } else {
+                account.targetQuota = 0
+                issue(grant, quota: 0, to: account)
+            }
         }
-        let active: [MemberAllocation] = allocations.filter { $0.member.isReachable }
-        // The highest limit applies, so that a mistake in one node's configuration does not throttle the others.
-        guard let limit = active.lazy.map({ $0.claim.limit }).max() else { return }
-        reservesSlotsInAdvance =
-            (reservesSlotsInAdvance || mayStartReserving) && reserveSlots(for: active, limit: limit)
         let inUse: Int = active.reduce(0) { $0 + $1.claim.slotsInUse }
+        if isHeartbeat { groupShare.recordInFlightCountSentToPeers(inUse) }
+        guard let (limit, fullAt) = groupLimit(of: active, context) else { return }
+        reservesSlotsInAdvance =
+            (reservesSlotsInAdvance || isHeartbeat) && reserveSlots(for: active, limit: limit, now: now)
+        if !reservesSlotsInAdvance, inUse + active.count > limit { scarceUntil = now + 10_000_000 }
         let unserved: [MemberAllocation] =
             reservesSlotsInAdvance ? [] : assignSlotsToWaiters(for: active, freeSlots: max(0, limit - inUse))
-        let isApproximate: Bool = active.contains { $0.claim.isCoordinatorRTTTooHigh }
         var maxSlotsInUse: Int = active.reduce(0) { $0 + $1.maxSlotsInUse }
         for account in active {
             var grant: ConnectionSlotGrant = account.grant
             let isWaiting: Bool = account.claim.waitingRequestCount > 0
-            grant.isLimitApproximate = isApproximate
+            (grant.isLimitApproximate, grant.hasSlowMembers) = (false, hasSlowMembers)
             // Tell only members with queued requests that the connection limit is full. Keep reporting it as full while
             // freed slots go to other members' older requests, since toggling the status would cost two packets per
             // member and request.
             let staysFull: Bool =
                 grant.slotsUsedByOthers > 0 && isWaiting && !reservesSlotsInAdvance
                 && account.targetQuota == account.claim.slotsInUse
-            let isFull: Bool = staysFull || inUse >= limit && (isWaiting || grant.slotsUsedByOthers > 0)
+            let isFull: Bool = staysFull || inUse >= fullAt && (isWaiting || grant.slotsUsedByOthers > 0)
             grant.slotsUsedByOthers = isFull ? max(0, account.claim.limit - account.claim.slotsInUse) : 0
             if isWaiting, !reservesSlotsInAdvance, account.targetQuota > 0 {
                 let competitor: Microseconds =
@@ -117,9 +132,43 @@ final class ConnectionSlotAllocator {
         }
     }
 
+    /// Returns the part of the limit that the members with grants may use, or nil if there are none.
+    private func groupLimit(of active: [MemberAllocation], _ context: LimitContext) -> (share: Int, fullAt: Int)? {
+        // The highest limit applies, so that a mistake in one node's configuration does not throttle the others.
+        guard let limit = active.lazy.map({ $0.claim.limit }).max() else { return nil }
+        var others: [ReportedUsage] = context.unreachableMembers.compactMap { context.reportedUsage(limitKey, $0) }
+        for account in allocations where account.member.isReachable && account.claim.isCoordinatorRTTTooHigh {
+            others.append(
+                context.reportedUsage(limitKey, account.member.identity)
+                    ?? ReportedUsage(inFlight: account.claim.slotsInUse, isSaturated: true)
+            )
+        }
+        guard !others.isEmpty else { return (limit, limit) }
+        let (share, fullAt): (Int, Int) = groupShare.localLimit(
+            clusterLimit: limit,
+            peersInFlight: others.reduce(0) { $0 + $1.inFlight },
+            saturatedPeers: others.filter(\.isSaturated).map(\.inFlight),
+            nodeCount: active.count + others.count,
+            groupSize: active.count,
+            arePeerCountsKnown: true
+        )
+        return (max(1, share), max(1, fullAt))
+    }
+
     /// Reserves for each member the slots it needs plus an equal share of the free ones; returns false if too few are
     /// free.
-    private func reserveSlots(for activeAllocations: [MemberAllocation], limit: Int) -> Bool {
+    private func reserveSlots(for accounts: [MemberAllocation], limit: Int, now: Microseconds) -> Bool {
+        var activeAllocations: [MemberAllocation] = []
+        for account in accounts {
+            if now < scarceUntil, account.demand == 0,
+                account.member.link.peerClock.roundTrip > LimitTiming.fastRoundTrip
+            {
+                account.targetQuota = 0
+            } else {
+                activeAllocations.append(account)
+            }
+        }
+        guard !activeAllocations.isEmpty else { return false }
         let spare: Int = (limit - activeAllocations.reduce(0) { $0 + $1.demand }) / activeAllocations.count
         guard spare > 0 else { return false }
         let unassigned: Int = limit - activeAllocations.reduce(0) { $0 + $1.targetQuota }

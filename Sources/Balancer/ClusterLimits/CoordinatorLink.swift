@@ -16,6 +16,7 @@ struct CoordinatorLink<Record: ConnectionLimitWireRecord> {
 
     var peerClock: PeerClockEstimator
     var packetRateLimiter: SendBudget
+    var stalls: StallMeter = StallMeter()
     /// Whether all of the peer's connection limit records have been received at least once.
     private(set) var hasReceivedAllPeerRecords: Bool = false
     /// The changes that the peer has not acknowledged, oldest first, including any superseded by a later change to the
@@ -67,7 +68,10 @@ struct CoordinatorLink<Record: ConnectionLimitWireRecord> {
         -> [ConnectionSlotMessage<Incoming>
         .Entry]
     {
-        peerClock.observe(message, now: now)
+        // A packet that is processed late shows a stall of this node, unless it was only reordered.
+        if peerClock.observe(message, now: now) {
+            stalls.record(now - message.sentAtMicroseconds - peerClock.peerToLocalClockOffset)
+        }
         acknowledge(min(message.acknowledgedClaimOrGrantSequence, latestChangeVersion), now: now)
         if !message.entries.isEmpty {
             nextSendAt = min(
@@ -94,7 +98,10 @@ struct CoordinatorLink<Record: ConnectionLimitWireRecord> {
         }
         unacknowledgedChanges.removeFirst(count)
         retransmitAt = version < sentChangeVersion ? now + retransmitTimeout : .max
-        if version >= awaitedAcknowledgment?.version ?? 0 { awaitedAcknowledgment = nil }
+        if let awaited = awaitedAcknowledgment, version >= awaited.version {
+            stalls.record(now - awaited.since)
+            awaitedAcknowledgment = nil
+        }
     }
 
     private var retransmitTimeout: Microseconds {

@@ -22,8 +22,8 @@ package final class LocalConnectionLimit {
     private var slotQuota: Int = 0
     private var lastClaim = ConnectionSlotClaim()
 
-    /// The round-trip time to the coordinator that always counts as fast enough to enforce connection limits exactly.
-    private static let fastRoundTripThreshold: Microseconds = 5_000
+    /// Until when the link to the coordinator counts as slow because it has stalled repeatedly.
+    private var stalledUntil: Microseconds = 0
 
     init(limitKey: UInt64, slots: ConnectionSlotQuota, maxConnections: Int) {
         (self.limitKey, self.slots, self.maxConnections) = (limitKey, slots, maxConnections)
@@ -31,7 +31,7 @@ package final class LocalConnectionLimit {
 
     /// Whether the connection limit is only approximately enforced, because a member's latency to the coordinator is
     /// too high.
-    package var isEnforcedApproximately: Bool { grant.isLimitApproximate }
+    package var isEnforcedApproximately: Bool { grant.isLimitApproximate || grant.hasSlowMembers }
 
     /// Whether all connection slots of this limit are known to be in use across the cluster.
     package var isFull: Bool { slots.inUse + grant.slotsUsedByOthers >= maxConnections }
@@ -56,7 +56,7 @@ package final class LocalConnectionLimit {
         over link: inout CoordinatorLink<ConnectionSlotClaim>
     ) {
         var claim = ConnectionSlotClaim()
-        if isEnforced, !isEnforcedApproximately {
+        if isEnforced, !grant.isLimitApproximate {
             let hasEligibleWaiter: Bool =
                 queuedRequests.map { $0.firstRank <= grant.requestArrivalCutoffMicroseconds } ?? false
             if !grant.mayKeepIdleSlots, !hasEligibleWaiter { slotQuota = min(slotQuota, slots.inUse) }
@@ -75,10 +75,19 @@ package final class LocalConnectionLimit {
         (claim.id, claim.limit, claim.slotQuota, claim.lastAppliedGrantSequence) = (
             slotClaimID, maxConnections, slotQuota, grant.sequenceNumber
         )
-        claim.isCoordinatorRTTTooHigh = isCoordinatorLinkTooSlow(
-            roundTrip: link.peerClock.roundTrip,
-            packetInterval: link.packetRateLimiter.tokenRefillInterval
-        )
+        // Fewer packets flow without grants, and they may miss the stalls, so the result is kept for a while.
+        let now: Microseconds = link.peerClock.lastEchoedSendTime
+        if meanRequestDuration > 0,
+            link.stalls.typical > max(30 * link.packetRateLimiter.tokenRefillInterval, 30_000, meanRequestDuration / 2)
+        {
+            stalledUntil = now + 10_000_000
+        }
+        claim.isCoordinatorRTTTooHigh =
+            now < stalledUntil
+            || isCoordinatorLinkTooSlow(
+                roundTrip: link.peerClock.roundTrip,
+                packetInterval: link.packetRateLimiter.tokenRefillInterval
+            )
         // Do not report usage changes while at most half of the reserved quota is in use, since they do not affect the
         // allocation.
         if grant.mayKeepIdleSlots, max(claim.slotsInUse, lastClaim.slotsInUse) * 2 <= slotQuota {
@@ -100,6 +109,6 @@ package final class LocalConnectionLimit {
             lastClaim.isCoordinatorRTTTooHigh ? roundTrip * 3 / 2 : roundTrip,
             4 * packetInterval
         )
-        return meanRequestDuration > 0 && roundTrip > max(Self.fastRoundTripThreshold, meanRequestDuration / 10)
+        return meanRequestDuration > 0 && roundTrip > max(LimitTiming.fastRoundTrip, meanRequestDuration / 10)
     }
 }

@@ -17,8 +17,10 @@ struct PeerClockEstimator {
 
     init(now: Microseconds) { lastEchoedSendTime = now }
 
-    mutating func observe(_ message: ConnectionSlotMessage<some ConnectionLimitWireRecord>, now: Microseconds) {
-        guard message.sentAtMicroseconds >= lastPeerTimestamp else { return }
+    /// Reads the timestamps of a packet, and returns false if a later packet has already arrived.
+    @discardableResult
+    mutating func observe(_ message: ConnectionSlotMessage<some ConnectionLimitWireRecord>, now: Microseconds) -> Bool {
+        guard message.sentAtMicroseconds >= lastPeerTimestamp else { return false }
         let maxRise: Microseconds =
             min(now - peerTimestampReceivedAt, LimitTiming.heartbeatInterval) / 500 + 1
         let offsetSample: Microseconds = now - message.sentAtMicroseconds
@@ -28,11 +30,12 @@ struct PeerClockEstimator {
             || offsetSample - peerToLocalClockOffset > LimitTiming.unreachableTimeout
         peerToLocalClockOffset = hasJumped ? offsetSample : min(offsetSample, peerToLocalClockOffset + maxRise)
         (lastPeerTimestamp, peerTimestampReceivedAt) = (message.sentAtMicroseconds, now)
-        guard message.echoedSentAtMicroseconds > 0, message.echoedSentAtMicroseconds <= now else { return }
+        guard message.echoedSentAtMicroseconds > 0, message.echoedSentAtMicroseconds <= now else { return true }
         lastEchoedSendTime = max(lastEchoedSendTime, message.echoedSentAtMicroseconds)
         let sample: Microseconds = max(0, now - message.echoedSentAtMicroseconds - message.echoDelayMicroseconds)
         smoothedRoundTrip += (min(sample, LimitTiming.heartbeatInterval) - smoothedRoundTrip) / 8
         roundTrip = min(sample, roundTrip + maxRise)
+        return true
     }
 
     func addTimestamps(_ message: inout ConnectionSlotMessage<some ConnectionLimitWireRecord>, now: Microseconds) {

@@ -30,6 +30,15 @@ final class LimitEnforcer: @unchecked Sendable {
 
     init(transport: DataPlanePeerMessageSender, logger: Logger) {
         (self.transport, self.logger) = (transport, logger)
+        self.stateMachine.context.reportedUsage = { [weak self] key, member in
+            guard let self, let pool = self.poolsByLimitKey[key], let supervisor = self.pools[pool]?.supervisor else {
+                return nil
+            }
+            return supervisor.reportedUsage(
+                of: member.name,
+                backend: supervisor.backendList.index(of: BackendKey(rawValue: key))
+            )
+        }
     }
 
     var roundTripTime: Microseconds { self.stateMachine.roundTripTime }
@@ -90,6 +99,8 @@ final class LimitEnforcer: @unchecked Sendable {
     }
 
     func apply(_ view: ClusterView) {
+        self.stateMachine.context.isolatesSlowMembers =
+            self.transport.minProtocolVersion >= GossipProtocolVersion.firstWithSlowMembers
         self.stateMachine.setMembers(
             view.liveMembers.map(\.identity),
             local: view.localIdentity,

@@ -60,9 +60,10 @@ package struct ConnectionSlotGrant: ConnectionLimitWireRecord {
     ///
     /// The time is in microseconds on the member's clock. It is ignored if ``mayKeepIdleSlots`` is set.
     package var requestArrivalCutoffMicroseconds: Int = 0
-    /// Whether the connection limit is only approximately enforced, because a member's latency to the coordinator is
-    /// too high.
+    /// Whether the member must use its approximate share instead of grants, because of a slow link.
     package var isLimitApproximate: Bool = false
+    /// Whether only other members must, in which case the limit is not exact either; needs protocol 9.
+    package var hasSlowMembers: Bool = false
 
     package init() {}
 
@@ -71,14 +72,15 @@ package struct ConnectionSlotGrant: ConnectionLimitWireRecord {
     package var wireFieldValues: [Int] {
         [
             claimID, sequenceNumber, slotQuota, mayKeepIdleSlots ? 1 : 0, slotsUsedByOthers,
-            requestArrivalCutoffMicroseconds, isLimitApproximate ? 1 : 0,
+            requestArrivalCutoffMicroseconds, isLimitApproximate ? 1 : hasSlowMembers ? 2 : 0,
         ]
     }
 
     package init(fields: [Int]) {
         (claimID, sequenceNumber, slotQuota, mayKeepIdleSlots) = (fields[0], fields[1], fields[2], fields[3] != 0)
         (slotsUsedByOthers, requestArrivalCutoffMicroseconds, isLimitApproximate) = (
-            fields[4], fields[5], fields[6] != 0
+            fields[4], fields[5], fields[6] == 1
         )
+        hasSlowMembers = fields[6] == 2
     }
 }

@@ -30,6 +30,8 @@ package enum GossipProtocolVersion {
     package static let firstWithDataPlaneMessages: UInt8 = 8
     /// The first version whose limit coordinator can serve the newest request first.
     package static let firstWithAdaptiveQueues: UInt8 = 9
+    /// The first version that keeps using grants while another member has a slow link.
+    package static let firstWithSlowMembers: UInt8 = 9
     /// The first version that needs no load report entry for an idle backend.
     static let firstWithSparseLoad: UInt8 = 9
 }
