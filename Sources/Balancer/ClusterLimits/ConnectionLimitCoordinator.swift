@@ -7,19 +7,20 @@ import Gossip
 final class ConnectionLimitCoordinator {
     private var members: [LimitCoordinatorMemberSession] = []
     private var membershipHash: Int = 0
-    private var allocatorsByLimit: [UInt64: ConnectionSlotAllocator] = [:]
-    private var changedLimitKeys: Set<UInt64> = []
-    /// The keys of the connection limits whose slots are reallocated at the next heartbeat.
-    private var limitKeysToReallocate: Set<UInt64> = []
+    private var table: AllocatorTable = AllocatorTable()
+    /// The allocators that run again at the next heartbeat.
+    private var dueAtHeartbeat: Set<Int> = []
     /// The deadline for a new coordinator to learn which connection slots its predecessor granted; nil once the
     /// takeover is complete.
     private var coordinatorTakeoverDeadline: Microseconds?
 
     private let context: LimitContext
 
-init(context: LimitContext, now: Microseconds) {
-self.context = context
-context.unreachableMembers = [] coordinatorTakeoverDeadline = now + LimitTiming.unreachableTimeout }
+    init(context: LimitContext, now: Microseconds) {
+        self.context = context
+        context.unreachableMembers = []
+        coordinatorTakeoverDeadline = now + LimitTiming.unreachableTimeout
+    }
 
     var nextPacketAt: Microseconds { members.reduce(.max) { min($0, $1.link.nextPacketDeadline) } }
     var longestRoundTrip: Microseconds { members.reduce(0) { max($0, $1.link.peerClock.roundTrip) } }
@@ -37,8 +38,8 @@ context.unreachableMembers = [] coordinatorTakeoverDeadline = now + LimitTiming.
     }
 
     private func removeAllocations(of member: LimitCoordinatorMemberSession) {
-        for ledger in allocatorsByLimit.values { ledger.remove(member) }
-        changedLimitKeys.formUnion(allocatorsByLimit.keys)
+        for ledger in table.allocators.values { ledger.remove(member) }
+        table.changed.formUnion(table.allocators.keys)
     }
 
     func receive(_ message: ConnectionSlotMessage<ConnectionSlotClaim>, from sender: MemberIdentity, now: Microseconds)
@@ -62,11 +63,7 @@ context.unreachableMembers = [] coordinatorTakeoverDeadline = now + LimitTiming.
         }
         member.membershipHash = message.membershipHash
         for entry in member.link.receive(message, now: now) {
-            let ledger: ConnectionSlotAllocator =
-                allocatorsByLimit[entry.limitKey] ?? ConnectionSlotAllocator(limitKey: entry.limitKey)
-            ledger.record(entry.record, of: member)
-            allocatorsByLimit[entry.limitKey] = ledger
-            changedLimitKeys.insert(entry.limitKey)
+            table.record(entry.record, key: entry.limitKey, of: member)
         }
         updateReachability(of: member, now: now)
     }
@@ -77,11 +74,11 @@ context.unreachableMembers = [] coordinatorTakeoverDeadline = now + LimitTiming.
             member.link.scheduleImmediateSend()
         }
         context.unreachableMembers = members.filter { !$0.isReachable }.map(\.identity)
-        if !context.unreachableMembers.isEmpty { limitKeysToReallocate.formUnion(allocatorsByLimit.keys) }
-for key in limitKeysToReallocate.sorted() {
-            allocatorsByLimit[key]?.allocateQuotas(context, isHeartbeat: true, now: now)
+        if !context.unreachableMembers.isEmpty { dueAtHeartbeat.formUnion(table.allocators.keys) }
+        for key in dueAtHeartbeat.sorted() {
+            table.allocators[key]?.allocateQuotas(context, isHeartbeat: true, now: now)
         }
-        limitKeysToReallocate = limitKeysToReallocate.filter { allocatorsByLimit[$0]?.needsHeartbeat == true }
+        dueAtHeartbeat = dueAtHeartbeat.filter { table.allocators[$0]?.needsHeartbeat == true }
     }
 
     private func updateReachability(of member: LimitCoordinatorMemberSession, now: Microseconds) {
@@ -89,19 +86,17 @@ for key in limitKeysToReallocate.sorted() {
             member.link.isHealthy(now: now) && (member.isReachable || member.link.hasReceivedAllPeerRecords)
         guard member.isReachable != isReachable else { return }
         member.isReachable = isReachable
-context.unreachableMembers = members.filter { !$0.isReachable }.map(\.identity)
-        changedLimitKeys.formUnion(allocatorsByLimit.keys)
+        context.unreachableMembers = members.filter { !$0.isReachable }.map(\.identity)
+        table.changed.formUnion(table.allocators.keys)
     }
 
     /// Reallocates the connection slots of each limit whose reported usage changed, and returns the packets to send to members.
     func takePackets(now: Microseconds) -> [(ConnectionSlotMessage<ConnectionSlotGrant>, MemberIdentity)] {
         if tryFinishCoordinatorTakeover(now: now) {
-            for key in changedLimitKeys.sorted() {
-                allocatorsByLimit[key]?.allocateQuotas(context, isHeartbeat: false, now: now)
-                if allocatorsByLimit[key]?.isEmpty == true { allocatorsByLimit[key] = nil }
+            for id in table.takeChanged() {
+                table.allocators[id]?.allocateQuotas(context, isHeartbeat: false, now: now)
+                dueAtHeartbeat.insert(id)
             }
-            limitKeysToReallocate.formUnion(changedLimitKeys)
-            changedLimitKeys = []
         }
         var packets: [(ConnectionSlotMessage<ConnectionSlotGrant>, MemberIdentity)] = []
         for member in members {

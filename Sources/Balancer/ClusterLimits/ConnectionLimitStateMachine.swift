@@ -27,6 +27,7 @@ package final class ConnectionLimitStateMachine {
     private var coordinatorSessionID: Int = 0
     private var unreachableMemberCount: Int = 0
     private var limitsByKey: [UInt64: LocalConnectionLimit] = [:]
+    private var keysBySlots: [ConnectionSlotQuota: UInt64] = [:]
     private var lastSlotClaimID: Int = 0
     private var nextHeartbeatAt: Microseconds = 0
     private var output = Output()
@@ -45,23 +46,45 @@ package final class ConnectionLimitStateMachine {
     // MARK: Limits
 
     /// Starts enforcing a cluster-wide connection limit, or changes its value.
-    package func setLimit(maxConnections: Int, key: UInt64, slots: ConnectionSlotQuota) -> LocalConnectionLimit {
+    ///
+    /// Limits with the same nonzero `server` are one limit, even while members have different keys for it.
+    package func setLimit(maxConnections: Int, key: UInt64, server: Int = 0, slots: ConnectionSlotQuota)
+        -> LocalConnectionLimit
+    {
         let limit: LocalConnectionLimit =
-            limitsByKey[key].flatMap { $0.slots == slots ? $0 : nil }
+            limitsByKey[key].flatMap { $0.slots == slots && $0.serverKey == server ? $0 : nil }
             ?? LocalConnectionLimit(limitKey: key, slots: slots, maxConnections: maxConnections)
         if limit.slotClaimID == 0 {
             lastSlotClaimID += 1
-            limit.slotClaimID = lastSlotClaimID
+            (limit.slotClaimID, limit.serverKey) = (lastSlotClaimID, server)
         }
+        if let replaced = limitsByKey[key], replaced.slots != slots { keysBySlots[replaced.slots] = nil }
         (limit.maxConnections, limit.isRemovedFromConfiguration, limitsByKey[key]) = (maxConnections, false, limit)
         reportUsageToCoordinator(of: limit)
+        // A renamed backend keeps its slots, which only the new limit may control.
+        if let former = keysBySlots.updateValue(key, forKey: slots), former != key, limitsByKey[former]?.slots == slots
+        {
+            withdrawClaim(key: former)
+        }
         return limit
     }
 
     /// Stops enforcing a connection limit and returns this node's slots to the coordinator.
     package func removeLimit(key: UInt64) {
-        guard let limit = limitsByKey.removeValue(forKey: key) else { return }
+        guard let limit = limitsByKey[key] else { return }
         limit.slots.stopEnforcingQuota()
+        keysBySlots[limit.slots] = nil
+        withdrawClaim(key: key)
+    }
+
+    /// Stops enforcing any limit on these slots, under whichever key it was set.
+    package func removeLimit(on slots: ConnectionSlotQuota) {
+        if let key = keysBySlots[slots] { removeLimit(key: key) }
+        slots.stopEnforcingQuota()
+    }
+
+    private func withdrawClaim(key: UInt64) {
+        limitsByKey[key] = nil
         if coordinatorIdentity != nil { coordinatorLink.send(ConnectionSlotClaim(), forLimit: key, priority: .urgent) }
     }
 

@@ -12,6 +12,7 @@ import Gossip
 final class ConnectionSlotAllocator {
     private final class MemberAllocation {
         let member: LimitCoordinatorMemberSession
+        var limitKey: UInt64 = 0
         var claim = ConnectionSlotClaim()
         var grant = ConnectionSlotGrant()
         /// The largest connection quota granted to the member but not yet acknowledged by it.
@@ -42,29 +43,41 @@ final class ConnectionSlotAllocator {
         }
     }
 
-    private let limitKey: UInt64
     private var allocations: [MemberAllocation] = []
     private var reservesSlotsInAdvance: Bool = true
     private var groupShare: ClusterConnectionLimitShare = ClusterConnectionLimitShare()
     /// Until when slots count as scarce, so that none are reserved for members that would be slow to return them.
     private var scarceUntil: Microseconds = 0
 
-    init(limitKey: UInt64) { self.limitKey = limitKey }
-
     var isEmpty: Bool { allocations.isEmpty }
     var needsHeartbeat: Bool {
         allocations.contains { $0.claim.waitingRequestCount > 0 || $0.claim.isCoordinatorRTTTooHigh }
     }
 
-    func record(_ claim: ConnectionSlotClaim, of member: LimitCoordinatorMemberSession) {
-        guard claim.limit > 0 else { return remove(member) }
+    func record(_ claim: ConnectionSlotClaim, key: UInt64, of member: LimitCoordinatorMemberSession) {
         let account: MemberAllocation =
             allocations.first { $0.member === member && $0.claim.id == claim.id } ?? addAllocation(for: member)
         (account.claim, account.grant.claimID, account.hasNewClaim) = (claim, claim.id, true)
+        account.limitKey = key
         if account.isConfirmed { account.unconfirmedQuota = 0 }
     }
 
     func remove(_ member: LimitCoordinatorMemberSession) { allocations.removeAll { $0.member === member } }
+
+    /// The keys under which a member has claimed this limit, if it has.
+    func keys(of member: LimitCoordinatorMemberSession) -> (limit: UInt64, server: Int)? {
+        allocations.first { $0.member === member }.map { ($0.limitKey, $0.claim.serverKey) }
+    }
+
+    var allKeys: [(limit: UInt64, server: Int)] { allocations.map { ($0.limitKey, $0.claim.serverKey) } }
+
+    /// Moves the claims for one server to a new allocator.
+    func split(server: Int) -> ConnectionSlotAllocator {
+        let other: ConnectionSlotAllocator = ConnectionSlotAllocator()
+        other.allocations = allocations.filter { $0.claim.serverKey == server }
+        allocations.removeAll { $0.claim.serverKey == server }
+        return other
+    }
 
     private func addAllocation(for member: LimitCoordinatorMemberSession) -> MemberAllocation {
         remove(member)
@@ -136,10 +149,12 @@ final class ConnectionSlotAllocator {
     private func groupLimit(of active: [MemberAllocation], _ context: LimitContext) -> (share: Int, fullAt: Int)? {
         // The highest limit applies, so that a mistake in one node's configuration does not throttle the others.
         guard let limit = active.lazy.map({ $0.claim.limit }).max() else { return nil }
-        var others: [ReportedUsage] = context.unreachableMembers.compactMap { context.reportedUsage(limitKey, $0) }
+        var others: [ReportedUsage] = context.unreachableMembers.compactMap {
+            context.reportedUsage(active[0].limitKey, $0)
+        }
         for account in allocations where account.member.isReachable && account.claim.isCoordinatorRTTTooHigh {
             others.append(
-                context.reportedUsage(limitKey, account.member.identity)
+                context.reportedUsage(account.limitKey, account.member.identity)
                     ?? ReportedUsage(inFlight: account.claim.slotsInUse, isSaturated: true)
             )
         }
@@ -211,6 +226,6 @@ final class ConnectionSlotAllocator {
             priority = .normal
         }
         (allocation.grant, allocation.hasNewClaim) = (grant, false)
-        if grant != previous { allocation.member.link.send(grant, forLimit: limitKey, priority: priority) }
+        if grant != previous { allocation.member.link.send(grant, forLimit: allocation.limitKey, priority: priority) }
     }
 }

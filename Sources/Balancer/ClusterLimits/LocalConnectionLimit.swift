@@ -18,6 +18,7 @@ package final class LocalConnectionLimit {
     /// It stays registered with the coordinator until its last request ends.
     package var isRemovedFromConfiguration: Bool = false
     var slotClaimID: Int = 0
+    var serverKey: Int = 0
     private var grant = ConnectionSlotGrant()
     private var slotQuota: Int = 0
     private var lastClaim = ConnectionSlotClaim()
@@ -56,6 +57,7 @@ package final class LocalConnectionLimit {
         over link: inout CoordinatorLink<ConnectionSlotClaim>
     ) {
         var claim = ConnectionSlotClaim()
+        claim.serverKey = serverKey
         if isEnforced, !grant.isLimitApproximate {
             let hasEligibleWaiter: Bool =
                 queuedRequests.map { $0.firstRank <= grant.requestArrivalCutoffMicroseconds } ?? false

@@ -59,9 +59,10 @@ final class LimitEnforcer: @unchecked Sendable {
         previous?.holdTime.restartMeasurementWindow()
         self.unregisterPool(pool)
         var limits: [LocalConnectionLimit] = []
-        func configureLimit(_ value: Int?, key: UInt64, slots: ConnectionSlotQuota?) {
-            guard let value, let slots else { return self.stateMachine.removeLimit(key: key) }
-            limits.append(self.stateMachine.setLimit(maxConnections: value, key: key, slots: slots))
+        func configureLimit(_ value: Int?, key: UInt64, server: Int = 0, slots: ConnectionSlotQuota?) {
+            guard let slots else { return self.stateMachine.removeLimit(key: key) }
+            guard let value else { return self.stateMachine.removeLimit(on: slots) }
+            limits.append(self.stateMachine.setLimit(maxConnections: value, key: key, server: server, slots: slots))
             self.poolsByLimitKey[key] = pool
         }
         configureLimit(
@@ -69,10 +70,15 @@ final class LimitEnforcer: @unchecked Sendable {
             key: pool.rawValue,
             slots: supervisor.sharedPool.connectionQuota
         )
+        let limited: [Pool.Backend] = backendList.configuredBackends.filter { $0.maxConnections != nil }
+        let namesPerServer: [Endpoint: Int] = Dictionary(limited.map { ($0.server, 1) }, uniquingKeysWith: +)
         for (configured, backend) in zip(backendList.configuredBackends, backendList.backends) {
+            // A server that is listed twice has two limits.
+            let isIdentified: Bool = namesPerServer[configured.server] == 1 && !configured.isOnThisHost
             configureLimit(
                 configured.maxConnections,
                 key: backend.gossipID.rawValue,
+                server: isIdentified ? Int(XXH64.hash(configured.server.text, seed: pool.rawValue) >> 15) : 0,
                 slots: backend.load.connectionQuota
             )
         }

@@ -1,4 +1,5 @@
 package import ApusConfiguration
+import Balancing
 import Gossip
 
 /// An immutable list of a pool's backends, with the data derived from it.
@@ -47,7 +48,7 @@ package final class PoolBackendList: Sendable {
         _ configuredBackends: [Pool.Backend],
         of pool: Pool,
         previous: PoolBackendList?,
-        leaving: [SharedBackendState] = [],
+        leaving: [RemovedBackend] = [],
         isClustered: Bool,
         stickyKeys: KeyRing?,
         connectFailures: @escaping ConnectFailureHandler
@@ -69,11 +70,18 @@ package final class PoolBackendList: Sendable {
         }
         self.generation = (previous?.generation ?? 0) + 1
         self.indicesInPreviousList = former
-        let left = Dictionary(grouping: leaving, by: \.name)
+        var vacated: [Endpoint: [SharedBackendState]] =
+            previous?.vacatedServers(keeping: former, leaving: leaving) ?? [:]
         self.backends = configuredBackends.enumerated().map { index, backend in
             if let previous, let index = former[index] { return previous.backends[index] }
-            return left[backend.name]?.first { $0.endpoint == backend.address }
-                ?? SharedBackendState(backend, poolName: pool.name, onConnectFailure: connectFailures)
+            let old: SharedBackendState? = vacated[backend.server]?.popLast()
+            if let old, old.name == backend.name, old.endpoint == backend.address { return old }
+            return SharedBackendState(
+                backend,
+                poolName: pool.name,
+                load: old?.load ?? BackendLoad(),
+                onConnectFailure: connectFailures
+            )
         }
         let keys = self.backends.map(\.gossipID)
         self.gossipIDs = keys
@@ -93,6 +101,21 @@ package final class PoolBackendList: Sendable {
                 )
             }
         }
+    }
+
+    /// Returns the removed backends by server, whose in-flight counts pass to a new backend for the same server.
+    private func vacatedServers(keeping kept: [Int?], leaving: [RemovedBackend]) -> [Endpoint: [SharedBackendState]] {
+        guard kept.contains(nil) else { return [:] }
+        var taken: Set<ObjectIdentifier> = Set(kept.compactMap { $0.map { ObjectIdentifier(self.backends[$0].load) } })
+        var vacated: [Endpoint: [SharedBackendState]] = [:]
+        func add(_ configured: Pool.Backend, _ backend: SharedBackendState) {
+            if taken.insert(ObjectIdentifier(backend.load)).inserted {
+                vacated[configured.server, default: []].append(backend)
+            }
+        }
+        for index in self.backends.indices { add(self.configuredBackends[index], self.backends[index]) }
+        for removed in leaving.reversed() { add(removed.configuration, removed.sharedState) }
+        return vacated
     }
 
     /// Returns the indices in `previousList` of the backends that were removed.
@@ -117,6 +140,15 @@ package final class PoolBackendList: Sendable {
 }
 
 extension Pool.Backend {
+    /// The address that identifies the server, whatever the backend is called.
+    var server: Endpoint { self.resolvedAddresses.first ?? self.address }
+
+    /// Whether the address means a different server on every host.
+    var isOnThisHost: Bool {
+        guard case .ip(let host, _) = self.server else { return true }
+        return host.hasPrefix("127.") || host == "::1"
+    }
+
     /// Whether the backend's host name has no address.
     var isUnresolved: Bool { if case .host = self.address { self.resolvedAddresses.isEmpty } else { false } }
 }

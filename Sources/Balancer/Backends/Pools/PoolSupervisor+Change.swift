@@ -11,6 +11,8 @@ package struct RemovedBackend: Sendable {
     /// When the remaining TCP streams are closed, or nil to let them finish.
     let drainDeadline: Duration?
     var areStreamsClosed = false
+    /// Whether another backend has taken over the server and its in-flight count.
+    package var isRenamed: Bool = false
 }
 
 /// Changes to the backends of a running pool.
@@ -30,7 +32,7 @@ extension PoolSupervisor {
         let now = self.now()
         let backendList = self.sharedPool.replaceBackends(
             with: backends,
-            removedBackends: self.removedBackends.map(\.sharedState)
+            removedBackends: self.removedBackends
         )
         let gone = backendList.removedIndices(from: before)
         self.trackRemovedBackends(at: gone, in: before, newList: backendList, now: now)
@@ -65,6 +67,7 @@ extension PoolSupervisor {
     ) {
         self.removedBackends.removeAll { leaving in
             newList.index(of: leaving.sharedState) != nil
+                || leaving.isRenamed && (leaving.drainDeadline == nil || leaving.areStreamsClosed)
                 || leaving.sharedState.load.inFlight == 0 && now - leaving.removedAt >= Self.removalPropagationDelay
         }
         let drainDeadline = self.sharedPool.configuration.drainDeadline.map { now + $0 }
@@ -78,6 +81,15 @@ extension PoolSupervisor {
                     drainDeadline: drainDeadline
                 )
             )
+        }
+        let added: Set<ObjectIdentifier> = Set(
+            zip(newList.backends, newList.indicesInPreviousList).compactMap {
+                $1 == nil ? ObjectIdentifier($0.load) : nil
+            }
+        )
+        for index in self.removedBackends.indices
+        where added.contains(ObjectIdentifier(self.removedBackends[index].sharedState.load)) {
+            self.removedBackends[index].isRenamed = true
         }
     }
 

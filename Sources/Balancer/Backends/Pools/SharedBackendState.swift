@@ -28,7 +28,7 @@ package final class SharedBackendState: Sendable {
     /// The hash that identifies the backend in gossip.
     let gossipID: BackendKey
     /// The exact count of this node's in-flight requests and connections to the backend.
-    package let load = BackendLoad()
+    package let load: BackendLoad
     /// Consecutive failures in live traffic.
     package let failureStreak = ConsecutiveFailureCounter()
     /// The number of requests that got no complete response since the last health check, even with passive health checks off.
@@ -50,12 +50,14 @@ package final class SharedBackendState: Sendable {
     init(
         _ backend: ApusConfiguration.Pool.Backend,
         poolName: String = "",
+        load: BackendLoad = BackendLoad(),
         onConnectFailure: @escaping ConnectFailureHandler = { _, _ in }
     ) {
         self.name = backend.name
         self.endpoint = backend.address
         self.gossipID = GossipKeyHasher.backendKey(backend.name, inPool: poolName)
         self.poolName = poolName
+        self.load = load
         self.onConnectFailure = onConnectFailure
         let addresses = Self.addresses(of: backend)
         self.staticAddresses = if case .host = backend.address { nil } else { addresses }

@@ -132,7 +132,7 @@ package final class SharedPoolState: Sendable {
     /// Current backends and those in `leaving` keep their counters.
     ///
     /// Only the pool's supervisor calls this.
-    func replaceBackends(with backends: [Pool.Backend], removedBackends leaving: [SharedBackendState])
+    func replaceBackends(with backends: [Pool.Backend], removedBackends leaving: [RemovedBackend])
         -> PoolBackendList
     {
         let backendList = PoolBackendList(

@@ -4,7 +4,7 @@ import Synchronization
 ///
 /// Event loops take and release slots, and the control plane sets the quota. Both numbers share one atomic word, so a
 /// slot that the control plane returns to the cluster cannot be taken at the same time.
-package struct ConnectionSlotQuota: Sendable, Equatable {
+package struct ConnectionSlotQuota: Sendable, Hashable {
     /// The sentinel quota value that means no connection limit.
     package static let unlimited: Int = Int(Int32.max)
     private static let inUseMask: Int = 0xFFFF_FFFF
@@ -27,6 +27,8 @@ package struct ConnectionSlotQuota: Sendable, Equatable {
     package static func == (one: ConnectionSlotQuota, other: ConnectionSlotQuota) -> Bool {
         one.storage === other.storage
     }
+
+    package func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(storage)) }
 
     package var inUse: Int { quotaAndInUse.pointee.load(ordering: .sequentiallyConsistent) & Self.inUseMask }
 

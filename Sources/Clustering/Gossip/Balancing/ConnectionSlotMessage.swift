@@ -14,7 +14,7 @@ package struct ConnectionSlotMessage<Record: ConnectionLimitWireRecord>: Sendabl
         }
 
         package var encodedSize: Int {
-            record.wireFieldValues.reduce(8 + PayloadWriter.varintSize(of: UInt64(version))) {
+            (record.wireFieldValues + [record.serverKey]).reduce(8 + PayloadWriter.varintSize(of: UInt64(version))) {
                 $0 + PayloadWriter.varintSize(of: UInt64(clamping: $1))
             }
         }
@@ -62,6 +62,8 @@ package struct ConnectionSlotMessage<Record: ConnectionLimitWireRecord>: Sendabl
             for field in entry.record.wireFieldValues { writer.writeVarint(UInt64(clamping: field)) }
             writer.writeVarint(UInt64(entry.version))
         }
+        guard entries.contains(where: { $0.record.serverKey != 0 }) else { return }
+        for entry in entries { writer.writeVarint(UInt64(entry.record.serverKey)) }
     }
 
     init?(from reader: inout PayloadReader) {
@@ -81,6 +83,9 @@ package struct ConnectionSlotMessage<Record: ConnectionLimitWireRecord>: Sendabl
             else { return nil }
             entries.append(Entry(version: Int(version), limitKey: key, record: Record(fields: fields)))
         }
+        guard reader.remainingByteCount > 0 else { return }
+        guard let serverKeys = Self.readFields(count, from: &reader) else { return nil }
+        for (index, key) in serverKeys.enumerated() { entries[index].record.serverKey = key }
     }
 
     private static func readFields(_ count: Int, from reader: inout PayloadReader) -> [Int]? {

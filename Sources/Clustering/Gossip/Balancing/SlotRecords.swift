@@ -3,6 +3,8 @@ package protocol ConnectionLimitWireRecord: Sendable, Equatable {
     static var fieldCount: Int { get }
     var wireFieldValues: [Int] { get }
     init(fields: [Int])
+    /// A hash of the server that the limit protects, or 0; sent after all records, where older releases ignore it.
+    var serverKey: Int { get set }
 }
 
 /// A member's usage of one connection limit, as reported to the node that coordinates the limit.
@@ -26,6 +28,7 @@ package struct ConnectionSlotClaim: ConnectionLimitWireRecord {
     ///
     /// The round-trip time is compared with the duration of the member's requests.
     package var isCoordinatorRTTTooHigh: Bool = false
+    package var serverKey: Int = 0
 
     package init() {}
 
@@ -64,6 +67,7 @@ package struct ConnectionSlotGrant: ConnectionLimitWireRecord {
     package var isLimitApproximate: Bool = false
     /// Whether only other members must, in which case the limit is not exact either; needs protocol 9.
     package var hasSlowMembers: Bool = false
+    package var serverKey: Int = 0
 
     package init() {}
 

@@ -40,7 +40,9 @@ extension ProxyServer {
             self.zones = supervisor.zoneStatuses
             let now = supervisor.now()
             self.slowStartFactors = self.backends.indices.map { supervisor.slowStartFactor(ofBackend: $0, now: now) }
-            self.removedBackends = supervisor.removedBackends.filter { $0.sharedState.load.inFlight > 0 }
+            self.removedBackends = supervisor.removedBackends.filter {
+                $0.sharedState.load.inFlight > 0 && !$0.isRenamed
+            }
         }
     }
 
