@@ -21,6 +21,7 @@ package final class QueuedRequestBackendDemand: Sendable {
 
     private struct LoopDemand {
         let waiters: [Waiter]
+        let selection: [Int]?
         let table: BackendSelectionTable
         let backendList: PoolBackendList
     }
@@ -62,10 +63,19 @@ package final class QueuedRequestBackendDemand: Sendable {
     }
 
     /// Replaces the list of requests queued on one event loop, whose backend indices refer to `snapshot`.
-    package func publish(_ waiters: [Waiter], loop: Int, snapshot: borrowing PoolSnapshot) {
+    ///
+    /// A `selection` replaces the backends that they could use.
+    package func publish(_ waiters: [Waiter], only selection: [Int]? = nil, loop: Int, snapshot: borrowing PoolSnapshot)
+    {
         let demand: LoopDemand? =
             waiters.isEmpty
-            ? nil : LoopDemand(waiters: waiters, table: snapshot.selectionTable, backendList: snapshot.backendList)
+            ? nil
+            : LoopDemand(
+                waiters: waiters,
+                selection: selection,
+                table: snapshot.selectionTable,
+                backendList: snapshot.backendList
+            )
         self.demandByEventLoop.withLock { $0[loop] = demand }
         self.changeSignal.raise()
     }
@@ -76,7 +86,9 @@ package final class QueuedRequestBackendDemand: Sendable {
         var ranks: [UInt64: UInt64] = [:]
         for demand in self.demandByEventLoop.withLock({ Array($0.values) }) {
             for waiter in demand.waiters {
-                for index in demand.table.candidateBackends(excluding: waiter.triedBackends)
+                for index
+                    in (demand.selection?.filter { !waiter.triedBackends.contains($0) }
+                    ?? demand.table.candidateBackends(excluding: waiter.triedBackends))
                     + (waiter.stickyBackendIndex.map { [$0] } ?? [])
                 {
                     let key: UInt64 = demand.backendList.gossipIDs[index].rawValue

@@ -68,6 +68,9 @@ extension BackendSelectionTable {
         return acquireLeastLoadedByScan(from: tiers[position], addingPeerLoad: nil, random: &random, tried: tried)
     }
 
+    /// Uses up the turn of a pick that was undone and then carried out after all.
+    package func skipTierTurn() { _ = nextTier() }
+
     /// Returns the position of the tier for the next request.
     ///
     /// Turns are evenly spaced, as if each tier added its share to an accumulator and took the request on overflow.

@@ -6,12 +6,28 @@ extension PerLoopPoolState {
     /// Chooses a backend and counts the request as in flight there.
     func acquireBackend(hashKey: UInt64, tried: TriedBackends, now: UInt64) -> BackendPickResult {
         guard self.inFlightCounter.requestSlots?.tryAcquire() ?? true else { return self.poolLimitResult() }
+        if !self.awaitedBackends.indices.isEmpty, let index = self.acquireAwaitedBackend(tried: tried) {
+            let result: BackendPickResult = self.makeLease(.backend(index), now: now)
+            if !result.isAwaitingClusterQuota { self.snapshot.selectionTable.skipTierTurn() }
+            return result
+        }
         let pick = self.snapshot.selectionTable.acquire(key: hashKey, random: &self.worker.random, tried: tried.indices)
         let result: BackendPickResult = self.makeLease(pick, now: now)
         if result.isAwaitingClusterQuota, case .backend(let index) = pick {
             self.snapshot.selectionTable.undoSelection(ofBackend: index, key: hashKey, tried: tried.indices)
         }
         return result
+    }
+
+    /// Repeats the pick of a queued request unless that backend is full, since a random algorithm would pick another.
+    private func acquireAwaitedBackend(tried: TriedBackends) -> Int? {
+        let table: BackendSelectionTable = self.snapshot.selectionTable
+        guard self.dispatchingRequestArrivalTime != nil,
+            table.algorithm == .leastConnections || table.algorithm == .random
+        else { return nil }
+        return self.awaitedBackends.indices.first {
+            table.acceptsNewRequests($0) && table.acquire(stickyBackend: $0, tried: tried.indices)
+        }
     }
 
     /// The result for a request that exceeds this node's part of the pool's `max_connections`.
@@ -31,9 +47,15 @@ extension PerLoopPoolState {
         case .backend(let index):
             let backend: PerLoopBackendState = self.backends[index]
             if !self.shared.isClustered || self.acquireClusterQuota(at: backend, now: now) {
+                if !self.awaitedBackends.indices.isEmpty { self.awaitedBackends.remove(index) }
                 return .backend(BackendLease(backend, of: self, now: now))
             }
             backend.shared.load.decrementInFlight()
+            if self.snapshot.selectionTable.backendCount > AwaitedBackends.maxSmallPool,
+                self.awaitedBackends.insert(index), self.waitQueue.first != nil
+            {
+                self.publishQueuedRequestDemand()
+            }
             self.inFlightCounter.requestSlots?.release()
             self.shared.queuedDemand.isAwaitingClusterConnectionSlot = true
             return .awaitingGrant
@@ -43,6 +65,10 @@ extension PerLoopPoolState {
             return .awaitingGrant
         case .full:
             self.shared.queuedDemand.markSaturated()
+            if !self.awaitedBackends.indices.isEmpty {
+                self.awaitedBackends = AwaitedBackends()
+                self.publishQueuedRequestDemand()
+            }
             // The backends are full, so stop waiting for a larger share of the cluster-wide limit. Skip this for a
             // retry that bypassed the queue, since queued requests may use backends that it has already tried.
             if self.dispatchingRequestArrivalTime != nil || !self.hasQueuedRequests {

@@ -82,7 +82,13 @@ extension PerLoopPoolState {
                 )
             )
         }
-        self.shared.queuedDemand.publish(demand, loop: self.worker.index, snapshot: self.snapshot)
+        if demand.isEmpty { self.awaitedBackends = AwaitedBackends() }
+        self.shared.queuedDemand.publish(
+            demand,
+            only: self.awaitedBackends.selection(waiters: self.shared.queuedRequestCount),
+            loop: self.worker.index,
+            snapshot: self.snapshot
+        )
     }
 
     /// Whether any event loop has a request queued for this pool.

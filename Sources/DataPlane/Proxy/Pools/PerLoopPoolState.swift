@@ -29,6 +29,7 @@ final class PerLoopPoolState: @unchecked Sendable {
     var retryBudget: RetryBudget
     let inFlightCounter: PerLoopPoolInFlightCounter
     let waitQueue = PoolWaitQueue()
+    var awaitedBackends: AwaitedBackends = AwaitedBackends()
     /// The queued requests whose backend accepts only existing sticky sessions.
     ///
     /// They may overtake older requests.
@@ -111,6 +112,7 @@ final class PerLoopPoolState: @unchecked Sendable {
                 self.cleanUpRemovedBackend(backend)
             }
         }
+        self.awaitedBackends = AwaitedBackends()
         let wasSteady = self.areAllBackendsInService
         self.areAllBackendsInService = snapshot.areAllBackendsInService
         if !wasSteady || !self.areAllBackendsInService { self.moveTrafficOffOutOfServiceBackends() }
