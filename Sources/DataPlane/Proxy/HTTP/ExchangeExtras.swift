@@ -44,6 +44,7 @@ final class ExchangeExtras {
     var isHedged: Bool { self.hedgedFirstAttempt != nil }
     /// The request's entry for the pool's queue, or nil if it has never had to wait for a backend.
     var queuedRequest: QueuedRequest?
+    var heldResponse: HeldResponse?
     var requestTimer: RequestTimer?
     /// Enforces the route's `timeouts.attempt`.
     var attemptTimer: RequestTimer?

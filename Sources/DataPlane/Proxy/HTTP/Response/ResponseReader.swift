@@ -95,6 +95,7 @@ enum ResponseReader {
             if exchange.stateMachine.retryRules.retriesOnStatusOrTimeout,
                 let step = RetryHandler.retryStepForStatus(of: exchange, pool: pool, now: now)
             {
+                guard exchange.extras?.heldResponse == nil else { return .inProgress }
                 bytes.moveReaderIndex(forwardBy: length)
                 return .retry(step)
             }

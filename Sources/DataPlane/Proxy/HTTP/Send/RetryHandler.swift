@@ -1,3 +1,4 @@
+import ApusConfiguration
 import Backends
 import Balancing
 import HTTPWire
@@ -53,16 +54,28 @@ enum RetryHandler {
 
     /// Returns the retry step if the status of the just-parsed response is retriable.
     ///
-    /// Returns nil if the response is to be forwarded.
+    /// Returns nil if the response is to be forwarded, and `wait` if it is held.
     static func retryStepForStatus(of exchange: Exchange, pool: PerLoopPoolState, now: UInt64) -> BackendFailover.Step?
     {
         guard self.policy(for: exchange, pool)?.isRetriable(status: exchange.parser.response.status) == true else {
             return nil
         }
+        if let held = exchange.extras?.heldResponse.take() {
+            guard let lease = held.lease.take() else { return nil }
+            return .send(lease, pool)
+        }
         guard let tried = self.excludedBackendsIfRetryAllowed(of: exchange, pool: pool, now: now) else { return nil }
         switch self.acquireUntriedBackend(for: exchange, tried: tried, pool: pool, now: now) {
         case .backend(let lease): return .send(lease, pool)
-        case .awaitingGrant: break
+        case .awaitingGrant:
+            // A slot of the pool's own limit may be the one that this response occupies.
+            if pool.inFlightCounter.requestSlots != nil,
+                !pool.backendList.configuredBackends.contains(where: { $0.maxConnections != nil })
+            {
+                break
+            }
+            guard self.holdResponse(of: exchange, tried: tried, pool: pool, now: now) else { return nil }
+            return .wait
         default:
             // Retry anyway if only the pool-wide concurrency limit is in the way, since discarding this response frees
             // the capacity needed.
@@ -72,6 +85,30 @@ enum RetryHandler {
         }
         exchange.pickContext.triedBackends = tried
         return .pick(pool, orFailWith: .noBackend)
+    }
+
+    private static func holdResponse(of exchange: Exchange, tried: TriedBackends, pool: PerLoopPoolState, now: UInt64)
+        -> Bool
+    {
+        guard let upstream = exchange.upstream else { return false }
+        let held: HeldResponse = HeldResponse(on: upstream)
+        func tryAcquire() -> Bool {
+            if exchange.extras?.heldResponse === held {
+                switch self.acquireUntriedBackend(for: exchange, tried: tried, pool: pool, now: pool.worker.now) {
+                case .backend(let lease): held.lease = consume lease
+                case .awaitingGrant: return false
+                default: break
+                }
+            }
+            held.release()
+            return true
+        }
+        guard
+            QuotaWaiter(in: pool, tried: tried, now: now, tryAcquireBackend: tryAcquire, onFailure: held.release) != nil
+        else { return false }
+        exchange.ensureExtras().heldResponse = held
+        held.hold()
+        return true
     }
 
     /// Discards the just-parsed response before a retry.
