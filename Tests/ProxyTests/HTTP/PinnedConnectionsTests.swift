@@ -38,7 +38,7 @@ import Testing
             #expect(backend.isClosed)
         }
         harness.end()
-        #expect(harness.worker.idleConnectionsOverKeepAliveLimit == 0)
+        #expect(harness.worker.idleBudget.idleCount == harness.pool.backends.flatMap(\.idleConnections).count)
     }
 
     @Test func request_on_a_pinned_connection_is_not_hedged() throws {

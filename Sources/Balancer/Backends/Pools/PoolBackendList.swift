@@ -129,7 +129,7 @@ package final class PoolBackendList: Sendable {
     func backendIndices(in other: PoolBackendList) -> [Int?] { self.backends.map { other.index(of: $0) } }
 
     /// The index of a backend; nil when it is not in the list.
-    func index(of backend: SharedBackendState) -> Int? {
+    package func index(of backend: SharedBackendState) -> Int? {
         self.index(of: backend.gossipID).flatMap { self.backends[$0] === backend ? $0 : nil }
     }
 

@@ -29,6 +29,7 @@ package final class SharedBackendState: Sendable {
     let gossipID: BackendKey
     /// The exact count of this node's in-flight requests and connections to the backend.
     package let load: BackendLoad
+    package let connections: BackendConnections = BackendConnections()
     /// Consecutive failures in live traffic.
     package let failureStreak = ConsecutiveFailureCounter()
     /// The number of requests that got no complete response since the last health check, even with passive health checks off.

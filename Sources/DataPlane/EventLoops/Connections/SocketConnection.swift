@@ -79,6 +79,24 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         self.registerWithLoop()
     }
 
+    /// Takes over an idle backend connection from another event loop; ``open()`` must follow.
+    package convenience init(adopting socket: CInt, to address: SocketAddress, on loop: EpollEventLoop) {
+        self.init(socket, of: nil, on: loop)
+        self.input.shortReadMayLeaveData = address.port == nil
+    }
+
+    /// Gives up the socket without closing it or notifying the delegate.
+    ///
+    /// Returns nil, and changes nothing, if anything is still to be sent or has been received.
+    package func detachIdleSocket() -> CInt? {
+        var byte: UInt8 = 0
+        guard self.socket >= 0, self.queuedBytes == 0, !self.output.isClosed,
+            recv(self.socket, &byte, 1, CInt(MSG_PEEK)) < 0, errno == EAGAIN
+        else { return nil }
+        self.loop.unwatch(self.socket)
+        return exchange(&self.socket, with: -1)
+    }
+
     /// Begins to watch a client's connection for events.
     package func open() { self.registerWithLoop() }
 

@@ -34,6 +34,12 @@ final class UpstreamHTTP2Connection: HTTP2Connection, @unchecked Sendable {
     /// Whether the connection was taken out of the pool because the backend is silent.
     var isUnresponsive = false
     var connectionError: (any Error)?
+    /// When the last stream ended; the connection holds an ``IdleBudget`` permit while this is set.
+    private(set) var idleSince: UInt64?
+    /// Whether the backend's ``BackendConnections`` includes this connection.
+    private var isCounted: Bool = false {
+        didSet { if self.isCounted != oldValue { self.backend.shared.connections.addOpen(self.isCounted ? 1 : -1) } }
+    }
 
     init(
         connectionPool: HTTP2ConnectionPool,
@@ -63,6 +69,7 @@ final class UpstreamHTTP2Connection: HTTP2Connection, @unchecked Sendable {
         }
         self.connectAttempt = nil
         self.stateMachine.opened()
+        self.isCounted = true
         self.canSendFrames = true
         self.scheduleLivenessCheck()
         self.scheduleFlush()
@@ -89,6 +96,7 @@ final class UpstreamHTTP2Connection: HTTP2Connection, @unchecked Sendable {
     ///
     /// The requester is never called back before this method returns.
     func openStream(for requester: any UpstreamStreamRequester) {
+        self.endIdle()
         self.stateMachine.streamBegan()
         self.pendingStreamRequesters.append(requester)
         self.isAwaitingResponse = true
@@ -122,9 +130,17 @@ final class UpstreamHTTP2Connection: HTTP2Connection, @unchecked Sendable {
     }
 
     func streamEnded() {
-        let keepsIdle = !self.isUnresponsive && self.pool.allowsKeepAlive(backend: self.backend)
+        var keepsIdle: Bool = !self.isUnresponsive && self.pool.allowsKeepAlive(backend: self.backend)
+        if keepsIdle, self.acceptsStreams, self.stateMachine.streamCount == 1 {
+            keepsIdle = self.pool.acquireIdlePermit(at: self.backend)
+            if keepsIdle { self.idleSince = self.worker.now }
+        }
         self.perform(self.stateMachine.streamEnded(keepOpenIfIdle: keepsIdle))
         if self.dedicatedSNIHost != nil, self.isIdle { self.connectionPool.connectionBecameIdle(self) }
+    }
+
+    private func endIdle() {
+        if self.idleSince.take() != nil { self.worker.idleBudget.release() }
     }
 
     // MARK: Closing
@@ -173,6 +189,8 @@ final class UpstreamHTTP2Connection: HTTP2Connection, @unchecked Sendable {
     /// Removes the connection from the pool and fails the pending stream requests.
     func markClosed() {
         self.stateMachine.closed()
+        self.endIdle()
+        self.isCounted = false
         self.connectionPool.remove(self)
         let reason: any Error =
             self.canSendFrames ? HTTP2BackendError.refused : self.connectionError ?? ChannelError.eof

@@ -12,6 +12,7 @@ package final class OverloadMonitor: Sendable {
     /// The descriptors that event loops, listeners and logs keep open.
     private static let reservedDescriptors = 16
     private static let reservedDescriptorsPerLoop = 4
+    private static let maxIdleConnections: Int = 65_536
     /// The idle timeout in nanoseconds for client connections while the node is at its connection limit.
     private static let idleTimeoutAtConnectionLimit: UInt64 = 5_000_000_000
 
@@ -28,6 +29,8 @@ package final class OverloadMonitor: Sendable {
 
     /// The limit on all client connections.
     let connectionSemaphore: NonBlockingSemaphore
+    /// The limit on idle backend connections.
+    private let idlePermits: NonBlockingSemaphore = NonBlockingSemaphore()
     /// The node's adaptive connection limit and the memory limit that it depends on.
     private let connectionCapacity: NIOLockedValueBox<Capacity>
     /// The clients that a TCP or UDP listener's `rate_limit` or `client_limit` has rejected and that are not logged
@@ -43,7 +46,9 @@ package final class OverloadMonitor: Sendable {
         let capacity = Self.initialCapacity(node, eventLoopCount: workers.count)
         let connectionCounter = NonBlockingSemaphore(limit: capacity.connectionLimit.currentLimit)
         (self.connectionCapacity, self.connectionSemaphore) = (NIOLockedValueBox(capacity), connectionCounter)
+        self.idlePermits.setLimit(min(Self.maxIdleConnections, DescriptorBudget.ceiling(for: .traffic) / 4))
         for worker in workers {
+            worker.idleBudget = IdleBudget(sharing: self.idlePermits, loops: workers.count)
             worker.clients.capacity.connectionSemaphore = connectionCounter
             worker.http2Buffers.windowBudget = capacity.windowBudget
         }
@@ -99,6 +104,12 @@ package final class OverloadMonitor: Sendable {
             limit: ProcessLimits.openFileLimit,
             threads: self.workers.count
         )
+        let lacksMemory: Bool = self.connectionCapacity.withLockedValue { limit < $0.connectionLimit.maximum }
+        if isFull || lacksDescriptors || lacksMemory || !self.idlePermits.hasFreeSlot {
+            // Unless descriptors are short, connections in regular use are worth more than what closing them frees.
+            let age: UInt64 = lacksDescriptors ? 0 : 1_000_000_000
+            for worker in self.workers { worker.eventLoop.execute { worker.shedIdleConnections(idleFor: age) } }
+        }
         guard isFull || lacksDescriptors else { return }
         for worker in self.workers {
             worker.eventLoop.execute {

@@ -61,16 +61,11 @@ final class Worker: @unchecked Sendable {
     let tcpStreams = TCPStreamList()
     /// The number of HTTP exchanges and TCP streams in progress on this event loop.
     var inFlightCount = 0
-    /// The number of idle backend connections kept briefly beyond their pools' `keepalive` limits.
-    var idleConnectionsOverKeepAliveLimit = 0
-    /// Whether keeping another idle backend connection beyond `keepalive` would leave enough file descriptors for
-    /// clients.
-    var canExceedKeepAliveLimit: Bool {
-        self.idleConnectionsOverKeepAliveLimit < self.clients.capacity.connectionSemaphore.freeSlotCount
-            / self.loopCount
-    }
+    var idleBudget: IdleBudget = IdleBudget()
+    /// When this loop may next ask all loops to close their idle connections.
+    private var nextShedAt: UInt64 = 0
     var requestBufferUsage = PerLoopRequestBufferUsage()
-    private var allWorkers: [Worker] = []
+    private(set) var allWorkers: [Worker] = []
     private var wallClock = WallClock()
 
     init(
@@ -146,7 +141,7 @@ final class Worker: @unchecked Sendable {
     }
 
     /// Returns this event loop's state for a pool, or nil if a reload has replaced the pool.
-    private func perLoopState(of sharedPool: SharedPoolState) -> PerLoopPoolState? {
+    func perLoopState(of sharedPool: SharedPoolState) -> PerLoopPoolState? {
         self.loopPoolsBySharedPool[ObjectIdentifier(sharedPool)]
     }
 
@@ -229,6 +224,22 @@ final class Worker: @unchecked Sendable {
         let count = loopBackend.idleConnections.count + loopBackend.idleMirrorConnections.count
         pool.closeIdleConnections(loopBackend)
         return count
+    }
+
+    /// Closes the backend connections that have been idle for at least this long, to free resources.
+    func shedIdleConnections(idleFor nanoseconds: UInt64) {
+        let cutoff: UInt64 = self.now - min(self.now, nanoseconds)
+        for pool in self.pools where self.idleBudget.idleCount > 0 { pool.shedIdleConnections(usedBefore: cutoff) }
+    }
+
+    /// Closes the idle backend connections of all loops, because descriptors, ports or memory have run out.
+    func resourcesExhausted(now: UInt64) {
+        guard now >= self.nextShedAt else { return }
+        self.nextShedAt = now + 100_000_000
+        self.shedIdleConnections(idleFor: 0)
+        for other in self.allWorkers where other !== self {
+            other.eventLoop.execute { other.shedIdleConnections(idleFor: 0) }
+        }
     }
 
     /// Updates this event loop's view of a pool's backends, unless a reload has replaced the pool.

@@ -13,6 +13,10 @@ final class PerLoopBackendState: @unchecked Sendable {
     fileprivate(set) var indexInPool: Int?
     /// Idle keep-alive connections in LIFO order, so that a few stay warm and the rest time out.
     var idleConnections: [UpstreamConnection] = []
+    /// Whether ``BackendConnections`` lists this loop as a lender.
+    var isLender: Bool = false
+    /// How many connections this loop has borrowed since it last opened one.
+    var borrowCount: Int = 0
     /// Idle connections for mirrored requests.
     var idleMirrorConnections: [MirrorConnection] = []
     /// The HTTP/2 connections that accept new streams.

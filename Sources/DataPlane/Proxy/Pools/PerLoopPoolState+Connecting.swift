@@ -6,13 +6,18 @@ import TLS
 
 /// Opening new backend connections.
 extension PerLoopPoolState {
-    /// Opens a connection and then calls the exchange's `upstreamConnected` or `upstreamConnectFailed`.
+    /// Borrows or opens a connection and then calls the exchange's `upstreamConnected` or `upstreamConnectFailed`.
     ///
     /// - Returns: False if the backend's address is unknown.
     func connect(backend: PerLoopBackendState, for exchange: Exchange) -> Bool {
         if let connectionPool = self.http2ConnectionPool(to: backend, for: exchange) {
             return self.openStream(connectionPool, backend: backend, for: exchange)
         }
+        return self.borrowConnection(to: backend, for: exchange) || self.openConnection(to: backend, for: exchange)
+    }
+
+    func openConnection(to backend: PerLoopBackendState, for exchange: Exchange) -> Bool {
+        backend.borrowCount = 0
         let failover = BackendAddressFailover(
             backend.shared,
             timeout: self.settings.connectTimeout,

@@ -92,7 +92,7 @@ extension PerLoopPoolState {
     }
 
     /// Whether any event loop has a request queued for this pool.
-    var hasQueuedRequests: Bool { self.backendList.hasConnectionLimits && self.shared.queuedRequestCount > 0 }
+    var hasQueuedRequests: Bool { self.hasConnectionLimits && self.shared.queuedRequestCount > 0 }
 
     /// The pool with the same name after a reload, or nil if the pool was removed.
     var replacementPool: PerLoopPoolState? { self.worker.pools.first { $0.settings.name == self.settings.name } }
@@ -124,7 +124,7 @@ extension PerLoopPoolState {
     /// If a reload replaced this pool, its replacement is used.
     func backendSlotFreed() {
         let pool = self.replacementOrSelf
-        guard pool.backendList.hasConnectionLimits, pool.shared.hasWaitersAfterSlotRelease() else { return }
+        guard pool.hasConnectionLimits, pool.shared.hasWaitersAfterSlotRelease() else { return }
         pool.dispatchQueuedRequests()
     }
 

@@ -17,6 +17,8 @@ final class PerLoopPoolState: @unchecked Sendable {
     private(set) var snapshot: PoolSnapshot
     /// The pool's backend list as last published to this event loop.
     var backendList: PoolBackendList { self.snapshot.backendList }
+    /// A copy of the backend list's property, which requests read without retaining the shared list.
+    private(set) var hasConnectionLimits: Bool
     /// The per-backend state on this event loop.
     ///
     /// It is created on first use, because there may be thousands of pools that get no traffic.
@@ -62,6 +64,7 @@ final class PerLoopPoolState: @unchecked Sendable {
         self.settings = shared.settings
         self.mayHavePerClientOrHostConnections = shared.settings.limitsReuseToSameClientOrHost
         self.snapshot = snapshot
+        self.hasConnectionLimits = snapshot.backendList.hasConnectionLimits
         // Share the backend counters with the pool that the reload replaced, so that its in-flight requests still
         // count.
         self.perLoopBackendList = previous.map {
@@ -107,6 +110,7 @@ final class PerLoopPoolState: @unchecked Sendable {
     func applySnapshot(_ snapshot: PoolSnapshot) {
         let backendList = self.snapshot.backendList
         self.snapshot = snapshot
+        self.hasConnectionLimits = snapshot.backendList.hasConnectionLimits
         if snapshot.backendList !== backendList {
             for backend in self.perLoopBackendList?.updateReturningRemoved(to: snapshot.backendList) ?? [] {
                 self.cleanUpRemovedBackend(backend)
@@ -180,7 +184,7 @@ final class PerLoopPoolState: @unchecked Sendable {
     /// Takes the most recently used idle connection to a backend, if any.
     func takeIdleConnection(backend: PerLoopBackendState) -> UpstreamConnection? {
         while let upstream = backend.idleConnections.popLast() {
-            self.stopCountingAsOverKeepAliveLimit(upstream)
+            self.worker.idleBudget.release()
             if upstream.isOpen {
                 self.worker.timers.clearDeadline(upstream)
                 return upstream
@@ -194,22 +198,19 @@ final class PerLoopPoolState: @unchecked Sendable {
         -> UpstreamConnection?
     {
         guard let index = backend.idleConnections.lastIndex(where: matches) else { return nil }
-        return self.stopCountingAsOverKeepAliveLimit(backend.idleConnections.remove(at: index))
+        return self.endIdle(backend.idleConnections.remove(at: index))
     }
 
     /// Takes the least recently used idle connection.
     func takeOldestIdleConnection(backend: PerLoopBackendState) -> UpstreamConnection? {
         backend.idleConnections.isEmpty
-            ? nil : self.stopCountingAsOverKeepAliveLimit(backend.idleConnections.removeFirst())
+            ? nil : self.endIdle(backend.idleConnections.removeFirst())
     }
 
-    /// Updates the count of idle connections in excess of the `keepalive` limit when `upstream` stops being idle.
+    /// Returns the permit of a connection that has left the idle list.
     @discardableResult
-    private func stopCountingAsOverKeepAliveLimit(_ upstream: UpstreamConnection) -> UpstreamConnection {
-        if upstream.exceedsIdleConnectionLimit {
-            upstream.exceedsIdleConnectionLimit = false
-            self.worker.idleConnectionsOverKeepAliveLimit -= 1
-        }
+    private func endIdle(_ upstream: UpstreamConnection) -> UpstreamConnection {
+        self.worker.idleBudget.release()
         return upstream
     }
 
@@ -231,16 +232,13 @@ final class PerLoopPoolState: @unchecked Sendable {
         guard upstream.isOpen, !upstream.isHTTP2Stream, self.http2ConnectionPool(to: backend) == nil,
             upstream.backendGenerationAtConnect == backend.connectionGeneration, self.allowsKeepAlive(backend: backend),
             backend.shared.allowsKeepAlive(now: now),
-            !isExtra || self.worker.canExceedKeepAliveLimit
+            self.acquireIdlePermit(for: upstream)
         else {
             upstream.close()
             return
         }
         upstream.isReused = true
-        if isExtra {
-            upstream.exceedsIdleConnectionLimit = true
-            self.worker.idleConnectionsOverKeepAliveLimit += 1
-        }
+        if !backend.isLender, upstream.pinnedConnectionSet == nil { self.setLender(of: backend, hasIdle: true) }
         backend.idleConnections.append(upstream)
         let isBrief = isExtra && upstream.pinnedConnectionSet == nil
         let time =
@@ -250,10 +248,43 @@ final class PerLoopPoolState: @unchecked Sendable {
         upstream.resumeReading()
     }
 
+    private func acquireIdlePermit(for upstream: UpstreamConnection) -> Bool {
+        guard upstream.pinnedConnectionSet != nil else { return self.acquireIdlePermit(at: upstream.backend) }
+        upstream.isCounted = false
+        self.worker.idleBudget.forceAcquire()
+        return true
+    }
+
+    /// Returns whether one more connection may stay idle, within `max_connections` and the node's limit.
+    func acquireIdlePermit(at backend: PerLoopBackendState) -> Bool {
+        (!self.hasConnectionLimits || self.spareConnections(at: backend) >= 0) && self.worker.idleBudget.tryAcquire()
+    }
+
+    /// How many more connections the backend's `max_connections` allows this node to open.
+    func spareConnections(at backend: PerLoopBackendState) -> Int {
+        guard let index = backend.indexInPool, let limit = self.backendList.configuredBackends[index].maxConnections
+        else { return .max }
+        return limit - backend.shared.connections.openCount
+    }
+
+    /// Closes idle connections, except those pinned to a client.
+    func shedIdleConnections(usedBefore cutoff: UInt64) {
+        for backend in self.backendsIfCreated {
+            while let upstream = self.takeIdleConnection(
+                backend: backend,
+                where: { $0.pinnedConnectionSet == nil && $0.lastExchangeEndedAt <= cutoff }
+            ) { upstream.close() }
+            for connection in backend.http2Connections where connection.idleSince ?? .max <= cutoff {
+                connection.drain()
+            }
+            self.mirrorSender?.closeIdleConnections(backend)
+        }
+    }
+
     /// Removes an idle connection that has closed.
     func removeIdleConnection(_ upstream: UpstreamConnection) {
         if let index = upstream.backend.idleConnections.lastIndex(where: { $0 === upstream }) {
-            self.stopCountingAsOverKeepAliveLimit(upstream.backend.idleConnections.remove(at: index))
+            self.endIdle(upstream.backend.idleConnections.remove(at: index))
         }
     }
 
@@ -261,7 +292,7 @@ final class PerLoopPoolState: @unchecked Sendable {
     func closeIdleConnections(_ backend: PerLoopBackendState) {
         let connections = backend.idleConnections
         backend.idleConnections = []
-        for upstream in connections { self.stopCountingAsOverKeepAliveLimit(upstream).close() }
+        for upstream in connections { self.endIdle(upstream).close() }
         self.mirrorSender?.closeIdleConnections(backend)
         self.http2Pool?.drainConnections(backend)
         // Forget the ALPN result, since the backend may support HTTP/2 after a restart.

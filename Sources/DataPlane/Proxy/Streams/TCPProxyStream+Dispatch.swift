@@ -245,6 +245,7 @@ extension TCPProxyStream {
     func backendFailed(_ reason: LocalResponseReason, now: UInt64) {
         guard let pool = self.pool, let failed = self.backend else { return }
         self.releaseLease()
+        if reason == .resourcesExhausted { self.worker.resourcesExhausted(now: now) }
         if reason.isBackendFailure { pool.recordFailure(reason, backend: failed) }
         guard self.stateMachine.canTryAnotherBackend, self.triedBackends.insert(failed) else {
             self.end(reason)

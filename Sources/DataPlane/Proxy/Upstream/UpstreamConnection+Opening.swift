@@ -18,6 +18,8 @@ extension UpstreamConnection {
     /// Connects to one backend address, then calls the pool's `connectEnded` or `connectFailed`.
     func connect(_ failover: BackendAddressFailover, now: UInt64) {
         self.connectAttempt = ConnectAttempt(failover: failover, startedAt: now)
+        self.address = failover.address
+        self.isCounted = true
         self.pool.worker.timers.setDeadline(self, now: now, after: failover.timeout)
         // Without TLS the PROXY header goes out together with the first request.
         let header = self.tls == nil ? nil : self.proxyHeader?.takeHeader()

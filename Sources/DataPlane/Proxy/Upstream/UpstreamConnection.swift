@@ -35,8 +35,12 @@ final class UpstreamConnection: TimerWheelEntry, @unchecked Sendable {
     var isReused = false
     /// Whether this object represents one stream of an HTTP/2 connection, and so cannot be reused for another request.
     var isHTTP2Stream = false
-    /// Whether this idle connection is kept in excess of the number that the pool's `keepalive` setting allows.
-    var exceedsIdleConnectionLimit = false
+    /// The address that the connection was opened to; nil for an HTTP/2 stream.
+    var address: SocketAddress?
+    /// Whether the backend's ``BackendConnections`` includes this connection.
+    var isCounted: Bool = false {
+        didSet { if self.isCounted != oldValue { self.backend.shared.connections.addOpen(self.isCounted ? 1 : -1) } }
+    }
     /// Whether the connection is established and not closed.
     private(set) var isOpen = false
     /// Whether a socket read is in progress, so that more bytes may be delivered before it completes.
@@ -50,7 +54,7 @@ final class UpstreamConnection: TimerWheelEntry, @unchecked Sendable {
     /// Keeps the last request counted as in flight at the backend until this connection is back in the pool.
     private var lease: BackendLease?
     /// When the last exchange on this backend connection ended, in monotonic nanoseconds.
-    private var lastExchangeEndedAt: UInt64 = 0
+    private(set) var lastExchangeEndedAt: UInt64 = 0
     private var isReadPaused = false
     /// Whether the connection stays writable after the backend's half-close, as in a tunnel.
     private var allowsHalfClosure = false
@@ -84,6 +88,7 @@ final class UpstreamConnection: TimerWheelEntry, @unchecked Sendable {
     }
 
     func detachTransport() {
+        self.isCounted = false
         self.transport?.delegate = nil
         self.transport = nil
     }
@@ -173,6 +178,7 @@ final class UpstreamConnection: TimerWheelEntry, @unchecked Sendable {
 
     /// Closes the connection immediately.
     func close() {
+        self.isCounted = false
         self.exchange = nil
         self.connectAttempt = nil
         self.transport?.close()
@@ -262,6 +268,7 @@ extension UpstreamConnection: ConnectionDelegate {
     func connectionEnded(_ error: (any Error)?) {
         self.pool.worker.timers.remove(self)
         self.pinnedConnectionSet?.remove(self)
+        self.isCounted = false
         self.isOpen = false
         self.lastError = self.lastError ?? error
         self.isReading = false

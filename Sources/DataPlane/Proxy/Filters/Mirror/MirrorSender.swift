@@ -63,6 +63,7 @@ final class MirrorSender {
         backend.counts.requests &+= 1
         let request = MirrorRequest(requestCopy, lease)
         if let connection = backend.idleMirrorConnections.popLast() {
+            self.pool.worker.idleBudget.release()
             connection.begin(request, now: now)
         } else {
             self.connect(request)
@@ -151,7 +152,8 @@ final class MirrorSender {
         guard !self.pool.settings.limitsReuseToSameClientOrHost,
             connection.backendConnectionGeneration == backend.connectionGeneration,
             self.pool.allowsKeepAlive(backend: backend),
-            backend.idleMirrorConnections.count < self.pool.settings.maxIdleConnections
+            backend.idleMirrorConnections.count < self.pool.settings.maxIdleConnections,
+            self.pool.acquireIdlePermit(at: backend)
         else { return false }
         backend.idleMirrorConnections.append(connection)
         return true
@@ -159,14 +161,21 @@ final class MirrorSender {
 
     /// Removes an idle connection that has closed.
     func removeIdleConnection(_ connection: MirrorConnection) {
-        connection.backend.idleMirrorConnections.removeAll { $0 === connection }
+        guard let index = connection.backend.idleMirrorConnections.firstIndex(where: { $0 === connection }) else {
+            return
+        }
+        connection.backend.idleMirrorConnections.remove(at: index)
+        self.pool.worker.idleBudget.release()
     }
 
     /// Closes a backend's idle mirror connections.
     func closeIdleConnections(_ backend: PerLoopBackendState) {
         let connections = backend.idleMirrorConnections
         backend.idleMirrorConnections = []
-        for connection in connections { connection.close() }
+        for connection in connections {
+            self.pool.worker.idleBudget.release()
+            connection.close()
+        }
     }
 }
 
