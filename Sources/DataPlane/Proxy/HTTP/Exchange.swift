@@ -183,14 +183,16 @@ final class Exchange {
         let backend = lease.backend
         self.backend = backend
         self.attempt = UpstreamAttempt(lease)
-        if !self.needsNewUpstreamConnection {
+        while !self.needsNewUpstreamConnection {
             let pooled =
                 pool.mayHavePerClientOrHostConnections
                 ? pool.takeDedicatedIdleConnection(for: self) : pool.takeIdleConnection(backend: backend)
-            if let pooled {
-                self.attach(pooled, pool: pool, now: now)
-                return
+            guard let pooled else { break }
+            // A request that cannot be repeated is worth a system call to see a close that the loop has not handled yet.
+            guard !self.stateMachine.isTreatedAsIdempotent, pooled.transport?.hasPeerClosed == true else {
+                return self.attach(pooled, pool: pool, now: now)
             }
+            pooled.close()
         }
         self.connect(to: backend, of: pool, now: now)
     }

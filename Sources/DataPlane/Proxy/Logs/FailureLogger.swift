@@ -88,6 +88,11 @@ package final class FailureLogger: Sendable {
         case .staticFile(let directory, let cause):
             message = "cannot serve a static file"
             fields = ["directory": directory, "cause": cause, "remedy": "run apus check as the node's user"]
+        case .closedOnReuse(let pool):
+            message = "backend closed a reused connection; the request cannot be repeated safely"
+            fields = [
+                "pool": pool, "remedy": "set 'timeouts.keepalive' below the backend's idle timeout, or 'keepalive: 0'",
+            ]
         case .other:
             message = "too many distinct request failures to log individually; logging only their total"
             fields = ["remedy": "run 'apus pools' or check the access log for details"]

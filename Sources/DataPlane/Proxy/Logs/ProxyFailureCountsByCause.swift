@@ -22,6 +22,8 @@ struct ProxyFailureCountsByCause: Sendable {
         case connectionLimit(listener: String)
         /// A `files` route could not serve a file, even if its pool then served the request.
         case staticFile(directory: String, cause: String)
+        /// A backend closed a reused connection, and the request could not be repeated.
+        case closedOnReuse(pool: String)
         /// All further kinds of failure, once ``maxDistinctFailureKinds`` distinct ones are being counted.
         case other
     }

@@ -12,6 +12,7 @@ extension PerLoopPoolState {
     private struct Loan: Sendable {
         let socket: CInt
         let address: SocketAddress
+        let announcedTimeout: UInt64?
     }
 
     private struct LoanRequest: Sendable {
@@ -94,7 +95,7 @@ extension PerLoopPoolState {
         backend.shared.connections.addOpen(1)
         self.worker.timers.remove(upstream)
         upstream.detachTransport()
-        loan = Loan(socket: socket, address: address)
+        loan = Loan(socket: socket, address: address, announcedTimeout: upstream.announcedTimeout)
         return true
     }
 
@@ -120,7 +121,10 @@ extension PerLoopPoolState {
         )
         (upstream.address, upstream.isReused, upstream.isCounted) = (loan.address, true, true)
         upstream.backend.shared.connections.addOpen(-1)
+        upstream.announcedTimeout = loan.announcedTimeout
         upstream.attach(connection)
+        // The backend's idle timeout is already running, so the connection cannot wait for another exchange.
+        if upstream.exchange == nil, loan.announcedTimeout != .max { return upstream.close() }
         connection.open()
         connection.read()
         self.connectEnded(upstream, .success(()))

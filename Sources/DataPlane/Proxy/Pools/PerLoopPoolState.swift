@@ -244,7 +244,7 @@ final class PerLoopPoolState: @unchecked Sendable {
         let time =
             isBrief
             ? min(Self.idleTimeoutOverKeepAliveLimit, self.settings.keepaliveTimeout) : self.settings.keepaliveTimeout
-        self.worker.timers.setDeadline(upstream, now: now, after: time)
+        self.worker.timers.setDeadline(upstream, now: now, after: min(time, upstream.announcedTimeout ?? .max))
         upstream.resumeReading()
     }
 

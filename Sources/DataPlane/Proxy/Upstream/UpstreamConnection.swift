@@ -37,6 +37,8 @@ final class UpstreamConnection: TimerWheelEntry, @unchecked Sendable {
     var isHTTP2Stream = false
     /// The address that the connection was opened to; nil for an HTTP/2 stream.
     var address: SocketAddress?
+    /// The idle nanoseconds that the backend's `Keep-Alive` header allows; nil before the first response.
+    var announcedTimeout: UInt64?
     /// Whether the backend's ``BackendConnections`` includes this connection.
     var isCounted: Bool = false {
         didSet { if self.isCounted != oldValue { self.backend.shared.connections.addOpen(self.isCounted ? 1 : -1) } }

@@ -92,6 +92,13 @@ enum ResponseReader {
                 return nil
             }
             exchange.attempt?.headScanProgress.reset()
+            if let upstream = exchange.upstream, upstream.announcedTimeout == nil, !upstream.isHTTP2Stream,
+                exchange.parser.response.status >= 200
+            {
+                upstream.announcedTimeout =
+                    normalized?.withUnsafeBytes { self.idleTimeout(exchange.parser, $0) }
+                    ?? bytes.withUnsafeReadableBytes { self.idleTimeout(exchange.parser, $0) }
+            }
             if exchange.stateMachine.retryRules.retriesOnStatusOrTimeout,
                 let step = RetryHandler.retryStepForStatus(of: exchange, pool: pool, now: now)
             {
@@ -116,6 +123,13 @@ enum ResponseReader {
             }
         }
         return nil
+    }
+
+    /// Returns the backend's announced idle timeout in nanoseconds, less a margin for a request that is on its way.
+    private static func idleTimeout(_ parser: HeadParser, _ rawHead: UnsafeRawBufferPointer) -> UInt64 {
+        guard let seconds = parser.keepAliveTimeout(in: rawHead) else { return .max }
+        let timeout: UInt64 = UInt64(seconds) * 1_000_000_000
+        return timeout - min(1_000_000_000, timeout / 2)
     }
 
     private static func parseHead(_ exchange: Exchange, _ bytes: ByteBuffer) -> ParsedHead {

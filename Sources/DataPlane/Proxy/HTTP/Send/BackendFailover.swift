@@ -111,6 +111,9 @@ enum BackendFailover {
             hasRetryBudget: RetryHandler.acquireRetryPermit(for: exchange, pool: pool, now: now)
         )
         guard let failed = exchange.backend else { return .wait }
+        if isStale, failure == .closed, case .respond = action {
+            pool.worker.unloggedFailures.add(.closedOnReuse(pool: pool.settings.name))
+        }
         exchange.cancelAttempt()
         pool.recoveryQueue?.didLastConnectSucceed = false
         // Do not count connect errors again for a request that is already waiting for a backend to recover.
