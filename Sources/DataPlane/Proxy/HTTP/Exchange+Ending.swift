@@ -49,7 +49,7 @@ extension Exchange {
         let isPartial = self.stateMachine.response == .receivingBody
         // Only a reset signals that a close-delimited body is truncated (RFC 9112 section 8).
         let needsReset = isPartial && self.isCloseDelimited
-        if isPartial { connection.stream?.endGRPCCall(reason) }
+        if isPartial { connection.stream?.endGRPCCall(reason, status: self.grpcStatus(for: reason)) }
         self.cancel(reason, now: now)
         connection.flushAndClose(isResponseTruncated: isPartial, sendReset: needsReset)
     }

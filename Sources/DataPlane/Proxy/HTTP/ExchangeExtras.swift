@@ -45,6 +45,8 @@ final class ExchangeExtras {
     /// The request's entry for the pool's queue, or nil if it has never had to wait for a backend.
     var queuedRequest: QueuedRequest?
     var heldResponse: HeldResponse?
+    /// Whether the exchange ends because neither side sent anything for the idle timeout.
+    var hasIdleTimedOut: Bool = false
     var requestTimer: RequestTimer?
     /// Enforces the route's `timeouts.attempt`.
     var attemptTimer: RequestTimer?

@@ -40,11 +40,13 @@ enum ExchangeTimeoutHandler {
                 return SlowClientGuard.extendDeadlineIfClientIsReading(exchange.connection, now: now)
                     ? .wait : .fail(.clientStalled)
             }
+            exchange.ensureExtras().hasIdleTimedOut = true
             // A response without Content-Length may be an idle event stream, which is not a backend failure.
             let isFailure = exchange.responseBodyReader.remainingContentLength != nil
             return isFailure ? BackendFailover.backendFailed(exchange, .responseStalled) : .fail(.responseStalled)
         }
         if exchange.stateMachine.request == .receivingBody, exchange.upstream?.isWritable != false {
+            exchange.ensureExtras().hasIdleTimedOut = true
             return .fail(.bodyTimeout)
         }
         return RetryHandler.attemptTimedOut(exchange, now: now)

@@ -98,9 +98,9 @@ final class DownstreamStream: StreamConnectionAdapter {
     }
 
     /// Sends gRPC error trailers for a response that has already started.
-    func endGRPCCall(_ reason: LocalResponseReason) {
+    func endGRPCCall(_ reason: LocalResponseReason, status: Int) {
         guard self.isGRPC else { return }
-        self.stream.abortGRPCCall("grpc-status: \(reason.grpcStatus)\r\ngrpc-message: \(reason.name)\r\n")
+        self.stream.abortGRPCCall("grpc-status: \(status)\r\ngrpc-message: \(reason.name)\r\n")
         self.connection.scheduleFlush()
     }
 

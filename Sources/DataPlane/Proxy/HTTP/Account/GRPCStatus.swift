@@ -1,3 +1,5 @@
+import Routing
+
 enum GRPCStatus {
     /// Returns the name of a gRPC status that is a server error, or nil for success and client errors.
     static func serverErrorName(_ status: Int) -> StaticString? {
@@ -10,5 +12,14 @@ enum GRPCStatus {
         case 15: "DATA_LOSS"
         default: nil
         }
+    }
+}
+
+extension Exchange {
+    /// The gRPC status for a local error.
+    ///
+    /// An idle timeout is UNAVAILABLE, after which clients reconnect; DEADLINE_EXCEEDED would end a watch for good.
+    func grpcStatus(for reason: LocalResponseReason) -> Int {
+        self.extras?.hasIdleTimedOut == true ? 14 : reason.grpcStatus
     }
 }

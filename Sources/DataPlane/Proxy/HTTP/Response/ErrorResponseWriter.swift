@@ -19,7 +19,7 @@ struct ErrorResponseWriter: Sendable {
     ///   - hasBody: False for a HEAD request.
     ///   - date: The `Date` value.
     ///   - hstsValue: The `Strict-Transport-Security` value, if any.
-    ///   - isGRPC: Whether to report the error as a gRPC status.
+    ///   - grpcStatus: The status to report for a gRPC call, or nil for other requests.
     ///   - retryAfterSeconds: The `Retry-After` value in seconds, if any.
     ///   - text: The body. Nil uses the status and its reason phrase.
     /// - Returns: The complete response.
@@ -29,16 +29,17 @@ struct ErrorResponseWriter: Sendable {
         hasBody: Bool,
         date: String,
         hstsValue: [UInt8]? = nil,
-        isGRPC: Bool = false,
+        grpcStatus: Int? = nil,
         retryAfterSeconds: Int? = nil,
         errorBody text: ErrorBody? = nil
     ) -> ByteBuffer {
         let status = reason.status
-        let text = isGRPC ? ErrorBody(contentType: "", body: []) : text ?? ErrorBody(status, reason.reasonPhrase)
+        let text =
+            grpcStatus != nil ? ErrorBody(contentType: "", body: []) : text ?? ErrorBody(status, reason.reasonPhrase)
         var bytes = ByteBuffer()
-        if isGRPC {
+        if let grpcStatus {
             bytes.writeString("HTTP/1.1 200 OK\r\nDate: \(date)\r\nContent-Type: application/grpc\r\n")
-            bytes.writeString("Grpc-Status: \(reason.grpcStatus)\r\nGrpc-Message: \(reason.name)\r\n")
+            bytes.writeString("Grpc-Status: \(grpcStatus)\r\nGrpc-Message: \(reason.name)\r\n")
         } else {
             bytes.writeString("HTTP/1.1 \(status) ")
             bytes.writeStaticString(reason.reasonPhrase)

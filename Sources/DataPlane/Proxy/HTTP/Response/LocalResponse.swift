@@ -21,7 +21,7 @@ struct LocalResponse {
             hasBody: exchange.method != .head,
             date: exchange.worker.httpDate(),
             hstsValue: ResponseHeadWriter.hstsValue(for: exchange),
-            isGRPC: isGRPC,
+            grpcStatus: isGRPC ? exchange.grpcStatus(for: reason) : nil,
             retryAfterSeconds: retryAfterSeconds,
             errorBody: isGRPC
                 ? nil
