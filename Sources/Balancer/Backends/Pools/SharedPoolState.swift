@@ -42,6 +42,7 @@ package final class SharedPoolState: Sendable {
     package let inFlightChangeSignal = ControlPlaneWakeSignal()
     /// The limit on concurrent retries.
     package let retrySlots: NonBlockingSemaphore
+    package let retryBudget: SharedRetryBudget
     /// The per-backend load cap for hash balancing, set by `hash_balance_factor`, or nil if there is none.
     package let hashLoadBound: ConsistentHashLoadBound?
     package let outageTracker: PoolOutageTracker
@@ -92,6 +93,7 @@ package final class SharedPoolState: Sendable {
         // Validation has already rejected invalid regexes.
         self.expectedBody = try? HealthCheckBodyMatcher(configuration.healthCheck)
         self.retrySlots = NonBlockingSemaphore(limit: configuration.retries?.maxConcurrentRetries)
+        self.retryBudget = SharedRetryBudget(retryPercent: self.settings.retryBudgetPercent)
         self.hashLoadBound = configuration.hashBalanceFactor.map {
             ConsistentHashLoadBound(percent: $0, previous: previous?.hashLoadBound)
         }

@@ -135,6 +135,7 @@ final class DatagramListener: SocketEventSource, @unchecked Sendable {
         let session = DatagramSession(addressPair, pool: pool, listener: self, now: now)
         session.clientLimitSlot = clientSlot
         self.sessionsByAddressPair[addressPair] = session
+        self.listener.counters.udpSessions.forceAcquire()
         self.unverifiedSessions.append(session)
         self.worker.inFlightCount += 1
         self.listener.metrics.openConnections += 1
@@ -146,7 +147,7 @@ final class DatagramListener: SocketEventSource, @unchecked Sendable {
     ///
     /// Returns whether a new session fits.
     private func makeRoomForSession(now: UInt64) -> Bool {
-        guard self.sessionsByAddressPair.count >= max(1, self.settings.maxSessions / self.worker.loopCount) else {
+        guard self.listener.counters.udpSessions.count >= self.settings.maxSessions else {
             return true
         }
         guard let oldest = self.unverifiedSessions.oldest else { return false }
@@ -181,6 +182,7 @@ final class DatagramListener: SocketEventSource, @unchecked Sendable {
         self.unverifiedSessions.remove(session)
         self.udpListeners.loop.retainUntilIterationEnds(session)
         self.sessionsByAddressPair[session.addressPair] = nil
+        self.listener.counters.udpSessions.release()
         session.clientLimitSlot?.release()
         self.worker.inFlightCount -= 1
         self.listener.metrics.openConnections -= 1

@@ -48,7 +48,7 @@ extension ClientConnection {
 
     /// Starts the TLS handshake and its timeout.
     func beginTLSHandshake(_ tls: DownstreamTLSState, now: UInt64) {
-        self.listener.beginHandshake(tls, delegate: self, eventLoopCount: self.worker.loopCount)
+        self.listener.beginHandshake(tls, delegate: self)
         self.setDeadline(.handshake, now: now, after: self.listener.current.settings.tlsHandshakeLimits.timeout)
     }
 

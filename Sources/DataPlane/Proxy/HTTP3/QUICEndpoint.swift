@@ -1,3 +1,4 @@
+import Backends
 import Base
 import Certificates
 import EventLoops
@@ -162,13 +163,11 @@ final class QUICEndpoint: SocketEventSource, @unchecked Sendable {
                 opening.writeConnectionRejection(to: $0)
             }
         }
-        let limit = max(1, self.listener.current.settings.tlsHandshakeLimits.limit / self.worker.loopCount)
-        if opening.isAddressValidated
-            || self.handshakingConnections.count
-                < min(limit / 2, max(1, Self.maxHandshakesWithoutRetry / self.worker.loopCount))
-        {
+        let limit: Int = self.listener.current.settings.tlsHandshakeLimits.limit
+        let pending: Int = self.listener.counters.quicHandshakes.count
+        if opening.isAddressValidated || pending < min(limit / 2, Self.maxHandshakesWithoutRetry) {
             // At the handshake limit, abort the oldest handshake to admit the new one, as for TCP.
-            if self.handshakingConnections.count >= limit { self.handshakingConnections.first?.failHandshake(.limit) }
+            if pending >= limit { self.handshakingConnections.first?.failHandshake(.limit) }
             let connection = DownstreamHTTP3Connection(
                 configuration,
                 initialConnectionID: id,
@@ -177,6 +176,7 @@ final class QUICEndpoint: SocketEventSource, @unchecked Sendable {
             )
             self.connectionsByID[id] = connection
             self.handshakingConnections.append(connection)
+            self.listener.counters.quicHandshakes.forceAcquire()
             if connection.acceptInitialPacket(opening, packet, via: clientPath, ecn: ecn, keys: keys, now: now) {
                 return self.countPacket(.received)
             }
@@ -208,7 +208,9 @@ final class QUICEndpoint: SocketEventSource, @unchecked Sendable {
     func retireConnectionID(_ id: ConnectionID) { self.connectionsByID[id] = nil }
 
     func handshakeEnded(_ connection: DownstreamHTTP3Connection) {
-        self.handshakingConnections.removeAll { $0 === connection }
+        guard let index = self.handshakingConnections.firstIndex(where: { $0 === connection }) else { return }
+        self.handshakingConnections.remove(at: index)
+        self.listener.counters.quicHandshakes.release()
     }
 
     // MARK: Output

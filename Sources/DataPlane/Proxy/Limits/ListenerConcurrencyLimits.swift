@@ -5,6 +5,10 @@ import Backends
 final class ListenerConcurrencyLimits: Sendable {
     let connectionLimiter: ListenerConnectionLimiter
     let inFlightRequestSemaphore: NonBlockingSemaphore
+    // The limits for these counters are in the listener's settings.
+    let tlsHandshakes: NonBlockingSemaphore = NonBlockingSemaphore()
+    let quicHandshakes: NonBlockingSemaphore = NonBlockingSemaphore()
+    let udpSessions: NonBlockingSemaphore = NonBlockingSemaphore()
 
     init(_ listener: Listener) {
         self.connectionLimiter = ListenerConnectionLimiter(limit: listener.maxConnections)

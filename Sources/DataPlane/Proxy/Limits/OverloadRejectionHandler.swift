@@ -38,7 +38,7 @@ final class OverloadRejectionHandler: TimerWheelEntry, ChannelInboundHandler, @u
 
     func handlerAdded(context: ChannelHandlerContext) {
         self.context = context
-        self.worker.clients.capacity.rejectionsInProgress += 1
+        self.worker.clients.capacity.rejectionsInProgress.forceAcquire()
         self.worker.countOverloadRejection(on: self.listener)
         self.worker.timers.setDeadline(self, now: NIODeadline.now().uptimeNanoseconds, after: Self.closeTimeout)
     }
@@ -46,7 +46,7 @@ final class OverloadRejectionHandler: TimerWheelEntry, ChannelInboundHandler, @u
     func handlerRemoved(context: ChannelHandlerContext) {
         self.context = nil
         self.worker.timers.remove(self)
-        self.worker.clients.capacity.rejectionsInProgress -= 1
+        self.worker.clients.capacity.rejectionsInProgress.release()
     }
 
     func channelActive(context: ChannelHandlerContext) {
@@ -96,7 +96,8 @@ final class OverloadRejectionHandler: TimerWheelEntry, ChannelInboundHandler, @u
 struct ClientConnectionCapacity {
     /// The limit on client connections, common to all event loops.
     var connectionSemaphore = NonBlockingSemaphore()
-    var rejectionsInProgress = 0
+    /// Counts the 503 responses that all event loops are sending.
+    var rejectionsInProgress: NonBlockingSemaphore = NonBlockingSemaphore()
     var rejectedTotal: UInt64 = 0
 }
 
@@ -107,8 +108,8 @@ extension Worker {
     ///
     /// Otherwise its connection is closed immediately.
     var canSendOverloadResponse: Bool {
-        self.clients.capacity.rejectionsInProgress
-            < max(4, self.clients.capacity.connectionSemaphore.capacity / self.loopCount / 8)
+        self.clients.capacity.rejectionsInProgress.count
+            < max(4, self.clients.capacity.connectionSemaphore.capacity / 8)
     }
 
     func countOverloadRejection(on listener: PerLoopListenerState) {

@@ -20,7 +20,8 @@ final class PerLoopListenerState: @unchecked Sendable {
     private var routeRequestCounts = RouteRequestCounts()
     /// Whether requests are written to the access log; false for subrequests.
     var writesAccessLog = true
-    var handshakeQueue = PendingTLSHandshakeQueue()
+    let counters: ListenerConcurrencyLimits
+    var handshakeQueue: PendingTLSHandshakeQueue
     /// The counters of a TCP listener.
     var tcpCounters = TCPListenerCounters()
     /// The CAs that client certificates must currently chain to.
@@ -38,6 +39,8 @@ final class PerLoopListenerState: @unchecked Sendable {
 
     init(_ snapshot: ListenerSnapshot) {
         self.current = snapshot
+        self.counters = snapshot.settings.concurrencyLimits
+        self.handshakeQueue = PendingTLSHandshakeQueue(total: self.counters.tlsHandshakes)
         self.clientTrust = snapshot.settings.tls?.clientTrust
     }
 

@@ -94,7 +94,10 @@ final class Worker: @unchecked Sendable {
     /// Sets the list of all workers, by index, so that this one can wake requests queued on the others.
     func setPeerWorkers(_ allWorkers: [Worker]) {
         self.allWorkers = allWorkers
-        if let first = allWorkers.first { self.requestBufferUsage.nodeBudget = first.requestBufferUsage.nodeBudget }
+        if let first = allWorkers.first {
+            self.requestBufferUsage.nodeBudget = first.requestBufferUsage.nodeBudget
+            self.clients.capacity.rejectionsInProgress = first.clients.capacity.rejectionsInProgress
+        }
     }
 
     /// The monotonic time in nanoseconds.

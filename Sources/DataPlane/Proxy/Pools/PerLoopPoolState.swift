@@ -28,7 +28,6 @@ final class PerLoopPoolState: @unchecked Sendable {
     /// While they stay so, updates skip the search for connections to close and requests to fail over.
     private var areAllBackendsInService = false
     var metrics: PoolMetrics
-    var retryBudget: RetryBudget
     let inFlightCounter: PerLoopPoolInFlightCounter
     let waitQueue = PoolWaitQueue()
     var awaitedBackends: AwaitedBackends = AwaitedBackends()
@@ -74,10 +73,6 @@ final class PerLoopPoolState: @unchecked Sendable {
         self.inFlightCounter.applyReloadedLimit(of: shared)
         self.waitQueue.isNewestFirst = snapshot.servesNewestFirst
         self.metrics = previous?.metrics ?? PoolMetrics()
-        self.retryBudget = RetryBudget(
-            retryPercent: shared.settings.retryBudgetPercent,
-            eventLoopCount: worker.loopCount
-        )
         if shared.settings.isHTTP2 || shared.settings.negotiatesProtocol {
             self.http2Pool = HTTP2ConnectionPool(pool: self)
         }

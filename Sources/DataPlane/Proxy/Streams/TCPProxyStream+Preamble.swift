@@ -140,7 +140,7 @@ extension TCPProxyStream {
             self.setDeadline(.preamble, now: now, after: self.snapshot.settings.limitsAndTimeouts.requestHeadTimeout)
         case .handshake:
             guard let tls = self.clientTLS else { break }
-            self.listener.beginHandshake(tls, delegate: self, eventLoopCount: self.worker.loopCount)
+            self.listener.beginHandshake(tls, delegate: self)
             self.setDeadline(.preamble, now: now, after: self.snapshot.settings.tlsHandshakeLimits.timeout)
         case nil:
             self.stateMachine.preambleCompleted()

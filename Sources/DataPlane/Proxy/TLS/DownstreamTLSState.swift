@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Backends
 import Certificates
 import EventLoops
 import NIOCore
@@ -43,7 +44,12 @@ final class DownstreamTLSState: TLSConnectionState, ClientTLSInfo {
 struct PendingTLSHandshakeQueue {
     private var first: DownstreamTLSState?
     private unowned(unsafe) var last: DownstreamTLSState?
-    private(set) var count = 0
+    /// Counts the handshakes of all event loops.
+    private let total: NonBlockingSemaphore
+
+    init(total: NonBlockingSemaphore) {
+        self.total = total
+    }
 
     /// Appends a connection to the queue of TLS handshakes in progress.
     mutating func append(_ tls: DownstreamTLSState, delegate: any TLSHandshakeDelegate) {
@@ -51,7 +57,7 @@ struct PendingTLSHandshakeQueue {
         tls.previousHandshake = self.last
         if let last = self.last { last.nextHandshake = tls } else { self.first = tls }
         self.last = tls
-        self.count += 1
+        self.total.forceAcquire()
     }
 
     /// Removes a connection's TLS handshake from the queue, if present.
@@ -63,7 +69,7 @@ struct PendingTLSHandshakeQueue {
         tls.nextHandshake = nil
         if let next { next.previousHandshake = previous } else { self.last = previous }
         if let previous { previous.nextHandshake = next } else { self.first = next }
-        self.count -= 1
+        self.total.release()
     }
 
     /// The connection with the oldest TLS handshake in progress.
@@ -71,12 +77,11 @@ struct PendingTLSHandshakeQueue {
 }
 
 extension PerLoopListenerState {
-    /// Registers a handshake, evicting the oldest at the limit.
+    /// Registers a handshake, evicting this loop's oldest at the limit.
     ///
-    /// Otherwise silent clients could hold every slot until they time out. The limit is split equally between
-    /// `eventLoopCount` event loops.
-    func beginHandshake(_ tls: DownstreamTLSState, delegate: any TLSHandshakeDelegate, eventLoopCount: Int) {
-        if self.handshakeQueue.count >= max(1, self.current.settings.tlsHandshakeLimits.limit / eventLoopCount) {
+    /// Otherwise silent clients could hold every slot until they time out.
+    func beginHandshake(_ tls: DownstreamTLSState, delegate: any TLSHandshakeDelegate) {
+        if self.counters.tlsHandshakes.count >= self.current.settings.tlsHandshakeLimits.limit {
             self.handshakeQueue.oldest?.failHandshake(.limit)
         }
         self.handshakeQueue.append(tls, delegate: delegate)

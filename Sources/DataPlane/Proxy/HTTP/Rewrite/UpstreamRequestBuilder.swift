@@ -68,7 +68,7 @@ enum UpstreamRequestBuilder {
         }
         if let plan = RetryHandler.policy(for: exchange, pool), exchange.dryRun == nil {
             exchange.stateMachine.apply(plan.rules)
-            pool.retryBudget.requestBegan(now: exchange.stats.startedAt)
+            pool.shared.retryBudget.requestBegan(now: exchange.stats.startedAt)
         }
         if !exchange.filterStates.activeStates.isEmpty { self.notifyFilters(of: exchange, rawHead) }
         return .pool(forwarding)

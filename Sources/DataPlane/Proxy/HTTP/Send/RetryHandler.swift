@@ -35,7 +35,7 @@ enum RetryHandler {
         let slots = pool.shared.retrySlots
         // A request holds a single slot in the retry concurrency limit for all of its retries.
         let isHeld = extras.retryPermits.contains(slots)
-        guard isHeld || slots.hasFreeSlot, pool.retryBudget.tryConsumeRetry(now: now),
+        guard isHeld || slots.hasFreeSlot, pool.shared.retryBudget.tryConsumeRetry(now: now),
             isHeld || extras.retryPermits.acquire(from: slots)
         else {
             pool.metrics.retriesRefused &+= 1

@@ -4,7 +4,7 @@ import TestSupport
 import TestTraits
 import Testing
 
-@testable import Proxy
+@testable import Backends
 
 @Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct RetryBudgetTests {
     private static let second: UInt64 = 1_000_000_000
@@ -30,12 +30,12 @@ import Testing
         #expect((0..<1_000).allSatisfy { _ in budget.tryConsumeRetry(now: 0) })
     }
 
-    @Test func event_loops_split_the_minimum() {
-        for loops in [1, 4, 256] {
-            var budget = RetryBudget(retryPercent: 0, eventLoopCount: loops)
-            let taken = (0..<1_000).count { _ in budget.tryConsumeRetry(now: 0) }
-            #expect(taken == max(1, 100 / loops))
-        }
+    @Test func the_shared_budget_counts_requests_in_their_own_second() {
+        let budget = SharedRetryBudget(retryPercent: 20)
+        for _ in 0..<500 { budget.requestBegan(now: 1_000_000_000) }
+        #expect((0..<1_000).count { _ in budget.tryConsumeRetry(now: 1_000_000_000) } == 200)
+        for _ in 0..<500 { budget.requestBegan(now: 2_000_000_000) }
+        #expect((0..<1_000).count { _ in budget.tryConsumeRetry(now: 20_000_000_000) } == 100)
     }
 
     /// Compares the budget with a model that records the time of every request and retry.

@@ -1,3 +1,5 @@
+import Synchronization
+
 /// Limits retries to a percentage of the requests in the last ten seconds, plus a fixed minimum.
 ///
 /// A failing pool therefore gets little extra load, while a low-traffic pool can still retry. Finagle and Linkerd use
@@ -26,12 +28,12 @@ struct RetryBudget {
         self.minRetriesPerWindow = UInt64(minRetriesPerWindow)
     }
 
-    /// Counts a request.
+    /// Counts requests.
     ///
     /// `now` is monotonic time in nanoseconds.
-    mutating func requestBegan(now: UInt64) {
+    mutating func requestBegan(now: UInt64, count: UInt64 = 1) {
         self.advance(to: now)
-        self.requestsBySecond[Int(self.latestSecond % UInt64(Self.windowSeconds))] += 1
+        self.requestsBySecond[Int(self.latestSecond % UInt64(Self.windowSeconds))] += count
     }
 
     /// Takes one retry out of the budget; false when it is used up.
@@ -60,15 +62,43 @@ struct RetryBudget {
     }
 }
 
-extension RetryBudget {
+/// A pool's retry budget, shared by all event loops.
+package final class SharedRetryBudget: Sendable {
     /// The retries per second that a pool allows regardless of traffic, as in Finagle and Linkerd.
-    private static let minRetriesPerSecond = 10
+    private static let minRetriesPerSecond: Int = 10
 
-    /// Creates one event loop's share of a pool's retry budget.
-    init(retryPercent: Int?, eventLoopCount: Int) {
-        self.init(
-            retryPercent: retryPercent,
-            minRetriesPerWindow: max(1, Self.minRetriesPerSecond * Self.windowSeconds / eventLoopCount)
+    private let budget: Mutex<RetryBudget>
+    /// The requests of the second that ``countedAt`` is in, which are counted without the lock.
+    private let newRequests: Atomic<UInt64> = Atomic(0)
+    private let countedAt: Atomic<UInt64> = Atomic(0)
+
+    init(retryPercent: Int?) {
+        self.budget = Mutex(
+            RetryBudget(
+                retryPercent: retryPercent,
+                minRetriesPerWindow: Self.minRetriesPerSecond * RetryBudget.windowSeconds
+            )
+        )
+    }
+
+    package func requestBegan(now: UInt64) {
+        if now / 1_000_000_000 > self.countedAt.load(ordering: .relaxed) / 1_000_000_000 {
+            self.budget.withLock { self.addNewRequests(to: &$0, now: now) }
+        }
+        self.newRequests.wrappingAdd(1, ordering: .relaxed)
+    }
+
+    package func tryConsumeRetry(now: UInt64) -> Bool {
+        self.budget.withLock { budget in
+            self.addNewRequests(to: &budget, now: now)
+            return budget.tryConsumeRetry(now: now)
+        }
+    }
+
+    private func addNewRequests(to budget: inout RetryBudget, now: UInt64) {
+        budget.requestBegan(
+            now: self.countedAt.exchange(now, ordering: .relaxed),
+            count: self.newRequests.exchange(0, ordering: .relaxed)
         )
     }
 }
