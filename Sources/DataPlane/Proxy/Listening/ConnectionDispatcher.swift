@@ -1,3 +1,5 @@
+import Backends
+import Base
 import EventLoops
 import Glibc
 import HTTPWire
@@ -22,6 +24,11 @@ struct ConnectionDispatcher: Sendable {
         onClose: (@Sendable () -> Void)?
     ) {
         let loop = self.worker.epollLoop
+        self.worker.assignedClients.forceAcquire()
+        let onClose: @Sendable () -> Void = { [assigned = self.worker.assignedClients] in
+            assigned.release()
+            onClose?()
+        }
         guard !loop.inEventLoop else {
             self.serve(connection, on: loop, onReachedEventLoop: onReachedEventLoop, onClose: onClose)
             return
@@ -63,5 +70,20 @@ struct ConnectionDispatcher: Sendable {
         }
         client.open()
         client.delegate?.connected()
+    }
+}
+
+extension [ConnectionDispatcher] {
+    /// Returns the loop whose turn it is, unless one of a few others has fewer clients.
+    ///
+    /// Rotation alone lets long connections pile up on some loops when short ones come between them.
+    func leastLoaded(turn: Int) -> ConnectionDispatcher {
+        var best: Int = turn % self.count
+        let start: Int = Int(HashMixer.mix(UInt64(turn)) % UInt64(self.count))
+        for step in 0..<Swift.min(4, self.count) {
+            let other: Int = (start + step) % self.count
+            if self[other].worker.assignedClients.count < self[best].worker.assignedClients.count { best = other }
+        }
+        return self[best]
     }
 }

@@ -46,7 +46,7 @@ final class InheritedSocketAcceptor: ConnectionAcceptor {
                 && self.connectionLimiter.remainingConnections > 0
         }
 
-        /// Hands a connection to the next event loop in turn.
+        /// Hands a connection to an event loop.
         func dispatch(_ descriptor: CInt) {
             let number = self.nextDispatcherIndex.wrappingAdd(1, ordering: .relaxed).oldValue
             self.acceptState.connectionOpened()
@@ -54,7 +54,7 @@ final class InheritedSocketAcceptor: ConnectionAcceptor {
             self.pendingCount.wrappingAdd(1, ordering: .relaxed)
             let countsTowardListenerLimit = self.connectionLimiter.hasLimit
             if countsTowardListenerLimit { self.connectionLimiter.acquire() }
-            self.dispatchers[number % self.dispatchers.count].dispatch(
+            self.dispatchers.leastLoaded(turn: number).dispatch(
                 AcceptedSocket(descriptor),
                 onReachedEventLoop: { self.pendingCount.wrappingSubtract(1, ordering: .relaxed) },
                 onClose: {

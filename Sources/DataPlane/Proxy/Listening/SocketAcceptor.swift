@@ -3,7 +3,7 @@ import Glibc
 import NIOCore
 import Synchronization
 
-/// Accepts connections on one event loop and distributes them round-robin to all loops.
+/// Accepts connections on one event loop and distributes them to all loops.
 ///
 /// A single accepting loop avoids the thundering herd and the uneven load that it causes.
 ///
@@ -17,7 +17,7 @@ final class SocketAcceptor: SocketEventSource, ConnectionAcceptor, @unchecked Se
     private let listener: PerLoopListenerState
     private let dispatchers: [ConnectionDispatcher]
     private let errorLogger: AcceptErrorLogger
-    private var nextDispatcherIndex = 0
+    private var turn: Int = 0
     /// Whether the socket is registered with epoll.
     private var isRegisteredWithEpoll = false
     private var isClosed = false
@@ -115,8 +115,8 @@ final class SocketAcceptor: SocketEventSource, ConnectionAcceptor, @unchecked Se
             limiter.acquire()
             whenClosed = { limiter.release() }
         }
-        self.dispatchers[self.nextDispatcherIndex].dispatch(connection, onClose: whenClosed)
-        self.nextDispatcherIndex = (self.nextDispatcherIndex + 1) % self.dispatchers.count
+        self.dispatchers.leastLoaded(turn: self.turn).dispatch(connection, onClose: whenClosed)
+        self.turn += 1
     }
 
     private func handleAcceptError(_ failure: IOError) {

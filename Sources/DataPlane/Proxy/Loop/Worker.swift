@@ -51,6 +51,8 @@ final class Worker: @unchecked Sendable {
     /// Whether shutdown has closed all connections.
     private(set) var isStopped = false
     let clients = ClientConnectionRegistry()
+    /// The open TCP and Unix connections that acceptors have assigned to this loop; used from any thread.
+    let assignedClients: NonBlockingSemaphore = NonBlockingSemaphore()
     /// The HTTP/2 and HTTP/3 clients that were disconnected for protocol abuse and have not been logged yet.
     var abuseLog = ProtocolAbuseLogBuffer()
     /// The clients rejected by the limits of TCP and UDP listeners that have not been logged yet.
