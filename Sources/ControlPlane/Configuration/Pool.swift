@@ -74,6 +74,8 @@ package struct Pool: Sendable, Equatable {
         /// Nil (`off`) by default: if every backend is unhealthy, a 503 serves the client better.
         package var panicThresholdPercent: Int?
         package var zoneRouting: ZoneRouting = .nearest
+        /// The local IP addresses that backend connections use in turn; by default the kernel chooses.
+        package var sourceAddresses: [String] = []
         /// Sticky session settings; off by default.
         @Boxed package var stickySessions: StickySettings?
         /// The PROXY protocol version sent to backends; none by default.

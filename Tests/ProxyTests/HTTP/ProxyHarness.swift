@@ -21,6 +21,7 @@ final class ProxyHarness {
 
         override func connect(
             to address: SocketAddress,
+            from source: SocketAddress?,
             tls: TLSConnectionState?,
             proxyHeader: ByteBuffer?,
             for worker: Worker

@@ -27,17 +27,19 @@ final class HealthCheckSockets: @unchecked Sendable {
     ///
     /// - Parameters:
     ///   - address: The backend's address.
+    ///   - source: The local address, or nil to let the kernel choose.
     ///   - handler: Reads the response.
     ///   - completion: Called later with the open connection or the error.
     /// - Returns: The connection, or nil if no file descriptor is available.
     func connect(
         to address: SocketAddress,
+        from source: SocketAddress? = nil,
         handler: HealthCheckHandler,
         completion: @escaping (Result<Connection, any Error>) -> Void
     ) -> Connection? {
         guard let loop = self.socketPollingLoop ?? (try? EpollEventLoop.embedded()) else { return nil }
         self.socketPollingLoop = loop
-        let connection = SocketConnection(to: address, for: .background, on: loop)
+        let connection = SocketConnection(to: address, from: source, for: .background, on: loop)
         connection.delegate = HealthCheckSocketDelegate(connection, handler, onConnectResult: completion) {
             self.openConnectionCount -= 1
         }

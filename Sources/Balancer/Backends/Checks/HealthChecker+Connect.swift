@@ -41,6 +41,7 @@ extension HealthChecker {
         // The backend's last address needs no connect timeout: there is no other address to fail over to, and the
         // health check has its own timeout.
         let timeout: TimeAmount = attempt.isLastAddress ? .hours(24) : .nanoseconds(Int64(clamping: attempt.timeout))
+        let source: SocketAddress? = attempt.source(among: self.sourceAddresses)
         let startedAt: NIODeadline = .now()
         ClientBootstrap(group: self.eventLoop)
             .connectTimeout(timeout)
@@ -64,7 +65,7 @@ extension HealthChecker {
                         )
                     }
                     try pipeline.addHandler(handler)
-                }
+                }.flatMap { source.map { channel.bind(to: $0) } ?? channel.eventLoop.makeSucceededVoidFuture() }
             }
             .connect(to: attempt.address)
             .whenComplete { result in
@@ -90,7 +91,11 @@ extension HealthChecker {
     ) -> Bool {
         // Failing over to another address needs a per-address connect timeout, which requires a SwiftNIO channel.
         guard attempt.isLastAddress else { return false }
-        let connection = self.scheduler.sockets.connect(to: attempt.address, handler: handler) { result in
+        let connection = self.scheduler.sockets.connect(
+            to: attempt.address,
+            from: attempt.source(among: self.sourceAddresses),
+            handler: handler
+        ) { result in
             if self.currentCheckID == check { self.pendingConnection = nil }
             switch result {
             case .success(let connection):
@@ -105,7 +110,12 @@ extension HealthChecker {
 
     /// Sends a UDP check; the socket connects immediately, and "connection refused" is reported later.
     private func sendDatagram(_ attempt: BackendAddressFailover, expecting expected: [UInt8], checkID check: UInt64) {
-        UDPHealthCheckHandler.connect(to: attempt.address, on: self.eventLoop, expecting: expected) {
+        UDPHealthCheckHandler.connect(
+            to: attempt.address,
+            from: attempt.source(among: self.sourceAddresses),
+            on: self.eventLoop,
+            expecting: expected
+        ) {
             [weak self] isMatch in
             guard let self else { return }
             if let isMatch {
@@ -154,7 +164,9 @@ extension HealthChecker {
         // Do not blame the backend when this node runs out of file descriptors, or every backend would be marked down.
         case .exhausted(let error as IOError)
         where IOError.resourceExhaustionCodes.contains(error.errnoCode)
-            && (error.errnoCode != EADDRNOTAVAIL || Self.hasSourceAddress(for: attempt.address)):
+            && (error.errnoCode != EADDRNOTAVAIL
+                || Self.hasSourceAddress(for: attempt.address)
+                    && !self.sourceAddresses.contains(where: StreamSocket.isUnassigned)):
             self.perform(self.stateMachine.skipCheck(checkID: check, using: &self.random))
         case .exhausted(ChannelError.connectTimeout):
             self.checkTimedOut(checkID: check)

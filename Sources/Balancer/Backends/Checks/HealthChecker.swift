@@ -61,6 +61,7 @@ final class HealthChecker: TimerWheelEntry, @unchecked Sendable {
     var currentCheckID: UInt64?
     /// Why the last check failed, if its outcome does not already say so.
     var failureReason: String?
+    var sourceAddresses: [SocketAddress] = []
     var measuresRoundTrip: Bool = false
     /// The round-trip time of the last connection in microseconds.
     var roundTrip: Int?

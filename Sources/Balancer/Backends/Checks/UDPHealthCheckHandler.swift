@@ -25,12 +25,13 @@ final class UDPHealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     /// The callback runs once with whether the response contains `bytes`, or with nil if the port is unreachable.
     static func connect(
         to address: SocketAddress,
+        from source: SocketAddress? = nil,
         on eventLoop: any EventLoop,
         expecting bytes: [UInt8],
         onCompletion: @escaping (Bool?) -> Void
     ) -> EventLoopFuture<any Channel> {
         let handler = UDPHealthCheckHandler(expecting: bytes, onCompletion: onCompletion)
-        return DatagramBootstrap(group: eventLoop)
+        let bootstrap: DatagramBootstrap = DatagramBootstrap(group: eventLoop)
             .channelOption(.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: Self.maxResponseSize))
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
@@ -38,7 +39,12 @@ final class UDPHealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
                     try channel.pipeline.syncOperations.addHandler(handler)
                 }
             }
-            .connect(to: address)
+        guard let source else { return bootstrap.connect(to: address) }
+        return bootstrap.bind(to: source).flatMap { channel in
+            channel.connect(to: address).always { if case .failure = $0 { channel.close(promise: nil) } }.map {
+                channel
+            }
+        }
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {

@@ -68,6 +68,10 @@ package struct BackendAddressFailover {
         if port == nil { backend.markAddressUsed(address) }
     }
 
+    package func source(among sources: [SocketAddress]) -> SocketAddress? {
+        self.backend.nextSource(among: sources, for: self.address)
+    }
+
     /// Whether no other address is left.
     var isLastAddress: Bool { self.untriedAddresses.isEmpty }
 

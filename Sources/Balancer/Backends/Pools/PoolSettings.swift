@@ -2,6 +2,7 @@ package import ApusConfiguration
 import Balancing
 package import EventLoops
 package import HTTPWire
+package import NIOCore
 package import Routing
 
 /// A pool's configuration, precomputed for the event loops.
@@ -17,6 +18,7 @@ package struct PoolSettings: Sendable {
     package let hashKeySource: HashKeySource
     /// The maximum number of idle connections per backend and event loop.
     package let maxIdleConnections: Int
+    package let sourceAddresses: [SocketAddress]
     package let connectTimeout: UInt64
     /// The time allowed until a backend begins its response, in nanoseconds.
     package let responseTimeout: UInt64
@@ -64,6 +66,7 @@ package struct PoolSettings: Sendable {
                     ? HashKeySource(pool.hashKey) : .list(HashKeyFallbackChain(pool.hashKeyCandidates))
             }
         self.maxIdleConnections = pool.maxIdleConnections
+        self.sourceAddresses = pool.sourceAddresses.compactMap { try? SocketAddress(ipAddress: $0, port: 0) }
         self.connectTimeout = pool.timeouts.connect.nanoseconds
         self.responseTimeout = pool.timeouts.response.nanoseconds
         self.idleTimeout = pool.timeouts.idle.nanoseconds

@@ -119,6 +119,7 @@ extension PoolSupervisor {
         )
         self.backends[backendIndex].checker = checker
         checker.measuresRoundTrip = self.zoneMap != nil
+        checker.sourceAddresses = self.sharedPool.settings.sourceAddresses
         checker.start()
     }
 

@@ -226,6 +226,15 @@ package final class PoolSupervisor: @unchecked Sendable {
 
     package func start() {
         self.isRunning = true
+        for source in self.sharedPool.settings.sourceAddresses where StreamSocket.isUnassigned(source) {
+            self.logger.error(
+                "source address is not assigned to this host",
+                metadata: [
+                    "pool": "\(self.sharedPool.settings.name)", "address": "\(source.ipAddress ?? "")",
+                    "remedy": "add it to an interface, or remove it from 'source_addresses'",
+                ]
+            )
+        }
         self.assignHealthChecks()
         self.scheduleNextEvent()
     }

@@ -36,6 +36,7 @@ package final class SharedBackendState: Sendable {
     private let failedRequestsSinceCheck = Atomic<Int>(0)
     /// When keep-alive is enabled again, in monotonic nanoseconds.
     let keepAliveResumesAt = Atomic<UInt64>(0)
+    private let sourceTurn: Synchronization.Atomic<Int> = Atomic(0)
     private let poolName: String
     /// The address of a backend without a host name.
     ///
@@ -87,6 +88,13 @@ package final class SharedBackendState: Sendable {
     /// Read only when a connection is opened.
     package var addresses: [SocketAddress] {
         self.staticAddresses ?? self.resolvedAddresses?.withLockedValue { $0.addressesByPreference } ?? []
+    }
+
+    /// Returns the local address for the next connection to `address`, or nil to let the kernel choose.
+    package func nextSource(among sources: [SocketAddress], for address: SocketAddress) -> SocketAddress? {
+        let matching: [SocketAddress] = sources.filter { $0.protocol == address.protocol }
+        return matching.isEmpty
+            ? nil : matching[self.sourceTurn.wrappingAdd(1, ordering: .relaxed).oldValue % matching.count]
     }
 
     /// Updates the resolved addresses.

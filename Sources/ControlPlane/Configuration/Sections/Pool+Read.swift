@@ -1,3 +1,5 @@
+import Base
+
 extension Pool {
     static let configurationKeys: [String] = PoolKeys.pool.map(\.name)
 
@@ -52,6 +54,7 @@ extension Pool {
         pool.buffersRequests = section.boolean("request_buffering") ?? pool.buffersRequests
         pool.onBackendDown = section.choice("on_down") ?? pool.onBackendDown
         pool.zoneRouting = section.choice("zone_routing") ?? pool.zoneRouting
+        pool.readSourceAddresses(section)
         pool.drainDeadline = section.duration("drain_deadline")
         return pool
     }
@@ -91,6 +94,20 @@ extension Pool {
             if case .grpc? = self.healthCheck?.kind {
                 section.field("health_check")?.reportError("gRPC checks require 'protocol: h2' on the pool")
             }
+        }
+    }
+
+    private mutating func readSourceAddresses(_ section: ConfigurationSection) {
+        guard let field = section.field("source_addresses") else { return }
+        self.sourceAddresses = field.list(of: "IP addresses", limit: 256).compactMap {
+            $0.text(expecting: "an IP address such as 10.0.1.5") { IPAddress($0) != nil }
+        }
+        let versions: Set<Bool> = Set(self.sourceAddresses.map { $0.contains(":") })
+        for backend in self.backends where versions.count == 1 {
+            guard case .ip(let host, _) = backend.address, !versions.contains(host.contains(":")) else { continue }
+            return field.reportError(
+                "has no address of the IP version of \(DiagnosticFormatter.quoted(backend.name)); add one"
+            )
         }
     }
 

@@ -287,12 +287,13 @@ extension Connection {
     /// `header` is an optional PROXY header to send before the handshake.
     package static func connect(
         to address: SocketAddress,
+        from source: SocketAddress? = nil,
         tls: TLSConnectionState,
         proxyHeader header: ByteBuffer? = nil,
         on loop: EpollEventLoop
     ) -> Connection {
         let connection = NIOChannelConnectionAdapter(tls: tls, on: loop)
-        SocketChannel.connect(to: address, on: loop, allowsHalfClosure: true) { channel in
+        SocketChannel.connect(to: address, from: source, on: loop, allowsHalfClosure: true) { channel in
             let pipeline = channel.pipeline.syncOperations
             if let header { try pipeline.addHandler(ProxyProtocolHeaderSender(header)) }
             try pipeline.addHandlers([tls.handler, connection])

@@ -74,12 +74,13 @@ final class SocketChannel: @unchecked Sendable {
     ///   error from `configure`.
     static func connect(
         to address: SocketAddress,
+        from source: SocketAddress? = nil,
         on loop: EpollEventLoop,
         timeout: UInt64? = nil,
         allowsHalfClosure: Bool = false,
         _ configure: (SocketChannel) throws -> Void
     ) -> EventLoopFuture<any Channel> {
-        let channel = SocketChannel(SocketConnection(to: address, on: loop))
+        let channel = SocketChannel(SocketConnection(to: address, from: source, on: loop))
         channel.allowsHalfClosure = allowsHalfClosure
         let promise = loop.makePromise(of: (any Channel).self)
         channel.connectPromise = promise

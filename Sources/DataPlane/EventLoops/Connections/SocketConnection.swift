@@ -59,14 +59,19 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     /// Starts connecting to an address.
     ///
     /// The delegate is notified of the result.
-    package init(to address: SocketAddress, for use: DescriptorBudget.Use = .traffic, on loop: EpollEventLoop) {
+    package init(
+        to address: SocketAddress,
+        from source: SocketAddress? = nil,
+        for use: DescriptorBudget.Use = .traffic,
+        on loop: EpollEventLoop
+    ) {
         self.socket = -1
         self.clientAddress = nil
         self.remotePort = UInt16(clamping: address.port ?? 0)
         self.loop = loop
         super.init()
         do throws(IOError) {
-            self.socket = try StreamSocket.connect(to: address, for: use)
+            self.socket = try StreamSocket.connect(to: address, from: source, for: use)
         } catch {
             self.failure = error
             self.loop.retainUntilIterationEnds(self)

@@ -7,18 +7,44 @@ package import NIOCore
 /// System calls for TCP and Unix stream sockets.
 package enum StreamSocket {
     /// Starts connecting and returns a non-blocking socket, which becomes writable once connected.
-    static func connect(to address: SocketAddress, for use: DescriptorBudget.Use = .traffic) throws(IOError) -> CInt {
+    static func connect(
+        to address: SocketAddress,
+        from source: SocketAddress? = nil,
+        for use: DescriptorBudget.Use = .traffic
+    ) throws(IOError) -> CInt {
         let type = CInt(SOCK_STREAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue) | CInt(SOCK_NONBLOCK.rawValue)
         let socket = DescriptorBudget.open(for: use) { Glibc.socket(CInt(address.protocol.rawValue), type, 0) }
         guard socket >= 0 else { throw IOError(errnoCode: errno, reason: "socket") }
         self.enableNoDelay(socket)
         self.enableKeepAlive(socket)
-        guard address.withSockAddr({ Glibc.connect(socket, $0, socklen_t($1)) }) != 0, errno != EINPROGRESS else {
+        if self.bind(socket, toSource: source),
+            address.withSockAddr({ Glibc.connect(socket, $0, socklen_t($1)) }) == 0 || errno == EINPROGRESS
+        {
             return socket
         }
         let failure = IOError(errnoCode: errno, reason: "connect")
         close(socket)
         throw failure
+    }
+
+    /// Binds a socket that is about to connect, and sets `errno` on failure.
+    package static func bind(_ socket: CInt, toSource source: SocketAddress?) -> Bool {
+        guard let source else { return true }
+        // Leaving the port to `connect` lets connections to different backends share it.
+        var one: CInt = 1
+        _ = setsockopt(socket, CInt(IPPROTO_IP), IP_BIND_ADDRESS_NO_PORT, &one, socklen_t(MemoryLayout<CInt>.size))
+        if source.withSockAddr({ Glibc.bind(socket, $0, socklen_t($1)) }) == 0 { return true }
+        // The host lacks this address, which callers must not mistake for a shortage of ports.
+        if errno == EADDRNOTAVAIL { errno = ENETUNREACH }
+        return false
+    }
+
+    /// Whether this host lacks an address, so that connections from it would fail.
+    package static func isUnassigned(_ source: SocketAddress) -> Bool {
+        let probe: CInt = socket(CInt(source.protocol.rawValue), CInt(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        guard probe >= 0 else { return false }
+        defer { close(probe) }
+        return !self.bind(probe, toSource: source)
     }
 
     /// Whether a TCP connection to this port is connected to itself: if no process listens on a port in the kernel's ephemeral

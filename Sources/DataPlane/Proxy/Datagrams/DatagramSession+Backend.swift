@@ -194,7 +194,11 @@ extension DatagramSession {
     }
 
     private func connect(to address: SocketAddress) throws(DatagramSocket.Failure) {
-        let socket = try DatagramSocket.connect(to: address)
+        let source: SocketAddress? = self.backend?.shared.nextSource(
+            among: self.pool.settings.sourceAddresses,
+            for: address
+        )
+        let socket = try DatagramSocket.connect(to: address, from: source)
         guard self.listener.udpListeners.loop.watch(socket, for: self) else {
             let failure = DatagramSocket.Failure(errno: errno)
             close(socket)

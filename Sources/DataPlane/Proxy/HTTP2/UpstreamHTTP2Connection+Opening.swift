@@ -12,7 +12,14 @@ extension UpstreamHTTP2Connection {
         let now = self.worker.now
         self.connectAttempt = UpstreamConnection.ConnectAttempt(failover: failover, startedAt: now)
         self.worker.timers.setDeadline(self, now: now, after: failover.timeout)
-        self.attachTransport(self.worker.connector.connect(to: failover.address, tls: self.tls, for: self.worker))
+        self.attachTransport(
+            self.worker.connector.connect(
+                to: failover.address,
+                from: failover.source(among: self.pool.settings.sourceAddresses),
+                tls: self.tls,
+                for: self.worker
+            )
+        )
     }
 
     /// Called when the TCP connection is established.

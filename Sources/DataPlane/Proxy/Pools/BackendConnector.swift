@@ -9,17 +9,19 @@ class BackendConnector {
     ///
     /// - Parameters:
     ///   - address: The backend address.
+    ///   - source: The local address, or nil to let the kernel choose.
     ///   - tls: The TLS state, or nil for plaintext.
     ///   - proxyHeader: Bytes to send before the TLS handshake, if any.
     ///   - worker: The worker that owns the connection.
     /// - Returns: The connection, which has no delegate yet.
     func connect(
         to address: SocketAddress,
+        from source: SocketAddress? = nil,
         tls: TLSConnectionState?,
         proxyHeader: ByteBuffer? = nil,
         for worker: Worker
     ) -> Connection {
-        guard let tls else { return SocketConnection(to: address, on: worker.epollLoop) }
-        return Connection.connect(to: address, tls: tls, proxyHeader: proxyHeader, on: worker.epollLoop)
+        guard let tls else { return SocketConnection(to: address, from: source, on: worker.epollLoop) }
+        return Connection.connect(to: address, from: source, tls: tls, proxyHeader: proxyHeader, on: worker.epollLoop)
     }
 }

@@ -135,8 +135,9 @@ extension TCPProxyStream {
     /// Returns nil if TLS setup fails.
     private func openConnection(to address: SocketAddress, of pool: PerLoopPoolState) -> TCPStreamSide? {
         let connector = self.worker.connector
+        let source: SocketAddress? = self.addressFailover?.source(among: pool.settings.sourceAddresses)
         guard let secured = pool.shared.tls else {
-            let connection = connector.connect(to: address, tls: nil, for: self.worker)
+            let connection = connector.connect(to: address, from: source, tls: nil, for: self.worker)
             return TCPStreamSide(.backend, of: self, on: connection, tls: nil)
         }
         guard let endpoint = self.backend?.shared.endpoint,
@@ -149,7 +150,7 @@ extension TCPProxyStream {
         let tls = TLSConnectionState(handler)
         // With TLS, the PROXY header precedes the handshake; otherwise it goes out with the client's first bytes.
         let header = self.outboundProxyHeader(for: pool)
-        let connection = connector.connect(to: address, tls: tls, proxyHeader: header, for: self.worker)
+        let connection = connector.connect(to: address, from: source, tls: tls, proxyHeader: header, for: self.worker)
         return TCPStreamSide(.backend, of: self, on: connection, tls: tls)
     }
 

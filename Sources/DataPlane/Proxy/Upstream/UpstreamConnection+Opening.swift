@@ -24,7 +24,15 @@ extension UpstreamConnection {
         // Without TLS the PROXY header goes out together with the first request.
         let header = self.tls == nil ? nil : self.proxyHeader?.takeHeader()
         let worker = self.pool.worker
-        self.attach(worker.connector.connect(to: failover.address, tls: self.tls, proxyHeader: header, for: worker))
+        self.attach(
+            worker.connector.connect(
+                to: failover.address,
+                from: failover.source(among: self.pool.settings.sourceAddresses),
+                tls: self.tls,
+                proxyHeader: header,
+                for: worker
+            )
+        )
     }
 
     /// Called when the TCP connection is established.

@@ -69,6 +69,7 @@ extension HAProxyImporter {
         }
         readPassiveHealth(servers, &pool)
         readHealthCheck(section, servers, &pool)
+        readSourceAddress(servers, &pool)
         importedConfig.pools[index] = pool
     }
 
@@ -84,6 +85,24 @@ extension HAProxyImporter {
             for (tier, index) in backups.enumerated() { servers[index].backupTier = tier + 1 }
         }
         return servers
+    }
+
+    /// Imports the servers' `source` option if they all have the same fixed address.
+    private func readSourceAddress(_ servers: [HAProxyServer], _ pool: inout ImportedConfig.Pool) {
+        guard let server = servers.first(where: { $0.options["source"] != nil }), let source = server.options["source"]
+        else { return }
+        guard servers.allSatisfy({ $0.options["source"] == source }),
+            let setting = DirectiveValueConverter.sourceAddress.convert([source])
+        else {
+            diagnostics.add(
+                .notImported,
+                server.line.text,
+                at: server.line.position,
+                "source_addresses takes fixed addresses, which apply to the whole pool"
+            )
+            return
+        }
+        pool.settings["source_addresses"] = setting
     }
 
     private func readHealthCheck(

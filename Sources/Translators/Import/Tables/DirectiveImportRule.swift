@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 
 /// Specifies how a directive is imported.
 ///
@@ -100,6 +101,12 @@ struct DirectiveValueConverter: Sendable {
     /// Converts an HAProxy duration, which is in milliseconds if it has no unit.
     static let haproxyDuration = Self {
         UnitConverter.parseHAProxyMilliseconds($0.first ?? "").flatMap(UnitConverter.timeoutSetting)
+    }
+    /// Converts a fixed source address, which has no port, variable or option such as `transparent`.
+    static let sourceAddress: Self = Self { words in
+        guard words.count == 1 else { return nil }
+        let host: String = String(words[0].dropLast(words[0].hasSuffix(":0") ? 2 : 0).filter { $0 != "[" && $0 != "]" })
+        return IPAddress(host) == nil ? nil : .text(host)
     }
     /// Converts a size such as `10m`, where 0 means no limit.
     static let byteSize = Self { words in

@@ -81,7 +81,6 @@ extension HAProxyKeywordTable {
         "option accept-unsafe-violations-in-http-request": .changed("Apus rejects invalid requests with 400"),
         "option accept-invalid-http-response": .changed("Apus replaces invalid responses with 502"),
         "option accept-unsafe-violations-in-http-response": .changed("Apus replaces invalid responses with 502"),
-        "source": .notImported("Apus lets the kernel choose the source address"),
         "dispatch": .notImported("list the backends in a pool"),
         "disabled": .notImported("remove the disabled section and import again"),
         "email-alert": .notImported("Apus sends no email: alert on apus_backend_up in Prometheus"),

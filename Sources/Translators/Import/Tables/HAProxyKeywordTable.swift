@@ -60,6 +60,7 @@ enum HAProxyKeywordTable {
     private static let directlyMappedKeywordRules: [String: DirectiveImportRule] = [
         "maxconn": .mappedKey(.listener, "max_connections", .integer),
         "timeout connect": .mappedKey(.pool, "timeouts.connect", .haproxyDuration),
+        "source": .mappedKey(.pool, "source_addresses", .sourceAddress),
         "contimeout": .mappedKey(.pool, "timeouts.connect", .haproxyDuration),
         "srvtimeout": .mappedKey(.pool, "timeouts", durationConverter(forKey: "response", andKey: "idle")),
         "timeout server": .mappedKey(.pool, "timeouts", durationConverter(forKey: "response", andKey: "idle")),

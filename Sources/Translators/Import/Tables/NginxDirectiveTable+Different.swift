@@ -8,7 +8,6 @@ extension NginxDirectiveTable {
     private static let scriptingAdvice = "scripting is not supported"
     private static let nonHTTPBackendAdvice = "only HTTP backends are supported"
     private static let tracingAdvice = "to export traces, set traces.to to the collector's URL"
-    private static let sourceAddressAdvice = "Apus lets the kernel choose the source address"
 
     /// Applies the import rule unless the directive is set to `off`.
     ///
@@ -52,7 +51,6 @@ extension NginxDirectiveTable {
             .changed("Apus sends request bodies to backends, but never to an auth service")
         ),
         "proxy_method": .notImported("Apus forwards the request method unchanged"),
-        "proxy_bind": .notImported(sourceAddressAdvice), "grpc_bind": .notImported(sourceAddressAdvice),
         "proxy_ignore_headers": ignoreHeadersRule, "grpc_ignore_headers": ignoreHeadersRule,
         "grpc_pass_header": .notImported("the generated response_rules may remove this header; edit them"),
         "proxy_force_ranges": .notImported("Apus leaves range requests to the backends"),

@@ -68,6 +68,8 @@ enum NginxDirectiveTable {
         "keepalive_requests": .mappedKey(.listener, "limits.requests_per_connection", .integer),
         "preread_timeout": .mappedKey(.listener, "timeouts.head", .nginxDuration),
         "proxy_connect_timeout": .mappedKey(.pool, "timeouts.connect", .nginxDuration),
+        "proxy_bind": .mappedKey(.pool, "source_addresses", .sourceAddress),
+        "grpc_bind": .mappedKey(.pool, "source_addresses", .sourceAddress),
         "grpc_connect_timeout": .mappedKey(.pool, "timeouts.connect", .nginxDuration),
         "proxy_read_timeout": .mappedKey(.route, "timeouts.response", .nginxDuration),
         "grpc_read_timeout": .mappedKey(.route, "timeouts.response", .nginxDuration),

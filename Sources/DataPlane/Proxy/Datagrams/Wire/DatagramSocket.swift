@@ -153,11 +153,13 @@ enum DatagramSocket {
     // MARK: Backend side
 
     /// Opens a connected socket on an ephemeral port for one session.
-    static func connect(to address: SocketAddress) throws(Failure) -> CInt {
+    static func connect(to address: SocketAddress, from source: SocketAddress? = nil) throws(Failure) -> CInt {
         let socket = DescriptorBudget.open(for: .traffic) { self.makeSocket(address) }
         guard socket >= 0 else { throw Failure(errno: errno) }
         self.enableErrorQueue(socket, isIPv6: address.protocol == .inet6)
-        guard address.withSockAddr({ Glibc.connect(socket, $0, socklen_t($1)) }) == 0 else {
+        guard StreamSocket.bind(socket, toSource: source),
+            address.withSockAddr({ Glibc.connect(socket, $0, socklen_t($1)) }) == 0
+        else {
             let failure = Failure(errno: errno)
             close(socket)
             throw failure

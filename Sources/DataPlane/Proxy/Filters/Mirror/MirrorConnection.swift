@@ -66,7 +66,13 @@ final class MirrorConnection: TimerWheelEntry, @unchecked Sendable {
         self.isTLSHandshakePending = tls != nil
         worker.timers.setDeadline(self, now: worker.now, after: failover.timeout)
         let header = self.request?.proxyHeader
-        let connection = worker.connector.connect(to: failover.address, tls: tls, proxyHeader: header, for: worker)
+        let connection = worker.connector.connect(
+            to: failover.address,
+            from: failover.source(among: self.pool.settings.sourceAddresses),
+            tls: tls,
+            proxyHeader: header,
+            for: worker
+        )
         self.attach(connection)
         // With TLS, the PROXY header was already sent before the handshake.
         if tls == nil, let header { connection.enqueue(header) }
