@@ -28,6 +28,8 @@ package final class ProxyServer: Sendable {
     ///
     /// Use it only on the control event loop.
     package let clusterBridge: DataPlaneClusterBridge
+    private let spanActivity: ActivityFilter = ActivityFilter()
+    let topTrafficActivity: ActivityFilter = ActivityFilter()
     package let sharedSocketPolicy: SharedSocketAcceptPolicy
     let stickyKeyLoader: StickyKeyLoader
     let spanExporter: SpanExporter
@@ -340,7 +342,7 @@ package final class ProxyServer: Sendable {
     ///
     /// Call it every second.
     package func exportSpans() {
-        for worker in self.workers { worker.eventLoop.execute { worker.spanBuffer.flush() } }
+        for worker in self.spanActivity.active(self.workers) { worker.eventLoop.execute { worker.spanBuffer.flush() } }
         self.spanExporter.exportPending()
     }
 

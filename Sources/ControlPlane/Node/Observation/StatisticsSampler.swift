@@ -44,9 +44,11 @@ final class StatisticsSampler: Service {
         var sampleTask: Task<Void, Never>?
         /// How long the last sampling of the data plane's traffic counters took.
         var lastSamplingDuration = Duration.zero
+        var sampledAt: Duration = .zero
     }
 
     private let proxy: ProxyServer
+    private let activity: ActivityFilter = ActivityFilter()
     private let state = NIOLockedValueBox(State())
     /// The errors of configuration sources other than the main file.
     let dynamicSourceErrors = NIOLockedValueBox<[ConfigurationSourceDiagnostic]>([])
@@ -71,8 +73,21 @@ final class StatisticsSampler: Service {
         }
     }
 
+    /// Repeats the last sample if no counter can have changed and sampling is expensive, and returns whether it did.
+    private func repeatSampleIfIdle() -> Bool {
+        let isIdle: Bool = !self.activity.hasActivity(in: self.proxy)
+        return self.state.withLockedValue { state in
+            guard isIdle, state.report == nil, state.lastSamplingDuration > .milliseconds(10),
+                Self.now - state.sampledAt < .seconds(60), var sample = state.rateMeter.latestSample
+            else { return false }
+            sample.time = Self.now
+            state.rateMeter.add(sample)
+            return true
+        }
+    }
+
     private func recordHistoryStep() async {
-        await self.takeOrAwaitSample()
+        if !self.repeatSampleIfIdle() { await self.takeOrAwaitSample() }
         let number = TrafficHistory.lastCompleteTimeStep(at: WallClock.unixMilliseconds)
         self.state.withLockedValue { state in
             guard let last = state.rateMeter.latestSample else { return }
@@ -183,6 +198,7 @@ final class StatisticsSampler: Service {
             if isWatched { state.rateMeter.applyRates(to: &report) }
             (state.report, state.packedReport) = (isWatched ? report : nil, packed)
             state.sampleTask = nil
+            state.sampledAt = time
             state.lastSamplingDuration = Self.now - start
         }
     }

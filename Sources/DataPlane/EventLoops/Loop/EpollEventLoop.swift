@@ -16,7 +16,7 @@ package final class EpollEventLoop: @unchecked Sendable {
     /// The maximum number of socket events per iteration.
     static let maxEventsPerPoll = 256
     /// The epoll user data that identifies ``wakeupFD``.
-    private static let wakeupEpollToken = UInt64.max
+    static let wakeupEpollToken = UInt64.max
     /// The value of ``threadID`` after the thread has ended.
     private static let exitedThreadID = UInt.max
 
@@ -32,10 +32,12 @@ package final class EpollEventLoop: @unchecked Sendable {
     private let wakeupFD: CInt
     /// The thread pool that provides the event loop's single thread.
     let threadPool = NIOThreadPool(numberOfThreads: 1)
-    private let threadID = Atomic<UInt>(0)
+    let threadID = Atomic<UInt>(0)
     private let crossThreadTaskQueue = NIOLockedValueBox(Mailbox())
     /// Whether other threads may have submitted tasks that have not run yet.
     private let hasCrossThreadTasks = Atomic(false)
+    /// Changes whenever the loop has handled a socket or a timer; readable from any thread.
+    package let activity: ActivityCounter = ActivityCounter()
     private let lastTimerID = Atomic<UInt64>(0)
 
     // The following properties are used by the loop's thread only.
@@ -63,7 +65,7 @@ package final class EpollEventLoop: @unchecked Sendable {
     /// Whether the loop has no thread and is polled from another event loop.
     private let isEmbedded: Bool
 
-    private init(epollFD: CInt, wakeupFD: CInt, isEmbedded: Bool, iterationEnded: @escaping () -> Void) {
+    init(epollFD: CInt, wakeupFD: CInt, isEmbedded: Bool, iterationEnded: @escaping () -> Void) {
         self.epollFD = epollFD
         self.wakeupFD = wakeupFD
         self.isEmbedded = isEmbedded
@@ -78,46 +80,6 @@ package final class EpollEventLoop: @unchecked Sendable {
     private func closeDescriptors() {
         Glibc.close(self.wakeupFD)
         Glibc.close(self.epollFD)
-    }
-
-    /// Creates a loop whose thread runs until `shutdownGracefully`.
-    ///
-    /// `onIterationEnd` is called on that thread after each iteration's socket events. Throws `SystemCallFailure` if no
-    /// file descriptor is available.
-    package static func start(onIterationEnd: @escaping () -> Void = {}) throws -> EpollEventLoop {
-        let loop = try self.make(isEmbedded: false, onIterationEnd: onIterationEnd)
-        loop.threadPool.start()
-        loop.threadPool.submit { _ in loop.run() }
-        return loop
-    }
-
-    /// Creates a loop without a thread, for connections owned by code on a SwiftNIO event loop.
-    ///
-    /// It must be created, used and polled (``pollOnce()``) on that loop's thread. Throws `SystemCallFailure` if no file
-    /// descriptor is available.
-    package static func embedded() throws -> EpollEventLoop {
-        let loop = try self.make(isEmbedded: true) {}
-        loop.threadID.store(pthread_self(), ordering: .relaxed)
-        return loop
-    }
-
-    private static func make(isEmbedded: Bool, onIterationEnd: @escaping () -> Void) throws -> EpollEventLoop {
-        let epollFD = clinux_epoll_create(O_CLOEXEC)
-        guard epollFD >= 0 else { throw SystemCallFailure(call: "epoll_create1", errno: errno) }
-        let wakeupFD = clinux_eventfd(0, O_CLOEXEC | O_NONBLOCK)
-        guard wakeupFD >= 0 else {
-            let failure = SystemCallFailure(call: "eventfd", errno: errno)
-            Glibc.close(epollFD)
-            throw failure
-        }
-        var event = clinux_event(events: CLINUX_READABLE, data: Self.wakeupEpollToken)
-        _ = clinux_epoll_control(epollFD, CLINUX_WATCH, wakeupFD, &event)
-        return EpollEventLoop(
-            epollFD: epollFD,
-            wakeupFD: wakeupFD,
-            isEmbedded: isEmbedded,
-            iterationEnded: onIterationEnd
-        )
     }
 
     // MARK: Sockets, on the thread
@@ -198,6 +160,7 @@ package final class EpollEventLoop: @unchecked Sendable {
             let sources = self.closedSources.takeAll()
             for source in sources { source.iterationEnded() }
             self.closedSources.recycle(sources)
+            self.activity.advance()
         }
     }
 
@@ -261,7 +224,7 @@ package final class EpollEventLoop: @unchecked Sendable {
 
     // MARK: The thread
 
-    private func run() {
+    func run() {
         self.threadID.store(pthread_self(), ordering: .relaxed)
         while !self.isShuttingDown { self.runIteration(mayBlock: true) }
         for source in self.sourceTable.sources { source.loopEnded() }
@@ -320,6 +283,7 @@ package final class EpollEventLoop: @unchecked Sendable {
         for index in 0..<max(0, count) {
             let event = self.events[index]
             if event.data != Self.wakeupEpollToken {
+                self.activity.advance()
                 self.sourceTable.source(forToken: event.data)?.becameReady(
                     SocketEvents(rawValue: event.events),
                     now: now
@@ -387,7 +351,10 @@ package final class EpollEventLoop: @unchecked Sendable {
 
     /// Runs due timers only after earlier input has been read, so that a process stall causes no false timeouts.
     private func runDueTimers() {
-        while let task = self.scheduledTasks.takeDue(now: self.readLagTracker.lastCaughtUpWithInputAt) { task() }
+        while let task = self.scheduledTasks.takeDue(now: self.readLagTracker.lastCaughtUpWithInputAt) {
+            self.activity.advance()
+            task()
+        }
     }
 
     /// The milliseconds until the next scheduled task, rounded up, or -1 if there is none.

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Backends
 import NIOConcurrencyHelpers
 package import NIOCore
 
@@ -25,6 +26,7 @@ package struct ActiveConnectionCounts: Sendable, Equatable {
 extension ProxyServer {
     /// Gracefully closes the client connections that have reached `limits.connection_age`.
     package func closeExpiredConnections() async {
+        guard self.overloadMonitor.connectionSemaphore.count > 0 else { return }
         for worker in self.workers { try? await worker.eventLoop.submit { worker.closeExpiredConnections() }.get() }
     }
 

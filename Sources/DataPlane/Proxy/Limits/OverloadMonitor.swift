@@ -22,8 +22,6 @@ package final class OverloadMonitor: Sendable {
         /// `max_memory` in bytes, or nil to follow the cgroup.
         let configuredMemoryLimit: Int?
         let windowBudget: ReceiveWindowBudget
-        /// The total number of rejected clients at the last check.
-        var rejectedCountAtLastCheck: UInt64 = 0
         var throttle: LogThrottle<String> = LogThrottle()
     }
 
@@ -38,6 +36,7 @@ package final class OverloadMonitor: Sendable {
     private let rejectedClients = NIOLockedValueBox(RejectedClientLog())
     private let clusterBridge: DataPlaneClusterBridge
     private let workers: [Worker]
+    private let activity: ActivityFilter = ActivityFilter()
     private let logger: Logger
 
     /// Computes the node's limits and applies them to the workers.
@@ -72,15 +71,16 @@ package final class OverloadMonitor: Sendable {
 
     /// Checks memory and connections, and adapts the limit on connections; to be called every second.
     package func updateConnectionLimit() async {
-        var rejectedCountAtLastCheck: UInt64 = 0
-        for worker in self.workers {
+        var isFull: Bool = false
+        for worker in self.activity.active(self.workers) {
             let seen = try? await worker.eventLoop.submit {
                 (
-                    total: worker.clients.capacity.rejectedTotal, abuses: worker.abuseLog.takeEntries(),
+                    isFull: exchange(&worker.clients.capacity.hasRejected, with: false),
+                    abuses: worker.abuseLog.takeEntries(),
                     refused: worker.rejectedClients.takeAllEntries()
                 )
             }.get()
-            rejectedCountAtLastCheck &+= seen?.total ?? 0
+            if seen?.isFull == true { isFull = true }
             self.log(seen?.abuses ?? [])
             self.logRejections(seen?.refused ?? RejectedClientLog(), now: PoolSupervisor.now)
         }
@@ -89,15 +89,14 @@ package final class OverloadMonitor: Sendable {
         // one.
         let instances = self.clusterBridge.sameHostInstances.count(where: \.isAlive) + 1
         let available: (bytes: Int, isExclusive: Bool) = ProcessLimits.memoryLimit
-        let (count, all) = (self.connectionSemaphore.count, rejectedCountAtLastCheck)
-        let (limit, isFull) = self.connectionCapacity.withLockedValue { capacity in
+        let count: Int = self.connectionSemaphore.count
+        let limit: Int = self.connectionCapacity.withLockedValue { capacity in
             let memoryLimit =
                 capacity.configuredMemoryLimit ?? max(1, available.bytes / (available.isExclusive ? 1 : instances))
             let part = memory / Double(memoryLimit)
             capacity.windowBudget.update(memoryLimit: memoryLimit, usedFraction: part)
             capacity.connectionLimit.update(memoryUsageFraction: part, connectionCount: count)
-            defer { capacity.rejectedCountAtLastCheck = all }
-            return (capacity.connectionLimit.currentLimit, all > capacity.rejectedCountAtLastCheck)
+            return capacity.connectionLimit.currentLimit
         }
         self.connectionSemaphore.setLimit(limit)
         let lacksDescriptors: Bool = DescriptorBudget.update(

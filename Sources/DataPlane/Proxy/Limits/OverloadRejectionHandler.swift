@@ -98,7 +98,8 @@ struct ClientConnectionCapacity {
     var connectionSemaphore = NonBlockingSemaphore()
     /// Counts the 503 responses that all event loops are sending.
     var rejectionsInProgress: NonBlockingSemaphore = NonBlockingSemaphore()
-    var rejectedTotal: UInt64 = 0
+    /// Whether a client was rejected since the last periodic check.
+    var hasRejected: Bool = false
 }
 
 extension Worker {
@@ -113,7 +114,7 @@ extension Worker {
     }
 
     func countOverloadRejection(on listener: PerLoopListenerState) {
-        self.clients.capacity.rejectedTotal &+= 1
+        self.clients.capacity.hasRejected = true
         listener.metrics.acceptedConnections &+= 1
         listener.metrics.errorsByReason[Int(LocalResponseReason.overloaded.rawValue)] &+= 1
     }

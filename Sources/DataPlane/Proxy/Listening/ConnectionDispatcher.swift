@@ -43,6 +43,7 @@ struct ConnectionDispatcher: Sendable {
         onClose: (@Sendable () -> Void)?
     ) {
         onReachedEventLoop?()
+        loop.activity.advance()
         guard !self.worker.isStopped, !connection.wasReset,
             !self.listener.rejectIfDeniedOrBanned(connection.clientAddress?.address)
         else {

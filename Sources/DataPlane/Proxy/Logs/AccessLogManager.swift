@@ -36,6 +36,7 @@ package final class AccessLogManager: Sendable {
     let lossCounters: LogLossCounters
     private let logs: NIOLockedValueBox<OpenAccessLogs>
     private let workers: [Worker]
+    private let activity: ActivityFilter = ActivityFilter()
     private let logger: Logger
 
     init(_ log: AccessLog?, lossCounters: LogLossCounters, workers: [Worker], logger: Logger) {
@@ -76,7 +77,7 @@ package final class AccessLogManager: Sendable {
     /// Call it periodically to bound their delay.
     package func flush() {
         guard self.logs.withLockedValue({ $0.current != nil }) else { return }
-        for worker in self.workers {
+        for worker in self.activity.active(self.workers) {
             worker.eventLoop.execute { worker.accessLog?.flush() }
         }
     }

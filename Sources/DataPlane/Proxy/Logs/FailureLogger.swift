@@ -40,6 +40,7 @@ package final class FailureLogger: Sendable {
 
     private let throttle = NIOLockedValueBox(Throttle())
     private let workers: [Worker]
+    private let activity: ActivityFilter = ActivityFilter()
     private let logger: Logger
 
     init(workers: [Worker], logger: Logger) { (self.workers, self.logger) = (workers, logger) }
@@ -47,7 +48,8 @@ package final class FailureLogger: Sendable {
     /// Collects the failures of all event loops and logs those that are due.
     package func flush() async {
         var new: [ProxyFailureCountsByCause] = []
-        for worker in self.workers {
+        for worker in self.activity.active(self.workers) {
+
             let counts = try? await worker.eventLoop.submit { worker.unloggedFailures.takeAllCounts() }.get()
             if let counts { new.append(counts) }
         }

@@ -66,8 +66,8 @@ final class PerLoopPoolState: @unchecked Sendable {
         self.hasConnectionLimits = snapshot.backendList.hasConnectionLimits
         // Share the backend counters with the pool that the reload replaced, so that its in-flight requests still
         // count.
-        self.perLoopBackendList = previous.map {
-            PerLoopBackendList(snapshot.backendList, previous: $0.perLoopBackendList ?? $0.makePerLoopBackendList())
+        self.perLoopBackendList = previous?.perLoopBackendList.map {
+            PerLoopBackendList(snapshot.backendList, previous: $0)
         }
         self.inFlightCounter = previous?.inFlightCounter ?? PerLoopPoolInFlightCounter()
         self.inFlightCounter.applyReloadedLimit(of: shared)

@@ -77,7 +77,8 @@ extension ProxyServer {
     /// Returns the top clients, paths and failures across all event loops since the last call.
     package func takeTopTraffic() async -> TopTrafficRankings {
         var all = TopTrafficRankings()
-        for worker in self.workers where !self.state.withLockedValue({ $0.isShutDown }) {
+        for worker in self.topTrafficActivity.active(self.workers) where !self.state.withLockedValue({ $0.isShutDown })
+        {
             guard let top = try? await worker.eventLoop.submit({ worker.requestRecorder.takeTopTraffic() }).get() else {
                 continue
             }
