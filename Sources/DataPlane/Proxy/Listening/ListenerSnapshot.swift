@@ -19,6 +19,8 @@ final class ListenerSnapshot {
 
     /// Creates a snapshot; `budget` limits the work of evaluating maps, which are unavailable without it.
     init(_ settings: ListenerSettings, pools: [PerLoopPoolState] = [], budget: RuleMatchingCPUBudget? = nil) {
+        var settings: ListenerSettings = settings
+        settings.filterChains.preRoutingChain = settings.filterChains.preRoutingChain?.copy()
         self.settings = settings
         self.pools = pools
         self.mapEvaluator = budget.flatMap { budget in

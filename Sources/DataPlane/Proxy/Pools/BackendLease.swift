@@ -16,8 +16,8 @@ struct BackendLease: ~Copyable {
         self.backend = backend
         self.acquiredAt = now
         pool.inFlightCounter.leaseCount += 1
-        pool.shared.idleFlag.markActive()
-        pool.shared.inFlightChangeSignal.raise()
+        pool.idleFlag.markActive()
+        pool.inFlightChangeSignal.raise()
     }
 
     deinit { self.pool.leaseEnded(at: self.backend, acquiredAt: self.acquiredAt) }

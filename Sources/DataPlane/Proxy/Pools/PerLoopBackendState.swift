@@ -1,5 +1,7 @@
 import Backends
+import Balancing
 import Base
+import Health
 import NIOCore
 import Statistics
 
@@ -9,6 +11,9 @@ import Statistics
 /// to its event loop.
 final class PerLoopBackendState: @unchecked Sendable {
     let shared: SharedBackendState
+    // Constant references let requests use these shared objects without retaining them.
+    let load: BackendLoad
+    let failureStreak: ConsecutiveFailureCounter
     /// The backend's index in its pool's current backend list, or nil once the backend is removed.
     fileprivate(set) var indexInPool: Int?
     /// Idle keep-alive connections in LIFO order, so that a few stay warm and the rest time out.
@@ -43,6 +48,7 @@ final class PerLoopBackendState: @unchecked Sendable {
     /// Creates a backend with no connections, whose metrics accumulate in `counter`.
     init(_ shared: SharedBackendState, index: Int, counter: BackendTrafficCountsBox = BackendTrafficCountsBox()) {
         self.shared = shared
+        (self.load, self.failureStreak) = (shared.load, shared.failureStreak)
         self.indexInPool = index
         self.countsBox = counter
     }

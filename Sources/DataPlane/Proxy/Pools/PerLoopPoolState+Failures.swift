@@ -11,7 +11,7 @@ extension PerLoopPoolState {
         if status >= 500 {
             self.recordFailure(.status(status), backend: backend, of: exchange)
         } else {
-            backend.shared.failureStreak.recordSuccess()
+            backend.failureStreak.recordSuccess()
         }
     }
 
@@ -27,7 +27,7 @@ extension PerLoopPoolState {
     /// Records the success of a tunnel, TCP stream, UDP session or mirrored request.
     func recordSuccess(backend: PerLoopBackendState, isAimed: Bool = false) {
         self.observeSuccess(at: backend, isAimed: isAimed)
-        backend.shared.failureStreak.recordSuccess()
+        backend.failureStreak.recordSuccess()
     }
 
     /// Records a backend failure for passive health checks.
@@ -42,9 +42,9 @@ extension PerLoopPoolState {
         backend.counts.failures &+= 1
         self.worker.unloggedFailures.add(failure, of: backend.shared, pool: self.settings.name)
         backend.shared.recordRequestFailure(failure)
-        if self.backendList.usesClusterWideLoad { backend.shared.load.recordFailure() }
+        if self.backendList.usesClusterWideLoad { backend.load.recordFailure() }
         guard let rules = self.backendList.passiveHealthRules, rules.countsTowardEjection(failure) else { return }
-        let streak = backend.shared.failureStreak
+        let streak = backend.failureStreak
         let isReached =
             if case .connection = failure {
                 streak.recordFailureAndCheckThreshold(rules.consecutiveFailureThreshold)

@@ -50,7 +50,7 @@ extension PerLoopPoolState {
                 if !self.awaitedBackends.indices.isEmpty { self.awaitedBackends.remove(index) }
                 return .backend(BackendLease(backend, of: self, now: now))
             }
-            backend.shared.load.decrementInFlight()
+            backend.load.decrementInFlight()
             if self.snapshot.selectionTable.backendCount > AwaitedBackends.maxSmallPool,
                 self.awaitedBackends.insert(index), self.waitQueue.first != nil
             {
@@ -89,15 +89,15 @@ extension PerLoopPoolState {
     private func acquireClusterQuota(at backend: PerLoopBackendState, now: UInt64) -> Bool {
         let rank: UInt64 = self.waitQueue.rank(arrivedAt: self.dispatchingRequestArrivalTime ?? now)
         guard let poolQuota = self.inFlightCounter.clusterQuota else {
-            return backend.shared.load.connectionQuota.acquire(rank: rank)
+            return backend.load.connectionQuota.acquire(rank: rank)
         }
         guard poolQuota.admits(rank: rank),
-            backend.shared.load.connectionQuota.acquire(rank: rank)
+            backend.load.connectionQuota.acquire(rank: rank)
         else {
             return false
         }
         if poolQuota.acquire(rank: rank) { return true }
-        if backend.shared.load.connectionQuota.release() { self.shared.queuedDemand.changeSignal.raise() }
+        if backend.load.connectionQuota.release() { self.shared.queuedDemand.changeSignal.raise() }
         return false
     }
 
@@ -105,7 +105,7 @@ extension PerLoopPoolState {
     ///
     /// Only ``BackendLease`` calls this.
     func leaseEnded(at backend: PerLoopBackendState, acquiredAt: UInt64) {
-        let load = backend.shared.load
+        let load = backend.load
         var isWantedElsewhere: Bool = self.shared.isClustered && load.connectionQuota.release()
         if self.inFlightCounter.releaseSlot() { isWantedElsewhere = true }
         if self.backendList.usesClusterWideLoad {
@@ -116,7 +116,7 @@ extension PerLoopPoolState {
         }
         self.backendSlotFreed()
         if isWantedElsewhere { self.replacementOrSelf.shared.queuedDemand.changeSignal.raise() }
-        self.shared.inFlightChangeSignal.raise()
+        self.inFlightChangeSignal.raise()
     }
 
 }

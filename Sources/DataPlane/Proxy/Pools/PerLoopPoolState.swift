@@ -1,3 +1,4 @@
+import ApusConfiguration
 import Backends
 import Balancing
 import EventLoops
@@ -13,6 +14,9 @@ final class PerLoopPoolState: @unchecked Sendable {
     let worker: Worker
     let shared: SharedPoolState
     let settings: PoolSettings
+    // Constant references let requests use these shared objects without retaining them.
+    let idleFlag: PoolIdleFlag
+    let inFlightChangeSignal: ControlPlaneWakeSignal
     /// The pool's latest backend list and load balancing table, replaced as a whole by ``applySnapshot(_:)``.
     private(set) var snapshot: PoolSnapshot
     /// The pool's backend list as last published to this event loop.
@@ -60,6 +64,7 @@ final class PerLoopPoolState: @unchecked Sendable {
     init(worker: Worker, shared: SharedPoolState, snapshot: PoolSnapshot, previous: PerLoopPoolState? = nil) {
         self.worker = worker
         self.shared = shared
+        (self.idleFlag, self.inFlightChangeSignal) = (shared.idleFlag, shared.inFlightChangeSignal)
         self.settings = shared.settings
         self.mayHavePerClientOrHostConnections = shared.settings.limitsReuseToSameClientOrHost
         self.snapshot = snapshot

@@ -20,6 +20,11 @@ final class FilterChain: Sendable {
         self.queryRedactionFilters = filters.filter { $0.phases.contains(.redactedQueryParameters) }
     }
 
+    /// Returns a copy for one event loop, so that loops do not contend for its reference counts.
+    func copy() -> FilterChain? {
+        FilterChain(self.filters.map { ($0 as? AddressBanFilter).map(AddressBanFilter.init(copying:)) ?? $0 })
+    }
+
     /// Combines the response header changes of all filters, or returns nil if there are none.
     func responseHeaders(for request: @autoclosure () -> RequestView) -> ResponseHeaderChanges? {
         var combined: ResponseHeaderChanges?
