@@ -25,6 +25,8 @@ final class ConnectionLimitCoordinator {
     var nextPacketAt: Microseconds { members.reduce(.max) { min($0, $1.link.nextPacketDeadline) } }
     var longestRoundTrip: Microseconds { members.reduce(0) { max($0, $1.link.peerClock.roundTrip) } }
 
+    func hasFalteringLink(now: Microseconds) -> Bool { members.contains { $0.link.isFaltering(now: now) } }
+
     func setMembers(_ identities: [MemberIdentity], hash: Int, local: MemberIdentity, now: Microseconds) {
         var known = Dictionary(uniqueKeysWithValues: members.map { ($0.identity, $0) })
         members = identities.map { known.removeValue(forKey: $0) ?? LimitCoordinatorMemberSession($0, now: now) }

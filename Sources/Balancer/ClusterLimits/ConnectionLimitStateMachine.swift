@@ -43,6 +43,12 @@ package final class ConnectionLimitStateMachine {
     /// The longest round-trip time that this node has measured to a member.
     package var roundTripTime: Microseconds { coordinator?.longestRoundTrip ?? coordinatorLink.peerClock.roundTrip }
 
+    /// Whether limits are about to depend on load reports that must take a detour.
+    package func needsRelay(now: Microseconds) -> Bool {
+        coordinatorIdentity != nil && !limitsByKey.isEmpty
+            && (coordinator?.hasFalteringLink(now: now) ?? coordinatorLink.isFaltering(now: now))
+    }
+
     // MARK: Limits
 
     /// Starts enforcing a cluster-wide connection limit, or changes its value.

@@ -47,6 +47,11 @@ struct CoordinatorLink<Record: ConnectionLimitWireRecord> {
             < LimitTiming.unreachableTimeout
     }
 
+    /// Whether the peer is halfway to counting as unreachable.
+    func isFaltering(now: Microseconds) -> Bool {
+        now - peerClock.lastEchoedSendTime > LimitTiming.unreachableTimeout / 2
+    }
+
     mutating func scheduleImmediateSend() { nextSendAt = 0 }
 
     mutating func send(_ record: Record, forLimit key: UInt64, priority: Priority) {

@@ -247,6 +247,7 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
                 )
             )
         }
+        load.needsRelay = self.connectionLimitEnforcer.needsRelay
         load.rateLimitUsage = self.rateLimitBuckets.takeUsageReport(maxBuckets: Self.maxReportedRateLimitBuckets)
         load.clientCounts = self.clientConnectionCounts.reportsForPeers(maxClients: Self.maxReportedClients).map {
             LoadReport.ClientCount($0)

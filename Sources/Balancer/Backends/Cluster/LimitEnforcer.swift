@@ -42,6 +42,7 @@ final class LimitEnforcer: @unchecked Sendable {
     }
 
     var roundTripTime: Microseconds { self.stateMachine.roundTripTime }
+    var needsRelay: Bool { self.stateMachine.needsRelay(now: self.transport.now) }
 
     /// Returns why a pool's cluster-wide `max_connections` is enforced only approximately, or nil if it is exact.
     func approximateLimitReason(of pool: PoolKey) -> InexactConnectionLimitReason? {

@@ -29,6 +29,8 @@ struct LoadReportMessageBuilder: Sendable {
     private var selectors: [GossipDeltaSelector] = Kind.allCases.dropLast().map { _ in GossipDeltaSelector() }
     private var unsentUsage: [LoadReport.RateLimitBucketUsage] = []
 
+    var needsRelay: Bool { report.needsRelay }
+
     /// Replaces the node's load.
     mutating func update(_ report: LoadReport) {
         self.report = report

@@ -25,7 +25,8 @@ extension GossipStateMachine {
         let reached = memberTable.liveMemberSlots.filter {
             !isPartitioned(fromMemberAt: $0, forAtLeast: Self.partitionTimeout)
         }
-        guard !reached.isEmpty, reached.count < memberTable.liveMemberSlots.count else { return [] }
+        guard !reached.isEmpty, reached.count < memberTable.liveMemberSlots.count || loadMessageBuilder.needsRelay
+        else { return [] }
         let first = Int(truncatingIfNeeded: tick % UInt64(reached.count))
         return (0..<min(Self.maxLoadRelaysDuringPartition, reached.count)).map {
             reached[(first + $0) % reached.count]

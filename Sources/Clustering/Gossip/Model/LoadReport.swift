@@ -68,6 +68,8 @@ package struct LoadReport: Sendable, Equatable {
     ///
     /// A pool's key with a count of 1 says that the member has run out of slots in that pool.
     package var essentialCounts: [BackendCount] = []
+    /// Whether other members should forward this report, because one of them seems not to get this node's packets.
+    package var needsRelay: Bool = false
     /// The member's in-flight requests and connections, summed over all pools.
     package var inFlight: UInt32
     /// The member's open client connections that came from listening sockets shared with other Apus processes on its host.
