@@ -8,6 +8,7 @@
 #   Integration/bench.sh --quick      runs only the main case, in a minute, or the named cases in shorter rounds
 #   Integration/bench.sh --balancing  compares the latency of Apus clusters and of independent HAProxies with one HAProxy, in
 #                                     three minutes; add --help for its workloads and options
+#   Integration/bench.sh --degraded   compares failures and latency with sick and overloaded backends, in three minutes
 #
 #   --peers NAME,...    the proxies to compare with: haproxy, nginx, envoy; default: all three, or haproxy,nginx with --quick.
 #                       The name `earlier` selects the Apus binary in APUS_OLD
@@ -34,6 +35,7 @@ CASES=(
     "1000-connections|request|small GETs over 1,000 connections"
     "two-workers|request|small GETs, two workers on both cores"
     "100-backends|request|small GETs, 100 backends"
+    "eight-workers|request|small GETs, eight workers on both cores, 100 backends"
     "1000-backends|request|small GETs, 1,000 backends"
     "64k-get|request|GETs of 64 KiB"
     "1m-get|request|GETs of 1 MiB"
@@ -108,6 +110,7 @@ run_case() {
         small-get) compare http_load /tiny ;;
         1000-connections) CONNECTIONS=1000 compare http_load /tiny ;;
         two-workers) WORKERS=2 PROXY_CORES=0,$LOAD_CORE compare http_load /tiny ;;
+        eight-workers) WORKERS=8 PROXY_CORES=0,$LOAD_CORE compare_many_backends 100 ;;
         *-backends) compare_many_backends "${CASE%-backends}" ;;
         64k-get) compare http_load /64k ;;
         1m-get) compare http_load /1m ;;
@@ -181,6 +184,17 @@ compare_balancing() {
     APUS=${APUS:-} exec python3 -B "$APUS_ROOT/Integration/balancing/compare.py" --output "$RESULTS" "$@"
 }
 
+compare_degraded() {
+    # shellcheck source-path=SCRIPTDIR source=support/bench_envoy.sh
+    source "$APUS_ROOT/Integration/support/bench_envoy.sh"
+    require_packages haproxy python3
+    install_envoy
+    build_apus
+    ulimit -Sn "$(ulimit -Hn)"
+    APUS=$APUS ENVOY=$ENVOY exec python3 -B "$APUS_ROOT/Integration/balancing/degraded.py" "$@"
+}
+
+if [[ ${1:-} == --degraded ]]; then compare_degraded "${@:2}"; fi
 RESULTS=${APUS_BENCH_OUTPUT:-$APUS_ROOT/.build-bench/$(date +%Y-%m-%d-%H%M%S)}
 if [[ ${1:-} == --balancing ]]; then compare_balancing "${@:2}"; fi
 
@@ -188,7 +202,7 @@ QUICK='' SLICES='' LIMIT='' PEERS='' SELECTED=()
 while (($# > 0)); do
     case $1 in
         --list) list_cases && exit ;;
-        --balancing) die "--balancing must be the first argument" ;;
+        --balancing | --degraded) die "$1 must be the first argument" ;;
         --quick) QUICK=yes ;;
         --slices) SLICES=yes ;;
         --peers)

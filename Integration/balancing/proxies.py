@@ -8,7 +8,7 @@ import socket
 import subprocess
 import tempfile
 from contextlib import ExitStack, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 HOST = "127.0.0.1"
@@ -35,15 +35,28 @@ class Setup:
 BASELINE = Setup(is_apus=False, nodes=1)
 
 
+@dataclass(frozen=True)
+class Tuning:
+    """Additional settings for an Apus pool, an HAProxy section or an Envoy cluster and its filters."""
+
+    apus: dict[str, object] = field(default_factory=dict)
+    haproxy: str = ""
+    envoy: dict[str, object] = field(default_factory=dict)
+    envoy_filters: list[object] = field(default_factory=list)
+
+
 class ProxyGroup:
     """The processes of one setup, which balance by least connections until `cleanup` is closed."""
 
-    def __init__(self, setup: Setup, backend_ports: list[int], limit: int | None, cleanup: ExitStack) -> None:
-        self.setup, self.limit, self.cleanup = setup, limit, cleanup
+    def __init__(self, setup: Setup, backend_ports: list[int], limit: int | None, cleanup: ExitStack, tuning: Tuning) -> None:
+        self.setup, self.limit, self.cleanup, self.tuning = setup, limit, cleanup, tuning
         self.backends = [f"{HOST}:{port}" for port in backend_ports]
         self.directory = Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="apus-balancing-")))
         self.ports = [self.reserve_port() for _ in range(setup.nodes)]
-        if setup.is_apus:
+        self.start()
+
+    def start(self) -> None:
+        if self.setup.is_apus:
             self.start_apus()
         else:
             self.start_haproxy()
@@ -66,6 +79,7 @@ class ProxyGroup:
         # Each process gets an equal part of the limit, rounded up because maxconn 0 means no limit.
         maxconn = math.ceil((self.limit or 0) / self.setup.nodes)
         servers = "".join(f"server s{index} {address} maxconn {maxconn}\n" for index, address in enumerate(self.backends))
+        servers = f"{self.tuning.haproxy}\n{servers}"
         timeouts = "".join(f"timeout {name} 1m\n" for name in ("client", "connect", "queue", "server"))
         for port in self.ports:
             listener = f"listen bench\nbind {HOST}:{port}\nmode http\nbalance leastconn\nhttp-reuse always\n"
@@ -90,7 +104,7 @@ class ProxyGroup:
                 "admin": {"address": f"unix:{self.directory}/{port}.sock"},
                 "health": {"address": f"{HOST}:0"},
                 "listeners": {"bench": {"address": f"{HOST}:{port}", "pool": "bench"}},
-                "pools": {"bench": pool},
+                "pools": {"bench": {**pool, **self.tuning.apus}},
             }
             self.spawn([APUS, "run", "--config"], f"{name}.yaml", json.dumps(configuration))
 

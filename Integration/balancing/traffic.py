@@ -7,7 +7,7 @@ from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass
 from random import Random
 
-from proxies import HOST, ProxyGroup, Setup
+from proxies import HOST, ProxyGroup, Setup, Tuning
 from workloads import Arrival, Workload
 
 WARM_UP_SECONDS = 5
@@ -32,13 +32,17 @@ class Backend:
     def __init__(self, workers: int) -> None:
         self.worker_free_at = [0.0] * workers
         self.in_flight = 0
+        self.failure_rate, self.slowdown, self.random = 0.0, 1.0, Random(0)
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with closing(writer), suppress(OSError, EOFError, asyncio.CancelledError):
             while head := await reader.readuntil(HEAD_END):
+                if self.random.random() < self.failure_rate:
+                    writer.write(b"HTTP/1.1 500 Broken\r\nContent-Length: 0" + HEAD_END)
+                    continue
                 flag = OVER_LIMIT_HEADER if self.in_flight >= len(self.worker_free_at) else b""
                 now = time.monotonic()
-                done_at = max(now, self.worker_free_at[0]) + float(head.split()[1].lstrip(b"/"))
+                done_at = max(now, self.worker_free_at[0]) + self.slowdown * float(head.split()[1].lstrip(b"/"))
                 heapq.heapreplace(self.worker_free_at, done_at)
                 self.in_flight += 1
                 await asyncio.sleep(done_at - now)
@@ -49,8 +53,8 @@ class Backend:
 class Client:
     """Sends requests to one setup over keep-alive connections, and records those after the warm-up."""
 
-    def __init__(self, proxies: ProxyGroup) -> None:
-        self.proxies = proxies
+    def __init__(self, proxies: ProxyGroup, patience: float = TIMEOUT_SECONDS) -> None:
+        self.proxies, self.patience = proxies, patience
         self.samples: list[Sample] = []
         self.idle: dict[int, list[tuple[asyncio.StreamReader, asyncio.StreamWriter]]] = {port: [] for port in proxies.ports}
 
@@ -67,7 +71,7 @@ class Client:
         port = self.proxies.ports[int(arrival.node_choice * len(self.proxies.ports))]
         began, head, is_success = time.monotonic(), b"", False
         with suppress(OSError, EOFError), ExitStack() as on_failure:
-            async with asyncio.timeout(TIMEOUT_SECONDS):
+            async with asyncio.timeout(self.patience):
                 reader, writer = await self.connect(port)
                 on_failure.callback(writer.close)
                 writer.write(f"GET /{arrival.service_seconds:.6f} HTTP/1.1\r\nHost: bench".encode() + HEAD_END)
@@ -81,14 +85,19 @@ class Client:
             self.samples.append(Sample(latency, began - due, OVER_LIMIT_HEADER in head, not is_success))
 
 
-async def deploy(setup: Setup, workload: Workload, cleanup: ExitStack) -> Client:
-    """Starts a setup's proxies with backends that no other setup uses."""
+async def listen(backends: list[Backend], cleanup: ExitStack) -> list[int]:
     ports = []
-    for _ in range(workload.backends):
-        server = await asyncio.start_server(Backend(workload.workers).serve, HOST, 0)
+    for backend in backends:
+        server = await asyncio.start_server(backend.serve, HOST, 0)
         cleanup.callback(server.close)
         ports.append(server.sockets[0].getsockname()[1])
-    return Client(ProxyGroup(setup, ports, workload.workers if workload.has_limit else None, cleanup))
+    return ports
+
+
+async def deploy(setup: Setup, workload: Workload, cleanup: ExitStack) -> Client:
+    """Starts a setup's proxies with backends that no other setup uses."""
+    ports = await listen([Backend(workload.workers) for _ in range(workload.backends)], cleanup)
+    return Client(ProxyGroup(setup, ports, workload.workers if workload.has_limit else None, cleanup, Tuning()))
 
 
 async def replay(schedule: list[Arrival], clients: list[Client]) -> None:
