@@ -30,6 +30,7 @@ MODES = {
     "ok": "answers",
     "slow": "answers after delay_ms",
     "fail": "answers 500",
+    "sick": "responds with 500, but passes its checks",
     "hang": "takes requests and checks and never answers",
     "reset": "resets the connection when a request came",
     "refuse": "listens no more, and has closed what was open",
@@ -179,7 +180,7 @@ class Server:
     def content(self, request, peer):
         if request.path == "/nothing":
             return answer(404, b"no such thing\n", peer)
-        if self.state.mode == "fail":
+        if self.state.mode in ("fail", "sick"):
             return answer(500, b"told to fail\n", peer)
         if request.path.endswith("/echo"):
             fields = {"method": request.method, "target": request.target, "peer": peer, "fields": request.fields}

@@ -10,6 +10,8 @@ enum ScenarioName: String, CaseIterable {
     case partition = "partition"
     case lossyGossip = "lossy-gossip"
     case backendFaults = "backend-faults"
+    case sickBackend = "sick-backend"
+    case zones = "zones"
     case drain = "drain"
     case weight = "weight"
     case unevenFront = "uneven-front"
