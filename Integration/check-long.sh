@@ -51,6 +51,11 @@ step "OIDC session cookie overhead" env APUS_TIMED=1 APUS_COST_ROUNDS=45 "$APUS_
 step "shared socket timing" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-sockets.sh"
 step "ban overhead" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-bans.sh"
 step "documented limits" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-scale.sh"
+step "other CAs and DNS updates" "$APUS_ROOT/Integration/check-certificates.sh" caddy vault updates
+step "OIDC with Glewlwyd" "$APUS_ROOT/Integration/checks/glewlwyd/check.sh"
+step "large rollout over a slow network" "$APUS_ROOT/Integration/check-large-rollout.sh"
+step "tracing" "$APUS_ROOT/Integration/check-traces.sh"
+step "alert rules" "$APUS_ROOT/Integration/check-alerts.sh"
 step "container labels, compared with Traefik" "$APUS_ROOT/Integration/checks/traefik/check.sh"
 step "1,000 generated nginx and HAProxy sites and their imports" compare_imports
 step "5,000 Ingresses" "$APUS_ROOT/Integration/check-kubernetes.sh" --scale
