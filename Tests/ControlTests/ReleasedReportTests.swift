@@ -93,6 +93,6 @@ struct ReleasedReportTests {
         (overview.respondingNode, overview.report) = ("lb-1", report)
         overview.report.beginClusterTotal(firstMember: "lb-1")
         let text = String(decoding: try JSONDocumentCodec.encode(overview).dropLast(), as: UTF8.self)
-        return text.replacing(Self.added, with: "")
+        return text.replacing(Self.added, with: "").replacing(/"effective_weight":[0-9.]+,/, with: "")
     }
 }

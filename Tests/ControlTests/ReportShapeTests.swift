@@ -25,12 +25,12 @@ struct ReportShapeTests {
         #expect(
             try text(PoolsDocument(pools: Fixtures.pools))
                 == #"{"pools":[{"algorithm":"least_connections","backends":["#
-                + #"{"address":"10.0.1.10:8000","configured_weight":2,"down":null,"entry":null,"failures":1,"#
+                + #"{"address":"10.0.1.10:8000","configured_weight":2,"down":null,"effective_weight":5,"entry":null,"failures":1,"#
                 + #""in_flight":{"cluster":9,"local":4},"keeps_sessions":false,"last_success":null,"name":"one","#
                 + #""override":{"drain":{"expires_seconds":null,"origin":"lb-1","value":false},"#
                 + #""weight":{"expires_seconds":90.5,"origin":"lb-2","value":5}},"#
                 + #""requests":100,"state":"up","weight":5,"zone":null},"#
-                + #"{"address":"unix:/run/two.sock","configured_weight":1,"down":null,"entry":null,"failures":0,"#
+                + #"{"address":"unix:/run/two.sock","configured_weight":1,"down":null,"effective_weight":1,"entry":null,"failures":0,"#
                 + #""in_flight":{"cluster":0,"local":0},"keeps_sessions":false,"last_success":null,"name":"two","override":null,"#
                 + #""requests":0,"state":"unchecked","weight":1,"zone":"a"}],"name":"api"}]}"# + "\n"
         )

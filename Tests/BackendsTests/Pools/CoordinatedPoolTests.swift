@@ -10,6 +10,7 @@ import Testing
 @testable import ApusConfiguration
 @testable import Backends
 @testable import ClientLimits
+@testable import Health
 @testable import Routing
 
 /// How a pool uses members' load reports across membership and configuration changes.
@@ -266,15 +267,47 @@ import Testing
 
     @Test func failures_on_one_node_lower_the_weight_on_another() throws {
         let pools = try (0..<2).map { _ in try self.supervisor(#""127.0.0.1:1", "127.0.0.1:2""#, "keepalive: 1") }
-        for _ in 0..<100 { pools[0].backendList.backends[0].load.recordFailure() }
-        let payload = DataPlanePeerMessage.outcomes(pools[0].updateSuccessRates()).payload
         let members = try self.members("own", "b")
-        self.bridge(of: pools[1], among: members).receive(
-            try #require(DataPlanePeerMessage(payload: payload)),
-            from: members[1].identity
+        let bridges = pools.map { self.bridge(of: $0, among: members) }
+        bridges[0].configureTransport(on: EmbeddedEventLoop()) { message, _ in
+            if let decoded = DataPlanePeerMessage(payload: message.payload) {
+                bridges[1].receive(decoded, from: members[1].identity)
+            }
+        }
+        var (bad, good, batch) = (BackendObservation(), BackendObservation(), LoopObservations())
+        (bad.outcomes.failures, good.outcomes.successes) = (100, 100)
+        good.outcomes.times.record(nanoseconds: 1_000_000)
+        batch.backends = Array(zip(pools[0].backendList.backends, [bad, good]))
+        bridges[0].record(batch)
+        pools[0].advanceTime(by: .milliseconds(1))
+        _ = pools[1].weigher?.update(now: pools[1].now())
+        pools[1].publishSnapshot()
+        #expect(1...3 ~= self.picks(pools[1], 102)[0])
+    }
+
+    @Test func a_changed_check_result_is_announced() throws {
+        let supervisor = try self.supervisor(#""127.0.0.1:1""#, "health_check: {type: tcp}")
+        let bridge = self.bridge(of: supervisor, among: try self.members("own"))
+        var announcements = 0
+        bridge.onHealthReportsChanged = { announcements += 1 }
+        _ = supervisor.updateHealthState(ofBackend: 0) {
+            $0.setCheckerCandidates(to: ["own"], excludingFaulty: [], now: $1)
+        }
+        var history = HealthCheckHistory(healthyThreshold: 1, unhealthyThreshold: 1)
+        _ = history.record(isSuccess: true)
+        for _ in 0..<2 { supervisor.applyCheckHistory(history, ofBackend: 0, reason: "") }
+        withExtendedLifetime(bridge) { #expect(announcements == 1) }
+    }
+
+    @Test func a_renamed_backend_keeps_its_requests() throws {
+        let old = try self.supervisor(#"{name: a, address: "192.0.2.1:1", max_connections: 2}"#, "keepalive: 1")
+        #expect(self.picks(old, 1) == [1])
+        let new = try self.supervisor(
+            #"{name: b, address: "192.0.2.1:1", max_connections: 2}"#,
+            "keepalive: 1",
+            previous: old
         )
-        #expect(pools[1].updateSuccessRates().isEmpty)
-        #expect(self.picks(pools[1], 42) == [2, 40])
+        #expect(self.picks(new, 5) == [1])
     }
 
     @Test func count_updates_announce_changes_and_ignore_reordering() throws {

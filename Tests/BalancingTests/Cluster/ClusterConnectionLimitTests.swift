@@ -10,7 +10,7 @@ import Testing
                 peersInFlight: 30,
                 nodeCount: 1,
                 arePeerCountsKnown: true
-            )
+            ).share
                 == 70
         )
         #expect(
@@ -19,7 +19,7 @@ import Testing
                 peersInFlight: 130,
                 nodeCount: 1,
                 arePeerCountsKnown: true
-            )
+            ).share
                 == 0
         )
     }

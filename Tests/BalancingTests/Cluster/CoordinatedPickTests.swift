@@ -59,7 +59,7 @@ import Testing
                 guard let best else { continue }
                 #expect(targets[index] > 0)
                 #expect(score(index, draw: 0) <= best * 1.0001)
-            case .full, .none:
+            case .full, .awaitingShare, .none:
                 #expect(open.isEmpty)
             }
         }
@@ -132,11 +132,11 @@ import Testing
         node.refresh(at: 0)
         #expect(node.coordinator.loadEstimator.targetSharesByBackend.map { $0 > 0 } == [false, true, false, true])
         #expect(node.acquire(tried: [1, 3]) != .full)
-        while node.acquire(tried: [0, 2]) != .full {}
+        while case .backend = node.acquire(tried: [0, 2]) {}
         // This node gets four of the eight slots at each backend that the peer does not use, and half of the free slots
         // elsewhere.
         #expect(node.inFlight[1] == 4 && node.inFlight[3] == 4)
-        while node.acquire() != .full {}
+        while case .backend = node.acquire() {}
         #expect(node.inFlight == [1, 4, 2, 4])
         #expect(node.acquire(tried: [0, 1, 2, 3]) == .none)
     }
@@ -196,29 +196,29 @@ import Testing
     func a_shared_limit_holds_for_every_algorithm(algorithm: BalancingAlgorithm) {
         let nodes = SimulatedNode.cluster(2, algorithm, backends([1, 3, 2], maxConnections: 10))
         nodes.exchangeReports(at: 0)
-        while nodes[0].acquire() != .full {}
+        while case .backend = nodes[0].acquire() {}
         #expect(nodes[0].inFlight == [5, 5, 5])
         nodes.exchangeReports(at: 100)
         nodes.exchangeReports(at: 200)
         // Half of what is left.
-        while nodes[1].acquire() != .full {}
+        while case .backend = nodes[1].acquire() {}
         #expect(nodes[1].inFlight == [3, 3, 3])
         nodes.exchangeReports(at: 300)
         nodes.exchangeReports(at: 400)
-        while nodes[0].acquire() != .full {}
-        while nodes[1].acquire() != .full {}
+        while case .backend = nodes[0].acquire() {}
+        while case .backend = nodes[1].acquire() {}
         #expect(nodes.inFlight == [10, 10, 10])
         // Once alone, the second node takes over the first one's share.
         nodes[1].setMembers(["node-1"])
         nodes[1].refresh(at: 500)
-        while nodes[1].acquire() != .full {}
+        while case .backend = nodes[1].acquire() {}
         #expect(nodes[1].inFlight == [10, 10, 10])
     }
 
     @Test func node_without_reports_uses_an_equal_share_of_the_limit() {
         let node = node(backends([1, 2], maxConnections: 10), nodes: 3)
         node.refresh(at: 0)
-        while node.acquire() != .full {}
+        while case .backend = node.acquire() {}
         #expect(node.inFlight == [4, 4])
     }
 }

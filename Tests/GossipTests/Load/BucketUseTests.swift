@@ -64,13 +64,13 @@ struct BucketUseTests {
         #expect(!later.isEmpty && later.allSatisfy { $0.report.rateLimitUsage.isEmpty })
     }
 
-    @Test("balancing data takes priority, and packets stay within the size limit")
+    @Test("counts and usage take turns, and packets stay within the size limit")
     func order() {
         var harness = GossipHarness.running(1)
         let effects = harness.step(.load(self.report(self.uses(64), backends: 200)))
         let parts = effects.sent(to: 1).compactMap(\.load)
         #expect(
-            parts.first?.report.backendCounts.isEmpty == false && parts.first?.report.rateLimitUsage.isEmpty == true
+            parts.first?.report.backendCounts.isEmpty == false && parts.first?.report.rateLimitUsage.isEmpty == false
         )
         #expect(parts.flatMap(\.report.rateLimitUsage) == self.uses(64))
         #expect(parts.flatMap(\.report.backendCounts).count == 200)

@@ -58,7 +58,7 @@ import Testing
             #expect(effects.sizes.allSatisfy { $0 <= 1_100 })
         }
         let named = harness.recorded.sent(to: 1).compactMap(\.load).flatMap(\.report.backendCounts)
-        #expect(Set(named.map(\.key.rawValue)) == Set(values.map(UInt64.init)))
+        #expect(Set(named.map(\.key.rawValue)).isSuperset(of: values.filter { $0 > 0 || count <= 32 }.map(UInt64.init)))
         #expect(named.allSatisfy { UInt64($0.inFlight) == $0.key.rawValue })
         // A little more than once each.
         #expect(named.count <= count * 5 / 4 + 10)

@@ -137,4 +137,24 @@ struct ExactLimitTests {
         }
         withExtendedLifetime(refusing) {}
     }
+
+    @Test func a_retriable_response_is_forwarded_if_another_node_fills_the_other_backend() async throws {
+        let latch = ThreadLatch()
+        let full = try backend(holdingUntil: latch)
+        let busy = try Backend { connection in
+            if try connection.request() != nil {
+                try connection.send("HTTP/1.1 429 Busy\r\nConnection: close\r\n\r\nlater")
+            }
+        }
+        let pool =
+            "main: {queue: {timeout: 60s}, retries: {on: [429]}, backends: ['\(busy.address)', {address: '\(full.address)', max_connections: 1, backup: true}]}"
+        try await withTwoNodes(pool, stopping: [full, busy]) { one, two in
+            let held = try one.client()
+            try held.send(Request.get("/held"))
+            try full.record.wait { $0.requests.count == 1 }
+            #expect(try two.get().status == 429)
+            latch.open()
+            #expect(try held.response().status == 200 && busy.requests.count == 2)
+        }
+    }
 }

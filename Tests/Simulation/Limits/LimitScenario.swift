@@ -27,6 +27,21 @@ struct LimitScenario {
     var fault: Fault?
     var faultyNode = 0
     var faultDuration = 2.0
+    /// The round trip between the last node and the others, if it is in another region.
+    var farRoundTrip: Double?
+    /// The node that runs for only 20 ms in every 100 ms.
+    var throttledNode: Int?
+    /// Whether the last node's packets to the coordinator are lost, while the others still relay its load reports.
+    var hasBrokenLink = false
+    /// The time until which only the last node gets requests.
+    var headStart = 0.0
+    /// The time after which clients leave the queue.
+    var patience = Double.infinity
+    var isNewestFirst = false
+    /// Whether each node has its own names for the backends.
+    var hasDifferentNames = false
+    /// Whether the nodes form no cluster.
+    var isIndependent = false
 
     static func random(seed: UInt64) -> LimitScenario {
         var random = FastRandomGenerator(seed: seed)

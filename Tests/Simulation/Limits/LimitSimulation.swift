@@ -36,6 +36,8 @@ final class LimitSimulation {
     init(_ scenario: LimitScenario, drainTime: Double = 10) {
         (self.scenario, random) = (scenario, FastRandomGenerator(seed: scenario.seed))
         nodes = (0..<scenario.nodes).map { LimitedNode(index: $0, epoch: 1_000 + UInt64($0), scenario: scenario) }
+        if scenario.isIndependent { isBlocked = { $0 != $1 } }
+        if let index = scenario.throttledNode { after(0.5) { self.throttle(self.nodes[index]) } }
         for node in nodes { start(node) }
         // The arrivals have their own generator, so that they are the same for any number of nodes.
         var (traffic, time) = (FastRandomGenerator(seed: ~scenario.seed), Self.trafficStart)
@@ -80,7 +82,10 @@ final class LimitSimulation {
 
     private func arrive(_ request: LimitedNode.Request) {
         let accepting = nodes.filter { $0.isRunning && $0.isAccepting && now >= $0.pausedUntil }
-        let node = accepting[random.unit() < scenario.skew ? accepting.count - 1 : random.nextIntBelow(accepting.count)]
+        let node = accepting[
+            random.unit() < scenario.skew || now < scenario.headStart
+                ? accepting.count - 1 : random.nextIntBelow(accepting.count)
+        ]
         node.queue.append(request)
         step(node)
     }
@@ -118,8 +123,11 @@ final class LimitSimulation {
     private func send(_ payload: [UInt8], from sender: LimitedNode, to recipient: MemberIdentity) {
         sender.packetCount += 1
         guard let node = Int(recipient.name).map({ nodes[$0] }), !isBlocked(sender.index, node.index) else { return }
+        let last = nodes.count - 1
+        if scenario.hasBrokenLink, now > 0.1, sender.index == last { return }
+        let detour = sender.index == last || node.index == last ? (scenario.farRoundTrip ?? 0) / 2 : 0
         for copy in 0..<2 where (random.unit() < scenario.loss) == (copy == 1) {
-            let delay = scenario.roundTrip * (0.25 + random.unit() / 2) + Double(copy) * random.unit() / 5
+            let delay = detour + scenario.roundTrip * (0.25 + random.unit() / 2) + Double(copy) * random.unit() / 5
             after(delay, on: node) { [self] in
                 switch DataPlanePeerMessage(payload: payload) {
                 case .claims(let message): node.machine.receive(message, from: sender.identity, now: node.clock(now))
@@ -133,6 +141,12 @@ final class LimitSimulation {
     // MARK: Gossip
 
     private func start(_ node: LimitedNode) {
+        node.machine.context.reportedUsage = { [unowned node, unowned clock] key, member in
+            guard let report = Int(member.name).flatMap({ node.reports[$0] }), clock.now - report.at < 0.8 else {
+                return nil
+            }
+            return ReportedUsage(inFlight: report.counts[Int(key) % 1_000], isSaturated: report.isSaturated)
+        }
         setMembers(of: node)
         after(random.unit() / 10, on: node) { self.reportLoad(of: node) }
     }
@@ -142,7 +156,9 @@ final class LimitSimulation {
         let counts = node.counts
         for (backend, count) in counts.enumerated() { node.shares[backend].recordInFlightCountSentToPeers(count) }
         for peer in nodes where peer !== node && !isBlocked(node.index, peer.index) && random.unit() >= scenario.loss {
-            peer.reports[node.index] = (now, counts)
+            let report = (now, counts, now < node.saturatedUntil)
+            let isFar = max(node.index, peer.index) == nodes.count - 1
+            after(isFar ? (scenario.farRoundTrip ?? 0) / 2 : 0) { peer.reports[node.index] = report }
         }
         after(0.1, on: node) { self.reportLoad(of: node) }
     }
@@ -165,6 +181,11 @@ final class LimitSimulation {
     }
 
     // MARK: Faults
+
+    private func throttle(_ node: LimitedNode) {
+        node.pausedUntil = now + 0.08
+        after(0.1) { self.throttle(node) }
+    }
 
     private func inject(_ fault: LimitScenario.Fault) {
         let faulty = scenario.faultyNode

@@ -16,7 +16,9 @@ final class LimitedNode {
     var limits: [LocalConnectionLimit] = []
     var queue: [Request] = []
     var members: [MemberIdentity] = []
-    var reports: [Int: (at: Double, counts: [Int])] = [:]
+    var reports: [Int: (at: Double, counts: [Int], isSaturated: Bool)] = [:]
+    var saturatedUntil = 0.0
+    private let scenario: LimitScenario
     var shares: [ClusterConnectionLimitShare]
     var isAccepting = true
     var isRunning = true
@@ -26,9 +28,15 @@ final class LimitedNode {
 
     init(index: Int, epoch: UInt64, scenario: LimitScenario) {
         (self.index, identity) = (index, MemberIdentity(name: "\(index)", epoch: epoch))
+        self.scenario = scenario
         shares = Array(repeating: ClusterConnectionLimitShare(), count: scenario.backends)
         limits = (0..<scenario.backends).map {
-            machine.setLimit(maxConnections: scenario.limit, key: UInt64($0), slots: ConnectionSlotQuota())
+            machine.setLimit(
+                maxConnections: scenario.limit / (scenario.isIndependent ? scenario.nodes : 1),
+                key: UInt64($0 + (scenario.hasDifferentNames ? 1_000 * index : 0)),
+                server: scenario.hasDifferentNames ? $0 + 1 : 0,
+                slots: ConnectionSlotQuota()
+            )
         }
         for limit in limits { limit.meanRequestDuration = Int(scenario.requestDuration * 1e6) }
     }
@@ -40,16 +48,24 @@ final class LimitedNode {
 
     /// Removes the next request that gets a slot from the queue, and returns it with its backend.
     func admit(now: Double) -> (Request, backend: Int)? {
-        for (position, request) in queue.enumerated() {
+        while let first = queue.first, now - first.arrival > scenario.patience { queue.removeFirst() }
+        for step in queue.indices {
+            let position = scenario.isNewestFirst ? queue.count - 1 - step : step
+            let request = queue[position]
             let open = limits.indices.dropFirst(request.isRetry ? 1 : 0).filter { !isFull($0, now: now) }
             if let backend = open.min(by: { limits[$0].slots.inUse < limits[$1].slots.inUse }),
-                limits[backend].slots.acquire(rank: UInt64(clock(request.arrival)) * 1_000)
+                limits[backend].slots.acquire(rank: rank(request))
             {
                 return (queue.remove(at: position), backend)
             }
+            saturatedUntil = now + 1
             if !request.isRetry { break }
         }
         return nil
+    }
+
+    private func rank(_ request: Request) -> UInt64 {
+        QueueRank.nanoseconds(arrivedAt: UInt64(clock(request.arrival)) * 1_000, isNewestFirst: scenario.isNewestFirst)
     }
 
     private func isFull(_ backend: Int, now: Double) -> Bool {
@@ -57,15 +73,17 @@ final class LimitedNode {
         let share = shares[backend].localLimit(
             clusterLimit: limits[backend].maxConnections,
             peersInFlight: fresh.reduce(0) { $0 + $1.counts[backend] },
+            saturatedPeers: fresh.filter(\.isSaturated).map { $0.counts[backend] },
             nodeCount: members.count,
             arePeerCountsKnown: !fresh.isEmpty
         )
-        return limits[backend].slots.inUse >= limits[backend].slots.inFlightLimit(approximateShare: share)
+        return limits[backend].slots.inUse >= limits[backend].slots.inFlightLimit(approximateShare: share.share)
     }
 
     func publishDemand() {
         for (backend, limit) in limits.enumerated() {
-            limit.queuedRequests = queue.first { backend > 0 || !$0.isRetry }.map { (queue.count, clock($0.arrival)) }
+            let next = scenario.isNewestFirst ? queue.last : queue.first { backend > 0 || !$0.isRetry }
+            limit.queuedRequests = next.map { (queue.count, Int(rank($0) / 1_000)) }
             machine.reportUsageToCoordinator(of: limit)
         }
     }

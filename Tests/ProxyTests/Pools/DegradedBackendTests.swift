@@ -1,0 +1,126 @@
+import TestTraits
+import Testing
+
+@testable import Backends
+@testable import Balancing
+@testable import EventLoops
+@testable import Proxy
+
+/// Weights, queue order and idle connections, tested with a manual clock.
+@Suite(.sockets) struct DegradedBackendTests {
+    private func request(_ harness: ProxyHarness, _ path: String = "/", _ headers: String = "") throws -> FakeConnection
+    {
+        let client = try harness.client()
+        client.send("GET \(path) HTTP/1.1\r\nHost: a\r\n\(headers)\r\n")
+        harness.settle()
+        return client
+    }
+
+    /// Sends one request, to which the backend on a port responds with a status; nil makes the client give up.
+    @discardableResult
+    private func exchange(_ harness: ProxyHarness, _ headers: String = "", status: (Int) -> Int?) throws -> (
+        port: Int, response: String
+    ) {
+        let client = try request(harness, "/", headers)
+        let port = try #require(harness.connector.pendingConnects.first?.port)
+        let backend = try #require(try harness.accept())
+        harness.advanceTime(.milliseconds(50), step: .milliseconds(50))
+        if let status = status(port) {
+            backend.send("HTTP/1.1 \(status) X\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
+        }
+        harness.settle()
+        client.close()
+        harness.settle()
+        return (port, client.takeText())
+    }
+
+    /// Returns how many of 30 requests go to the first backend, after 30 others.
+    private func share(_ harness: ProxyHarness, status: (Int) -> Int?) throws -> Int {
+        try (0..<60).map { _ in try exchange(harness, status: status).port }.suffix(30).count { $0 == 1 }
+    }
+
+    @Test(arguments: [500, nil]) func a_failing_or_hanging_backend_is_avoided_until_it_recovers(status: Int?) throws {
+        let harness = try ProxyHarness()
+        defer { harness.end() }
+        #expect(try share(harness) { $0 == 1 ? status : 200 } <= 1)
+        try harness.reload(", keepalive: 7")
+        #expect(harness.pool.snapshot.selectionTable.isTiered)
+        harness.advanceTime(.seconds(60), step: .milliseconds(100))
+        #expect(try share(harness) { _ in 200 } == 10)
+    }
+
+    @Test(arguments: [("", [500, 500, 500]), ("", [404, 200, 200]), (", passive_health: off", [500, 200, 200])])
+    func the_rotation_stays_exact(keys: String, statuses: [Int]) throws {
+        let harness = try ProxyHarness(keys)
+        defer { harness.end() }
+        #expect(try share(harness) { statuses[$0 - 1] } == 10)
+    }
+
+    @Test func a_sticky_session_cannot_lower_the_weight_of_its_backend() throws {
+        let harness = try ProxyHarness(", sticky: {cookie: {name: s}}")
+        defer { harness.end() }
+        let first = try exchange(harness) { _ in 200 }
+        let cookie = try #require(first.response.split { $0 == " " || $0 == ";" }.first { $0.hasPrefix("s=") })
+        for _ in 0..<30 {
+            try exchange(harness) { _ in 200 }
+            #expect(try exchange(harness, "Cookie: \(cookie)\r\n") { _ in 500 }.port == first.port)
+        }
+        #expect(!harness.pool.snapshot.selectionTable.isTiered)
+    }
+
+    @Test(arguments: [
+        ("adaptive", true, 1, "/new"), ("adaptive", false, 1, "/old"), ("adaptive", true, 6, "/old"),
+        ("arrival", true, 1, "/old"),
+    ])
+    func the_newest_request_goes_first_only_after_proof(order: String, givesUp: Bool, seconds: Int, next: String) throws
+    {
+        let harness = try ProxyHarness(
+            ", algorithm: ip_hash, max_connections: 1, queue: {order: \(order), timeout: 20s}"
+        )
+        defer { harness.end() }
+        _ = try request(harness)
+        let backend = try #require(try harness.accept())
+        let clients = try ["/old", "/impatient", "/new"].map { path in
+            harness.advanceTime(.milliseconds(400))
+            return try request(harness, path)
+        }
+        if givesUp { clients[1].finish() }
+        harness.advanceTime(.seconds(seconds))
+        _ = backend.takeText()
+        backend.send("HTTP/1.1 204 No Content\r\n\r\n")
+        harness.settle()
+        #expect(backend.takeText().hasPrefix("GET \(next) "))
+    }
+
+    @Test(arguments: [
+        ("timeout=5", 4_000), ("max=100, Timeout = 2", 1_000), ("timeout=1", 500), ("timeout=x", 9_000),
+        ("timeout=4000000000", 9_000),
+    ])
+    func an_idle_connection_closes_before_the_announced_timeout(header: String, milliseconds: Int) throws {
+        let harness = try ProxyHarness(", timeouts: {keepalive: 9s}")
+        defer { harness.end() }
+        _ = try request(harness)
+        let backend = try #require(try harness.accept())
+        backend.send("HTTP/1.1 204 No Content\r\nKeep-Alive: \(header)\r\n\r\n")
+        harness.advanceTime(.milliseconds(milliseconds - 50))
+        #expect(!backend.isClosed)
+        harness.advanceTime(.milliseconds(100))
+        #expect(backend.isClosed && harness.worker.idleBudget.idleCount == 0)
+    }
+
+    @Test func idle_connections_are_bounded_and_close_in_a_shortage() throws {
+        let harness = try ProxyHarness()
+        defer { harness.end() }
+        harness.worker.idleBudget = IdleBudget(sharing: NonBlockingSemaphore(limit: 2), loops: 1)
+        let backends = try (0..<3).map { _ in
+            _ = try request(harness)
+            return try #require(try harness.accept())
+        }
+        for backend in backends { backend.send("HTTP/1.1 204 No Content\r\n\r\n") }
+        harness.settle()
+        #expect(backends.count { $0.isClosed } == 1)
+        harness.worker.resourcesExhausted(now: harness.worker.now)
+        harness.settle()
+        #expect(backends.count { $0.isClosed } == 3)
+    }
+}
