@@ -1,4 +1,4 @@
-import Glibc
+import Base
 
 /// How a backend's recent responses compare with those of the other backends in its pool.
 package struct BackendRating: Sendable, Equatable {
@@ -23,6 +23,6 @@ package struct BackendRating: Sendable, Equatable {
 
     /// Rounds a factor up to one of a few steps, so that small changes do not rebuild the selection table.
     static func step(_ factor: Double) -> Float {
-        Float(factor <= minFactor ? minFactor : exp2((2 * log2(factor)).rounded(.up) / 2))
+        Float(factor <= minFactor ? minFactor : Math.exp2((2 * Math.log2(factor)).rounded(.up) / 2))
     }
 }

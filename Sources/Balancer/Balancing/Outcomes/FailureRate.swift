@@ -1,4 +1,4 @@
-import Glibc
+import Base
 
 /// Decaying counts of requests and of their failures.
 struct FailureRate: Sendable {
@@ -31,6 +31,6 @@ struct FailureRate: Sendable {
         let spread: Double = 1 + count / others.count
         let deviation: Double = (count * pooled * (1 - pooled) * spread).squareRoot()
         let excess: Double = failures - count * others.value - Self.tolerance * deviation - spread / 2
-        return exp(-Self.steepness * max(0, excess) / (count + 2))
+        return Math.exp(-Self.steepness * max(0, excess) / (count + 2))
     }
 }

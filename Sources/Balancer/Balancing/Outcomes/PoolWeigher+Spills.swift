@@ -1,4 +1,4 @@
-import Glibc
+import Base
 
 /// Detects overloaded tiers, and finds faster ones that can take their excess.
 extension PoolWeigher {
@@ -77,16 +77,16 @@ extension PoolWeigher {
         guard times.count >= (known == nil ? 2 : 1) * Self.minSamples else { return [] }
         var baseline: Baseline = known ?? Baseline(mean: .infinity, variance: times.variance)
         defer { for index in tier.members { histories[index].baseline = baseline } }
-        let adaptation: Double = 1 - exp(-seconds / Self.baselineMemory)
+        let adaptation: Double = 1 - Math.exp(-seconds / Self.baselineMemory)
         baseline.variance += (times.variance - baseline.variance) * adaptation
         let error: Double = (max(0.1, baseline.variance) / times.count).squareRoot()
         baseline.mean = min(baseline.mean, times.mean + 1.5 * error)
-        let (usual, current): (Double, Double) = (exp(baseline.mean), exp(times.mean - error) - Self.minGain)
+        let (usual, current): (Double, Double) = (Math.exp(baseline.mean), Math.exp(times.mean - error) - Self.minGain)
         guard current > usual * Self.overloadRatio else { return [] }
         // A tier that only ever gets the excess of another cannot measure a baseline of its own.
         for other in others {
             let inherited: Baseline = Baseline(
-                mean: log(usual + max(0, other.distance - tier.distance)),
+                mean: Math.log(usual + max(0, other.distance - tier.distance)),
                 variance: baseline.variance
             )
             for index in other.members where histories[index].baseline == nil { histories[index].baseline = inherited }
@@ -97,7 +97,7 @@ extension PoolWeigher {
             let margin: Double = 0.1 + (baseline.variance / max(1, other.times.count)).squareRoot()
             let expected: Double =
                 isMeasured
-                ? exp(other.times.mean + margin) : usual * Self.overloadRatio + other.distance - tier.distance
+                ? Math.exp(other.times.mean + margin) : usual * Self.overloadRatio + other.distance - tier.distance
             return expected < current
                 ? TierSpill(from: tier.id, to: other.id, kind: isMeasured ? .excess : .trial) : nil
         }

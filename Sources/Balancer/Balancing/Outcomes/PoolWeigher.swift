@@ -1,4 +1,4 @@
-import Glibc
+import Base
 
 /// Rates the backends of one pool by their recent responses.
 ///
@@ -113,7 +113,7 @@ package struct PoolWeigher: Sendable {
     static func retention(of count: Double, limit: Double, after seconds: Double, memory: ClosedRange<Double> = memory)
         -> Double
     {
-        max(exp(-seconds / memory.lowerBound), min(exp(-seconds / memory.upperBound), limit / max(1, count)))
+        max(Math.exp(-seconds / memory.lowerBound), min(Math.exp(-seconds / memory.upperBound), limit / max(1, count)))
     }
 
     private mutating func addPendingOutcomes(after seconds: Double) {
@@ -126,7 +126,7 @@ package struct PoolWeigher: Sendable {
                 count: Double(history.pending.count)
             )
             history.rate = history.rate * kept + new
-            history.latestRate = history.latestRate * exp(-new.count / Self.maxLatestOutcomes) + new
+            history.latestRate = history.latestRate * Math.exp(-new.count / Self.maxLatestOutcomes) + new
             // A wait is only a lower bound on the response time, so it must not make a backend look faster.
             if history.times.count > 0, history.pending.waits.mean > history.times.mean {
                 history.pending.times.add(history.pending.waits)
@@ -149,13 +149,13 @@ package struct PoolWeigher: Sendable {
         let sums: [FailureRate] = zones.map { zone in zone.reduce(FailureRate()) { $0 + healthy[$1] } }
         let total: FailureRate = sums.reduce(FailureRate(), +)
         for (index, own) in rates.enumerated() {
-            var factor: Double = min(1, histories[index].factor * exp2(seconds / Self.doublingTime))
+            var factor: Double = min(1, histories[index].factor * Math.exp2(seconds / Self.doublingTime))
             if backends[index].acceptsWork {
                 let (others, zone): (FailureRate, FailureRate) = (
                     total - healthy[index], sums[backends[index].zoneRank]
                 )
                 // Return traffic quickly if moving it has only moved the errors.
-                if others.value > max(0.05, own.value * 0.75) { factor *= exp2(4 * seconds) }
+                if others.value > max(0.05, own.value * 0.75) { factor *= Math.exp2(4 * seconds) }
                 factor = min(factor, own.factor(comparedWith: others), own.factor(comparedWith: total - zone))
             }
             histories[index].factor = max(BackendRating.minFactor, factor)
@@ -181,7 +181,9 @@ package struct PoolWeigher: Sendable {
         // In a large pool, the very fastest backends are fastest by chance.
         let fast: Double = times.map { $0.mean + margin($0) }.sorted()[times.count / 8]
         for (index, own) in zip(timed, times) {
-            histories[index].rating.speedFactor = BackendRating.step(exp(-3 * max(0, own.mean - margin(own) - fast)))
+            histories[index].rating.speedFactor = BackendRating.step(
+                Math.exp(-3 * max(0, own.mean - margin(own) - fast))
+            )
         }
     }
 }

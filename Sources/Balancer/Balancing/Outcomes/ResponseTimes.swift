@@ -1,4 +1,4 @@
-import Glibc
+import Base
 
 /// A summary of response times.
 ///
@@ -20,7 +20,7 @@ package struct ResponseTimes: Sendable, Equatable {
     package var variance: Double { count > 0 ? max(0, sumOfSquares / count - mean * mean) : 0 }
 
     package mutating func record(nanoseconds: UInt64) {
-        let value: Double = Double(logf(Float(nanoseconds / 1_000 + 1)))
+        let value: Double = Math.log(Double(nanoseconds / 1_000 + 1))
         count += 1
         sum += value
         sumOfSquares += value * value

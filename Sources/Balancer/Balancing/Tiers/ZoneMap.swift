@@ -1,4 +1,4 @@
-import Glibc
+import Base
 
 /// The measured distance and traffic of each zone of a pool, as seen from this node.
 ///
@@ -52,7 +52,7 @@ package struct ZoneMap: Sendable {
 
     package mutating func count(requests: Int, in name: String, now: Duration) {
         if now - decayedAt > PoolWeigher.updateInterval {
-            let kept: Double = exp((decayedAt - now) / Self.trafficMemory)
+            let kept: Double = Math.exp((decayedAt - now) / Self.trafficMemory)
             for name in Array(zones.keys) { zones[name]?.requests *= kept }
             decayedAt = now
         }

@@ -8,7 +8,7 @@ extension GossipStateMachine {
     private static let resendPeriodsToPreferDirectHealthReports = 3
 
     /// The bytes of load entries that a node receives per second from all members together, at most.
-    private static let loadBytesPerSecond: Int = 1_200_000
+    static let loadBytesPerSecond: Int = 1_200_000
 
     /// How long a health report stays valid without a refresh.
     var healthReportTTL: Duration { settings.unchangedReportResendPeriod * Self.healthReportTTLInResendPeriods }
