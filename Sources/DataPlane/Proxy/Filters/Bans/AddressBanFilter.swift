@@ -14,9 +14,11 @@ final class AddressBanFilter: HTTPFilter {
         self.rules = limits.compactMap { if case .ban(let rule) = $0 { rule } else { nil } }
     }
 
-    init(copying other: AddressBanFilter) {
+    private init(copying other: AddressBanFilter) {
         (self.banEnforcer, self.rules) = (other.banEnforcer, other.rules)
     }
+
+    func perLoopCopy() -> any HTTPFilter { AddressBanFilter(copying: self) }
 
     func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult {
         guard let ban = self.banEnforcer.rejection(of: request.client.address, now: context.receivedAt) else {

@@ -22,7 +22,7 @@ final class FilterChain: Sendable {
 
     /// Returns a copy for one event loop, so that loops do not contend for its reference counts.
     func copy() -> FilterChain? {
-        FilterChain(self.filters.map { ($0 as? AddressBanFilter).map(AddressBanFilter.init(copying:)) ?? $0 })
+        FilterChain(self.filters.map { $0.perLoopCopy() })
     }
 
     /// Combines the response header changes of all filters, or returns nil if there are none.

@@ -11,6 +11,9 @@ protocol HTTPFilter: AnyObject, Sendable {
     /// ``FilterPhases/request``.
     var phases: FilterPhases { get }
 
+    /// Returns the filter for one event loop; a copy avoids contention for its reference count.
+    func perLoopCopy() -> any HTTPFilter
+
     /// Returns an edit that removes credentials from the head before other filters and backends see it.
     func extractCredentials(from request: RequestView, _ context: FilterContext) -> RequestHeadEdit?
 
@@ -31,6 +34,7 @@ protocol HTTPFilter: AnyObject, Sendable {
 
 extension HTTPFilter {
     var phases: FilterPhases { .request }
+    func perLoopCopy() -> any HTTPFilter { self }
     func extractCredentials(from request: RequestView, _ context: FilterContext) -> RequestHeadEdit? { nil }
     func responseHeaders(for request: RequestView) -> ResponseHeaderChanges? { nil }
     func onRequest(_ request: RequestView, _ context: FilterContext) -> FilterResult { .next }
