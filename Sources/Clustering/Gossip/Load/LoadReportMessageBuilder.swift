@@ -27,6 +27,8 @@ struct LoadReportMessageBuilder: Sendable {
     private var healthReportsUpdatedAt = Duration.zero
     /// A selector for each kind except rate limit usage, which is sent only once.
     private var selectors: [GossipDeltaSelector] = Kind.allCases.dropLast().map { _ in GossipDeltaSelector() }
+    /// The bytes that earlier ticks left unused, for at most one second of bursts.
+    private var unusedBudget: Int = 0
     private var unsentUsage: [LoadReport.RateLimitBucketUsage] = []
 
     var needsRelay: Bool { report.needsRelay }
@@ -107,7 +109,9 @@ struct LoadReportMessageBuilder: Sendable {
             zip(Kind.allCases, selectors).map { kind, selector in
                 selector.indicesToSend(resendFraction: kind == .clientCounts ? min(share, clientShare) : share)[...]
             } + [ArraySlice(unsentUsage.indices)]
-        var budget: Int = bytesPerSecond.map { Int(Double($0) * min(1, max(0.02, elapsed / .seconds(1)))) } ?? .max
+        var budget: Int =
+            bytesPerSecond.map { min($0, unusedBudget + Int(Double($0) * min(1, elapsed / .seconds(1)))) } ?? .max
+        defer { unusedBudget = min(budget, bytesPerSecond ?? 0) }
         var parts: [LoadReportMessage] = []
         var turn: Int = Int(sequence % UInt64(due.count))
         var hasMore: Bool { budget > 0 && due.contains { !$0.isEmpty } }
