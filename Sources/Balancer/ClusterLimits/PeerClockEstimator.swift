@@ -12,6 +12,8 @@ struct PeerClockEstimator {
     private(set) var peerToLocalClockOffset: Microseconds = 0
     /// The send time of this node's latest packet that the peer has confirmed by echoing its timestamp.
     private(set) var lastEchoedSendTime: Microseconds
+    /// The samples of the last few seconds, which prove a longer round trip if none of them is short.
+    private var window: (count: Int, shortest: Microseconds, start: Microseconds) = (0, .max, 0)
     private var lastPeerTimestamp: Microseconds = 0
     private var peerTimestampReceivedAt: Microseconds = 0
 
@@ -35,6 +37,10 @@ struct PeerClockEstimator {
         let sample: Microseconds = max(0, now - message.echoedSentAtMicroseconds - message.echoDelayMicroseconds)
         smoothedRoundTrip += (min(sample, LimitTiming.heartbeatInterval) - smoothedRoundTrip) / 8
         roundTrip = min(sample, roundTrip + maxRise)
+        window = (window.count + 1, min(window.shortest, sample), window.start)
+        if window.count >= 20, now - window.start >= 3_000_000 {
+            (roundTrip, window) = (window.shortest, (0, .max, now))
+        }
         return true
     }
 
