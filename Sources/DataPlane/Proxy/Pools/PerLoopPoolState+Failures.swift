@@ -19,7 +19,7 @@ extension PerLoopPoolState {
         let waited: UInt64? =
             failure == .timeout && exchange.stateMachine.response == .pending
             ? self.worker.now &- exchange.stats.requestSentAt : nil
-        self.observe(failure, at: backend, isAimed: exchange.isAimed, waited: waited)
+        self.observe(failure, at: backend, isAimed: exchange.isAimed || exchange.stats.isAbandoned, waited: waited)
         exchange.stats.backendStatus = 0
         self.countFailure(failure, backend: backend, requestFingerprint: exchange.clientAndPathHash)
     }

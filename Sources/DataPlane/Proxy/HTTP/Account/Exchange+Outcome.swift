@@ -50,6 +50,8 @@ extension Exchange {
             || self.connection.stream?.isGRPC == true
         guard isWaiting, now >= since &+ Self.minAbandonedWait else { return }
         self.stats.isAbandoned = true
+        // A client that spent most of its patience in the queue says nothing about the backend.
+        guard now - since >= pickedAt &- self.stats.startedAt else { return }
         pool.observe(.abandoned, at: backend, isAimed: self.isAimed, waited: now - since)
     }
 }
