@@ -77,6 +77,7 @@ extension TCPProxyStream {
         let now = self.worker.now
         switch pool.acquireBackend(hashKey: self.hashKey, tried: self.triedBackends, now: now) {
         case .backend(let lease):
+            if self.clientSide?.connection.hasPeerClosed == true { self.observeWastedWait(now: now) }
             pool.dequeue(self)
             self.connect(lease, of: pool, now: now)
             return true

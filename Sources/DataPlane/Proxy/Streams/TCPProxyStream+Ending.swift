@@ -126,6 +126,8 @@ extension TCPProxyStream {
             if case .reset = action, self.stats.failureReason == nil {
                 self.stats.failureReason = reason
                 if reason.isBackendFailure, let pool = self.pool, let backend = self.backend {
+                    // Once the backend has responded, the client could know which one it has.
+                    if self.stats.bytesOut == 0 { pool.observe(BackendFailure(reason), at: backend) }
                     self.worker.unloggedFailures.add(
                         BackendFailure(reason),
                         of: backend.shared,
@@ -184,6 +186,13 @@ extension TCPProxyStream {
         self.backendSide?.connection.reset()
     }
 
+    /// Records that the stream timed out in the queue, or that its client left meanwhile.
+    func observeWastedWait(now: UInt64) {
+        guard let pool = self.pool, pool.hasConnectionLimits, now &- self.arrivalTime >= Exchange.minAbandonedWait
+        else { return }
+        self.worker.observations.addWastedQueueTime(now &- self.arrivalTime, in: pool)
+    }
+
     private func releaseResourcesAndLog(now: UInt64) {
         // May be called twice, since ending one connection can end the other.
         guard !self.stats.isLoggedAndCounted else { return }
@@ -191,8 +200,8 @@ extension TCPProxyStream {
         self.worker.timers.remove(self)
         if self.isQueued { self.pool?.dequeue(self) }
         self.releaseLease()
-        if let pool = self.pool, self.stats.failureReason == .queueTimeout {
-            self.worker.observations.addWastedQueueTime(pool.settings.queueTimeout, in: pool)
+        if self.backend == nil, self.stats.failureReason == .queueTimeout || self.stats.failureReason == .clientGone {
+            self.observeWastedWait(now: now)
         }
         if let tls = self.clientTLS { self.listener.handshakeQueue.remove(tls) }
         self.clientHelloHandler = nil
