@@ -6,7 +6,7 @@ extension HeadParser {
         }
         return parameters.split { $0 == Octet.comma || $0 == UInt8(ascii: ";") }.compactMap { parameter in
             let text: String = String(decoding: parameter, as: UTF8.self).lowercased()
-            return text.hasPrefix("timeout=") ? UInt32(text.dropFirst(8)) : nil
+            return text.hasPrefix("timeout=") ? UInt32(text.dropFirst(8).prefix { $0 != "." }) : nil
         }.min()
     }
 }

@@ -93,7 +93,7 @@ import Testing
     }
 
     @Test(arguments: [
-        ("timeout=5", 4_000), ("max=100, Timeout = 2", 1_000), ("timeout=1", 500), ("timeout=x", 9_000),
+        ("timeout=5", 4_000), ("max=100, Timeout = 2", 1_000), ("timeout=1.5", 500), ("timeout=x", 9_000),
         ("timeout=4000000000", 9_000),
     ])
     func an_idle_connection_closes_before_the_announced_timeout(header: String, milliseconds: Int) throws {
