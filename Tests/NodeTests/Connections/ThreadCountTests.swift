@@ -1,4 +1,5 @@
 import Glibc
+import TestSupport
 import TestTraits
 import Testing
 
@@ -76,6 +77,18 @@ import Testing
             try await node.untilReady()
             for _ in 0..<4 { #expect(try node.get().status == 200) }
             #expect(sources.now["/"] == [7, 8] && sources.now["/up"]?.isSubset(of: [7, 8]) == true)
+        }
+    }
+
+    @Test func threads_share_an_http2_connection_at_the_limit() async throws {
+        let backend = try Backend.http2 { peer, _ in
+            while let stream = try peer.nextRequest() { try peer.begin([":status": "204"], stream: stream) }
+        }
+        let pool = "protocol: h2, backends: [{address: '\(backend.address)', max_connections: 1}]"
+        try await serve(yaml: yaml(threads: 8, pool), stopping: [backend]) { node in
+            let clients = try (0..<16).map { _ in try node.client() }
+            for client in clients + clients { #expect(try client.exchange(Request.get()).status == 204) }
+            #expect(backend.record.now.connections == 1)
         }
     }
 }

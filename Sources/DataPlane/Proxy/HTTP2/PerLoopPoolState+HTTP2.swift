@@ -48,6 +48,7 @@ extension UpstreamConnection: UpstreamStreamRequester {
     func streamOpened(_ connection: Connection, isReused: Bool) {
         let stream = (connection as? StreamConnectionAdapter)?.stream
         self.isHTTP2Stream = stream != nil
+        self.isCounted = stream == nil
         // Only HTTP/2 and HTTP/3 clients can mark headers as never-indexed, so the list is empty for HTTP/1.1.
         let names = self.exchange?.connection.stream?.stream.sensitiveHeaderNames ?? []
         if !names.isEmpty { stream?.sensitiveHeaderNames = names }

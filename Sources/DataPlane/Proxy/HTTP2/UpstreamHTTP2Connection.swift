@@ -70,6 +70,7 @@ final class UpstreamHTTP2Connection: HTTP2Connection, @unchecked Sendable {
         self.connectAttempt = nil
         self.stateMachine.opened()
         self.isCounted = true
+        if !self.backend.isLender { self.pool.setLender(of: self.backend, hasIdle: true) }
         self.canSendFrames = true
         self.scheduleLivenessCheck()
         self.scheduleFlush()
@@ -130,6 +131,7 @@ final class UpstreamHTTP2Connection: HTTP2Connection, @unchecked Sendable {
     }
 
     func streamEnded() {
+        if !self.backend.isLender, self.acceptsStreams { self.pool.setLender(of: self.backend, hasIdle: true) }
         var keepsIdle: Bool = !self.isUnresponsive && self.pool.allowsKeepAlive(backend: self.backend)
         if keepsIdle, self.acceptsStreams, self.stateMachine.streamCount == 1 {
             keepsIdle = self.pool.acquireIdlePermit(at: self.backend)
@@ -158,6 +160,7 @@ final class UpstreamHTTP2Connection: HTTP2Connection, @unchecked Sendable {
     }
 
     private func close() {
+        self.isCounted = false
         self.flushSession()
         self.transport?.close()
     }

@@ -23,6 +23,7 @@ final class UpstreamHTTP2Stream: StreamConnectionAdapter, @unchecked Sendable {
         if events.contains(.extendedConnectUnsupported) { self.fail(.tunnelingUnsupported) }
         if !self.stream.sensitiveHeaderNames.isEmpty {
             (self.delegate as? UpstreamConnection)?.setNeverIndexedHeaders(self.stream.sensitiveHeaderNames)
+            (self.delegate as? ConnectionRelay)?.add(.neverIndexed(self.stream.sensitiveHeaderNames))
         }
         // Deliver the response data received before the error.
         super.streamChanged(events.subtracting(.closed))

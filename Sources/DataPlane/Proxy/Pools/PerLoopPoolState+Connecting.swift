@@ -10,13 +10,13 @@ extension PerLoopPoolState {
     ///
     /// - Returns: False if the backend's address is unknown.
     func connect(backend: PerLoopBackendState, for exchange: Exchange) -> Bool {
-        if let connectionPool = self.http2ConnectionPool(to: backend, for: exchange) {
-            return self.openStream(connectionPool, backend: backend, for: exchange)
-        }
-        return self.borrowConnection(to: backend, for: exchange) || self.openConnection(to: backend, for: exchange)
+        self.borrowConnection(to: backend, for: exchange) || self.openConnection(to: backend, for: exchange)
     }
 
     func openConnection(to backend: PerLoopBackendState, for exchange: Exchange) -> Bool {
+        if let connectionPool = self.http2ConnectionPool(to: backend, for: exchange) {
+            return self.openStream(connectionPool, backend: backend, for: exchange)
+        }
         backend.borrowCount = 0
         let failover = BackendAddressFailover(
             backend.shared,

@@ -115,6 +115,7 @@ final class PerLoopPoolState: @unchecked Sendable {
             for backend in self.perLoopBackendList?.updateReturningRemoved(to: snapshot.backendList) ?? [] {
                 self.cleanUpRemovedBackend(backend)
             }
+            if self.hasConnectionLimits { self.closeExcessConnections() }
         }
         self.awaitedBackends = AwaitedBackends()
         let wasSteady = self.areAllBackendsInService
