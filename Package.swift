@@ -502,6 +502,16 @@ if isOn("APUS_FUZZ"), let index = package.targets.firstIndex(where: { $0.name ==
     for target in package.targets { target.swiftSettings?.append(.unsafeFlags(["-sanitize=fuzzer,address"])) }
 }
 
+// Instruments the modules that pass connections between threads. See Integration/checks/handover.
+if isOn("APUS_TSAN") {
+    for target in swiftTargets where ["EventLoops", "Proxy"].contains(target.name) {
+        target.swiftSettings?.append(.unsafeFlags(["-sanitize=thread"]))
+    }
+    for target in swiftTargets where target.name == "apus" {
+        target.linkerSettings = [.unsafeFlags(["-sanitize=thread"])]
+    }
+}
+
 // Microbenchmarks are opt-in, so that other builds skip their dependencies. See Integration/bench-parts.sh.
 if isOn("APUS_BENCHMARKS") {
     // The benchmarks use internal declarations.

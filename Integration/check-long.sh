@@ -41,6 +41,7 @@ step "cluster simulations, 10,000 seeds" simulate_clusters
 step "plain swift test" swift test --package-path "$APUS_ROOT"
 step "fuzzing" "$APUS_ROOT/Integration/fuzz.sh"
 step "data plane tests under AddressSanitizer" test_with_sanitizer
+step "connection handover under ThreadSanitizer" "$APUS_ROOT/Integration/checks/handover/check.sh" --tsan
 needed_step "release build" build_apus
 export APUS
 # The limit is far above the noise, so it is only exceeded when every request has become slower.
