@@ -13,7 +13,7 @@ extension ErrorMessageTests {
         ErrorCase(
             Sample.pool("health_check: {type: ping}"),
             "8:26",
-            "pools.api.health_check.type: must be http, tcp, udp or grpc, got ping"
+            "pools.api.health_check.type: must be http, tcp, udp, grpc, mysql, postgresql, redis, smtp or ldap, got ping"
         ),
         ErrorCase(
             Sample.pool("health_check: {type: tcp, path: /}"),
@@ -120,7 +120,8 @@ extension ErrorMessageTests {
             "8:20",
             """
             pools.api.health_check.rise: unknown key; known keys are type, method, path, host, headers, \
-            expected_statuses, service, send, expect, port, interval, timeout, healthy_threshold, unhealthy_threshold
+            expected_statuses, service, send, expect, port, interval, timeout, healthy_threshold, unhealthy_threshold, \
+            steps, user, tls
             """
         ),
         ErrorCase(

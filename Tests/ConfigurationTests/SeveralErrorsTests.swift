@@ -30,7 +30,8 @@ import Testing
                 "apus.yaml:3:5: error: pools.api.algoritm: unknown key; did you mean \"algorithm\"?",
                 "apus.yaml:5:40: error: pools.api.backends[0].weight: must be 0 to 256, got -1",
                 "apus.yaml:5:44: error: pools.api.backends[0].ttl: unknown key; known keys are address, name, weight, "
-                    + "max_connections, zone, backup, addresses, srv, file, url, interval, timeout, max_size, headers, tls",
+                    + "max_connections, zone, backup, addresses, check_port, check_address, "
+                    + "srv, file, url, interval, timeout, max_size, headers, tls",
                 "apus.yaml:6:9: error: pools.api.backends[1]: must be HOST:PORT or unix:PATH, got 10.0.0.2; "
                     + "a host and a port are needed, such as 10.0.1.10:8000",
                 "apus.yaml:7:9: error: pools.api.backends[2].address: required key is missing; "

@@ -64,10 +64,11 @@ import Testing
 
     @Test func tcpChecksSupportSendExpectAndPort() throws {
         let text = try load(Sample.pool(#"health_check: {type: tcp, send: "PING\r\n", expect: "+PONG", port: 6380}"#))
-        #expect(text.pools[0].healthCheck?.kind == .text(send: Array("PING\r\n".utf8), expect: Array("+PONG".utf8)))
+        let steps: [HealthCheck.Step] = [.send(Array("PING\r\n".utf8)), .expect(.bytes(Array("+PONG".utf8)))]
+        #expect(text.pools[0].healthCheck?.kind == .steps(steps))
         #expect(text.pools[0].healthCheck?.port == 6_380)
         let greeting = try load(Sample.pool("health_check: {type: tcp, expect: 220}"))
-        #expect(greeting.pools[0].healthCheck?.kind == .text(send: [], expect: Array("220".utf8)))
+        #expect(greeting.pools[0].healthCheck?.kind == .steps([.expect(.bytes(Array("220".utf8)))]))
         let http = try load(Sample.pool("health_check: {port: 8008, path: /primary}"))
         #expect(http.pools[0].healthCheck?.kind == .http(.init(path: "/primary")))
         #expect(http.pools[0].healthCheck?.port == 8_008)

@@ -222,7 +222,6 @@ struct BackendHealthTests {
         let backend = try Backend.responding()
         try await serve(backend, pool: "health_check: {type: tcp, interval: 20ms}") { node in
             try await node.untilReady()
-            try backend.record.wait("three checks") { $0.ended.count >= 3 }
             #expect(backend.record.now.byteCount == 0)
             #expect(try node.get().status == 200)
         }

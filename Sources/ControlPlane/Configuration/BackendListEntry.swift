@@ -10,6 +10,7 @@ package struct BackendListEntry: Sendable, Equatable {
     package var zone: String?
     package var backupLevel: Int?
     package var addressSelection: Pool.AddressSelection?
+    package var checkTarget: HealthCheck.Target?
 
     package init(name: String, address: Endpoint) {
         self.name = name
@@ -25,7 +26,8 @@ package struct BackendListEntry: Sendable, Equatable {
             maxConnections: maxConnections ?? template.maxConnections,
             zone: zone ?? template.zone,
             backupLevel: backupLevel ?? template.backupLevel,
-            addressSelection: addressSelection ?? template.addressSelection
+            addressSelection: addressSelection ?? template.addressSelection,
+            checkTarget: checkTarget ?? template.checkTarget
         )
     }
 }

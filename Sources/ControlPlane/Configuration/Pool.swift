@@ -111,6 +111,16 @@ package struct Pool: Sendable, Equatable {
         ///
         /// Nil, the default, waits indefinitely for them to close.
         package var drainDeadline: Duration?
+        /// Whether only health checks decide which backends get traffic; ``singleActive`` implies it.
+        package var isStrict: Bool = false
+        /// The settings for using one backend on all nodes; nil, the default, balances over the backends.
+        package var singleActive: SingleActive?
+    }
+
+    /// The `single_active` of a pool.
+    package struct SingleActive: Sendable, Equatable {
+        /// Whether traffic returns to a preferred backend when it recovers.
+        package var failsBack: Bool
     }
 
     /// How a node with a zone uses the backends of other zones.
@@ -176,6 +186,8 @@ package struct Pool: Sendable, Equatable {
         package var parentEntryName: String?
         /// The host name's current addresses in connection order; empty for a literal address.
         package var resolvedAddresses: [Endpoint] = []
+        /// The backend's `check_port` or `check_address`, which overrides the health check's `port`.
+        package var checkTarget: HealthCheck.Target?
     }
 
     /// Which addresses of a host name receive traffic.
@@ -250,80 +262,6 @@ extension Pool {
     /// Whether the pools are equal apart from their backends.
     package func hasSameSettings(as other: Pool) -> Bool {
         self.options == other.options && self.name == other.name && self.origin == other.origin
-    }
-}
-
-/// The `health_check` of a pool; settings mean the same as in Envoy.
-package struct HealthCheck: Sendable, Equatable {
-    package var kind: Kind
-    /// The port to check; nil, the default, uses the backend's port.
-    ///
-    /// A different port is treated as a separate server and checked without the pool's TLS and PROXY header.
-    package var port: Int?
-    /// The time between two checks of a backend, with 10 % jitter.
-    ///
-    /// Default 5 s.
-    package var interval: Duration
-    /// The timeout of one check, including connecting.
-    ///
-    /// Default 1 s.
-    package var timeout: Duration
-    /// Consecutive successes that make a backend healthy again (the first result after start counts at once).
-    ///
-    /// Default 1.
-    package var healthyThreshold: Int
-    /// Consecutive failures that make a backend unhealthy.
-    ///
-    /// Default 3.
-    package var unhealthyThreshold: Int
-
-    /// The type of health check.
-    package enum Kind: Sendable, Equatable {
-        /// A TCP health check, which passes if a connection can be opened.
-        case tcp
-        /// A TCP health check that sends `send`, if not empty, and passes if the backend replies with `expect`.
-        case text(send: [UInt8], expect: [UInt8])
-        /// Sends a datagram and passes if the response contains `expect`; empty accepts any response.
-        case udp(send: [UInt8], expect: [UInt8])
-        /// Sends an HTTP request and passes if the response meets its expectations.
-        case http(Request)
-        /// Calls `grpc.health.v1.Health/Check` and passes if the service is serving; an empty name checks the whole
-        /// backend.
-        case grpc(service: String)
-    }
-
-    /// The request of an `http` check and the expected response.
-    package struct Request: Sendable, Equatable {
-        /// The HTTP method of the health check request; any except CONNECT.
-        ///
-        /// Default GET.
-        package var method = "GET"
-        /// The path that the health check requests; default `/`.
-        package var path = "/"
-        /// The health check's `Host` header; nil, the default, uses the backend's address.
-        package var host: String?
-        /// Additional headers for the health check request; a User-Agent replaces the default one.
-        package var headers: [Route.HeaderLine] = []
-        /// The response status codes that count as healthy.
-        ///
-        /// Default 200.
-        package var expectedStatuses = [200...200]
-        /// The content that a health check requires in the first 64 KiB of the response body; nil, the default, accepts
-        /// any body.
-        package var expectedBody: Content?
-
-        package init(path: String = "/", host: String? = nil, expectedStatuses: [ClosedRange<Int>] = [200...200]) {
-            self.path = path
-            self.host = host
-            self.expectedStatuses = expectedStatuses
-        }
-    }
-
-    /// Content to search for in a response body.
-    package enum Content: Sendable, Equatable {
-        case bytes([UInt8])
-        /// A PCRE2 regex to search for in the health check's response body.
-        case regex(String)
     }
 }
 

@@ -80,7 +80,7 @@ extension ProxyServer {
         for (old, new) in plan.listenerChanges { bans.prepareBlocklists(of: new, replacing: old) }
         self.spanExporter.setCollector(collector)
         self.quicSharedState.setKeys(quicKeys)
-        let renewed = secured.compactMap(\.reloadedFiles).filter { $0.tls.apply($0.files) }.map(\.tls)
+        let renewed = secured.flatMap(\.reloadedFiles).filter { $0.tls.apply($0.files) }.map(\.tls)
         try await self.startHealthChecks(ofNewPools: new, backendChanges: changes)
         if cause == .file {
             await self.awaitFirstHealthChecks {
@@ -289,9 +289,9 @@ extension ProxyServer {
     /// The backend TLS files that a reload read for one pool; empty for a plaintext pool.
     private struct LoadedPoolTLS: Sendable {
         /// The TLS settings of a pool that is new or changed.
-        var newTLS: BackendTLS?
+        var newTLS: PoolTLS = PoolTLS()
         /// The existing TLS settings of an unchanged pool, with the newly read contents of its certificate files.
-        var reloadedFiles: (tls: BackendTLS, files: BackendTLS.Snapshot)?
+        var reloadedFiles: [(tls: BackendTLS, files: BackendTLS.Snapshot)] = []
     }
 
     /// Reads all pools' certificates without applying them.
@@ -302,9 +302,9 @@ extension ProxyServer {
     {
         try configuration.pools.map { pool in
             guard let current = previous.supervisor(for: pool)?.sharedPool else {
-                return LoadedPoolTLS(newTLS: try BackendTLS.make(for: pool, logger: self.logger))
+                return LoadedPoolTLS(newTLS: try PoolTLS(for: pool, logger: self.logger))
             }
-            return LoadedPoolTLS(reloadedFiles: try current.tls.map { ($0, try $0.readTLSFiles()) })
+            return LoadedPoolTLS(reloadedFiles: try current.allTLS.contexts.map { ($0, try $0.readTLSFiles()) })
         }
     }
 
@@ -323,7 +323,7 @@ extension ProxyServer {
                 let (pool, same) = (configuration.pools[index], current[index])
                 let ring = stickyKeys[pool.name]
                 if let same, same.sharedPool.stickyCookieKeys == ring { return same }
-                let used = same == nil ? poolTLS[index].newTLS : same?.sharedPool.tls
+                let used = same?.sharedPool.allTLS ?? poolTLS[index].newTLS
                 return factory.makeSupervisor(
                     for: pool,
                     tls: used,

@@ -172,7 +172,7 @@ package final class ProxyServer: Sendable {
         let accessLog = AccessLog(configuration.log, counts: counts)
         // Run the steps that can throw first, before starting anything that would need cleanup.
         let keys = try stickyKeyLoader(configuration)
-        let secured = try configuration.pools.map { try BackendTLS.make(for: $0, logger: logger) }
+        let secured = try configuration.pools.map { try PoolTLS(for: $0, logger: logger) }
         self.spanExporter = SpanExporter(logger: logger)
         self.otlpClientFactory = OTLPClientFactory(nodeName: nodeName, apusVersion: version, eventLoop: controlLoop)
         self.spanExporter.setCollector(try self.otlpClientFactory.makeClient(for: configuration))

@@ -2,7 +2,7 @@ package import ApusConfiguration
 package import Base
 import Cryptography
 import Glibc
-package import Logging
+import Logging
 import NIOConcurrencyHelpers
 import NIOCore
 package import NIOSSL
@@ -51,7 +51,7 @@ package final class BackendTLS: Sendable, CertificateExpirySource {
     /// Loads a pool's TLS settings, or returns nil without TLS.
     ///
     /// Logs a warning if certificate verification is disabled.
-    package static func make(for pool: Pool, logger: Logger) throws -> BackendTLS? {
+    static func make(for pool: Pool, logger: Logger) throws -> BackendTLS? {
         guard let configured = pool.tls else { return nil }
         let tls = try BackendTLS(configured, failureLog: HandshakeFailureLog(poolName: pool.name, logger: logger))
         if !configured.verifiesCertificate {

@@ -4,6 +4,7 @@ import NIOSSL
 import TestTraits
 import Testing
 
+@testable import ApusConfiguration
 @testable import Backends
 
 @Suite(.sockets) struct HealthCheckHandlerTests {
@@ -14,12 +15,15 @@ import Testing
 
     private func outcome(of chunks: [String], expecting text: String? = nil, closing: Bool = true) throws -> [Int?] {
         let outcome = Outcome()
+        var check = HealthCheck.defaults
+        if let text { check.kind = .steps([.expect(.bytes(Array(text.utf8)))]) }
         let response =
-            text.map { HealthCheckProbe.ExpectedResponse.text(Array($0.utf8)) }
+            try HealthCheckScript(check).map(HealthCheckProbe.ExpectedResponse.script)
             ?? .response(HealthCheckResponseReader())
         let handler = HealthCheckHandler(expecting: response) { status, _ in
             outcome.ends.append(status)
         }
+        handler.startScript { _ in }
         let channel = EmbeddedChannel(handler: handler)
         for chunk in chunks { try channel.writeInbound(ByteBuffer(string: chunk)) }
         if closing { _ = try channel.finish(acceptAlreadyClosed: true) }

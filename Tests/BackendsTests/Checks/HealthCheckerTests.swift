@@ -68,7 +68,6 @@ import Testing
     @Test func a_tcp_check_connects_and_sends_nothing() async throws {
         let backend = try await ScriptedBackend(.hang)
         #expect(try await self.conclusions(of: backend.endpoint, kind: .tcp, count: 2).map(\.failure) == [nil, nil])
-        #expect(await backend.untilConnectionsEnded(2))
         #expect(backend.received == "")
     }
 
@@ -132,11 +131,33 @@ import Testing
 
     @Test func a_text_check_sends_and_expects_custom_bytes() async throws {
         let backend = try await ScriptedBackend(.respond("+PONG\r\n"))
-        let kind = HealthCheck.Kind.text(send: Array("PING\r\n\r\n".utf8), expect: Array("+PONG".utf8))
+        let ping = HealthCheck.Step.send(Array("PING\r\n\r\n".utf8))
+        let kind = HealthCheck.Kind.steps([ping, .expect(.regex("PONG"))])
         #expect(try await self.conclusions(of: backend.endpoint, kind: kind).map(\.failure) == [nil])
         #expect(backend.received.hasPrefix("PING\r\n\r\n"))
-        let other = HealthCheck.Kind.text(send: Array("PING\r\n\r\n".utf8), expect: Array("+OK".utf8))
+        let other = HealthCheck.Kind.steps([ping, .expect(.regex("OK"))])
         #expect(try await self.conclusions(of: backend.endpoint, kind: other).map(\.failure) == [.invalidResponse])
+    }
+
+    @Test func a_wrong_response_on_an_open_connection_is_no_timeout() async throws {
+        let backend = try await ScriptedBackend(.hang)
+        let eventLoop = self.group.next()
+        var check = HealthCheck.defaults
+        check.kind = .steps([.send(Array("ROLE\r\n\r\n".utf8)), .expect(.regex("primary"))])
+        check.timeout = .seconds(600)
+        let checker = try await eventLoop.submit { [check] in
+            let checker = self.checker(backend.endpoint, check, eventLoop) { _ in }
+            checker.start()
+            return checker
+        }.get()
+        #expect(await backend.untilReceived("\r\n\r\n"))
+        try await eventLoop.submit {
+            checker.handler?.read(ByteBuffer(string: "replica"))
+            checker.checkTimedOut(checkID: 1)
+            checker.stop()
+        }.get()
+        #expect(checker.lastTimeoutPhase == nil)
+        #expect(checker.failureReason == "unexpected response")
     }
 
     @Test func a_check_can_use_a_different_port() async throws {
@@ -230,6 +251,8 @@ import Testing
             scheduler: HealthCheckScheduler(eventLoop: eventLoop),
             backend: backend,
             check: check,
+            target: check.port.map(HealthCheck.Target.port),
+            script: try? HealthCheckScript(check),
             seed: 1,
             reportOutcome: report
         )

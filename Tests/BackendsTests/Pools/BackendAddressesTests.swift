@@ -69,7 +69,7 @@ import Testing
 
     /// Fails each attempt with the next errno, and returns the ports tried and the outcome.
     private func round(_ backend: SharedBackendState, _ codes: [CInt], port: Int? = nil) -> String {
-        var round = BackendAddressFailover(backend, portOverride: port, timeout: 1_000, now: 0)
+        var round = BackendAddressFailover(backend, target: port.map(HealthCheck.Target.port), timeout: 1_000, now: 0)
         var ports = ""
         for code in codes {
             guard let present = round else { break }

@@ -12,6 +12,7 @@ struct AdminAPIExposureCheckerTests {
         _ address: String,
         admin: String = "address: '127.0.0.1:9901'",
         poolKeys: String = "",
+        checkTarget: HealthCheck.Target? = nil,
         instances: Int = 1,
         source: (inout Pool) -> Void = { $0.origin = "ingress shop/web" }
     ) throws -> Bool {
@@ -22,7 +23,8 @@ struct AdminAPIExposureCheckerTests {
             """
         var configuration = try Configuration.load(yaml: yaml, file: "") { _ in nil }
         source(&configuration.pools[0])
-        let entry = BackendListEntry(name: "a", address: try Endpoint.parseBackend(address))
+        var entry = BackendListEntry(name: "a", address: try Endpoint.parseBackend(address))
+        entry.checkTarget = checkTarget
         let loopback = try #require(ScopedIPAddress("127.0.0.1"))
         let results: [Discovery.StateMachine.CompletedLookup] = [
             .file("/list", .found([entry], lifetime: .zero)), .host("app.test", .found([loopback], lifetime: .zero)),
@@ -62,6 +64,10 @@ struct AdminAPIExposureCheckerTests {
         #expect(try isUsed("127.0.0.1:9902"))
         #expect(try !isUsed("127.0.0.1:9902", instances: 2))
         #expect(try !isUsed("127.0.0.1:80", poolKeys: ", health_check: {path: /, port: 9901}"))
+        let check = ", health_check: {}"
+        #expect(try isUsed("127.0.0.1:80", poolKeys: check, checkTarget: .port(8_008)))
+        #expect(try !isUsed("app.test:80", poolKeys: check, checkTarget: .port(9_901)))
+        #expect(try !isUsed("127.0.0.2:80", poolKeys: check, checkTarget: .address(.ip("127.0.0.1", port: 9_901))))
     }
 
     @Test("admin sockets are covered despite a token, through links and before they exist")

@@ -21,7 +21,8 @@ import Testing
         "pools.backends.srv",
         "pools.backends.url", "pools.backends.interval", "pools.backends.timeout", "pools.backends.max_size",
         "pools.backends.headers", "pools.backends.tls", "pools.backends.addresses", "pools.health_check.port",
-        "pools.health_check.type",
+        "pools.health_check.type", "pools.health_check.tls", "pools.backends.check_port",
+        "pools.backends.check_address",
     ]
 
     @Test func requestsToRandomNodesComplete() async throws {

@@ -14,7 +14,7 @@ import Testing
         "listeners.accept_proxy", "pools.tls", "pools.send_proxy", "pools.backends.srv", "pools.backends.url",
         "pools.backends.file", "pools.backends.interval", "pools.backends.timeout", "pools.backends.max_size",
         "pools.backends.headers", "pools.backends.tls", "pools.backends.addresses", "resolver", "listeners.sessions",
-        "listeners.jwt", "listeners.routes.jwt",
+        "listeners.jwt", "listeners.routes.jwt", "pools.health_check.tls",
     ]
 
     /// Configurations shared by runs with nearby seeds, since generating them is slower than running them.

@@ -2,7 +2,7 @@ import ApusConfiguration
 import NIOCore
 import Routing
 
-/// The content that a healthy backend's response body must contain.
+/// The content that a healthy backend's HTTP body or TCP response must contain.
 struct HealthCheckBodyMatcher: Sendable {
     /// The maximum number of body bytes searched.
     static let maxSearchedBytes = 65_536
@@ -19,6 +19,10 @@ struct HealthCheckBodyMatcher: Sendable {
     /// - Throws: ``RegularExpression/Failure``.
     init?(_ check: HealthCheck?) throws {
         guard case .http(let request)? = check?.kind, let expected = request.expectedBody else { return nil }
+        try self.init(content: expected)
+    }
+
+    init(content expected: HealthCheck.Content) throws {
         self.content =
             switch expected {
             case .bytes(let bytes): .bytes(bytes)
@@ -34,10 +38,13 @@ struct HealthCheckBodyMatcher: Sendable {
         return partialBody.contains(bytes, from: startOffset - bytes.count + 1)
     }
 
-    func matches(_ body: UnsafeRawBufferPointer) -> Bool {
+    /// Whether the body has the content; nil if a regex exceeds its cost limit.
+    ///
+    /// An earlier call has searched the bytes before `startOffset`.
+    func matches(_ body: UnsafeRawBufferPointer, from startOffset: Int = 0) -> Bool? {
         switch self.content {
-        case .bytes(let bytes): body.contains(bytes)
-        case .regex(let regex): regex.matches(body, within: RuleMatchingCPUBudget()) ?? false
+        case .bytes: self.isFound(in: body, from: startOffset)
+        case .regex(let regex): regex.matches(body, within: RuleMatchingCPUBudget())
         }
     }
 }

@@ -11,16 +11,16 @@ struct HealthCheckError: Error { let message: String }
 final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
 
-    /// The maximum number of bytes searched for the expected text.
-    private static let maxSearchedBytes = 65_536
-    /// The synthetic HTTP status that a TCP health check reports when it finds the expected text.
+    /// The synthetic HTTP status that a TCP health check reports when its steps are complete.
     static let syntheticSuccessStatus = 200
     /// The failure reason if a stream or datagram lacks the expected bytes.
     static let mismatchReason = "unexpected response"
 
     private var expectedResponse: HealthCheckProbe.ExpectedResponse
-    /// The bytes received so far by a TCP health check that waits for an expected string.
-    private var receivedBytes = ByteBuffer()
+    /// The progress of a TCP health check with steps.
+    private var script: HealthCheckScript?
+    /// Sends the script's payloads; nil until the connection is established.
+    private var send: ((ByteBuffer) -> Void)?
     private var onCompletion: ((Int?, String?) -> Void)?
     private var failureReason: String?
     /// Called once when the TLS handshake completes; never called for a plaintext check.
@@ -36,7 +36,19 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
         ended: @escaping (Int?, String?) -> Void
     ) {
         self.expectedResponse = expectedResponse
+        if case .script(let script) = expectedResponse { self.script = script }
         self.onCompletion = ended
+    }
+
+    /// The failure reason if the backend has responded, but so far without the expected content.
+    var mismatch: String? {
+        if case .response(let response) = self.expectedResponse { response.mismatch } else { self.script?.mismatch }
+    }
+
+    /// Starts the steps of a TCP health check on an established connection.
+    func startScript(send: @escaping (ByteBuffer) -> Void) {
+        self.send = send
+        self.runScript()
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) { self.read(self.unwrapInboundIn(data)) }
@@ -45,7 +57,9 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
         guard self.onCompletion != nil else { return }
         switch self.expectedResponse {
         case .none, .datagram: break
-        case .text(let text): self.search(for: text, in: responseBytes)
+        case .script:
+            self.script?.receive(responseBytes)
+            self.runScript()
         case .response(var response):
             // Move the response reader out of `self` to avoid copy-on-write while its buffer grows.
             self.expectedResponse = .none
@@ -65,17 +79,14 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
         }
     }
 
-    /// Searches the newly received bytes for `expectedBytes`.
-    private func search(for expectedBytes: [UInt8], in newBytes: ByteBuffer) {
-        let before = self.receivedBytes.readableBytes
-        self.receivedBytes.writeImmutableBuffer(newBytes)
-        if self.receivedBytes.withUnsafeReadableBytes({
-            $0.contains(expectedBytes, from: before - expectedBytes.count + 1)
-        }) {
-            self.complete(status: Self.syntheticSuccessStatus)
-        } else if self.receivedBytes.readableBytes > Self.maxSearchedBytes {
-            self.failureReason = Self.mismatchReason
-            self.complete(status: nil)
+    private func runScript() {
+        while let send = self.send, let action = self.script?.next() {
+            switch action {
+            case .send(let bytes): send(bytes)
+            case .wait: return
+            case .pass: self.handle(.status(Self.syntheticSuccessStatus))
+            case .fail: self.handle(.invalid(self.mismatch))
+            }
         }
     }
 
@@ -98,8 +109,7 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
         guard self.onCompletion != nil else { return }
         switch self.expectedResponse {
         case .response(let response) where self.failureReason == nil: self.handle(response.outcomeAtEndOfInput())
-        case .text where self.receivedBytes.readableBytes > 0:
-            self.failureReason = self.failureReason ?? Self.mismatchReason
+        case .script: self.failureReason = self.failureReason ?? self.mismatch
         default: break
         }
         self.complete(status: nil)
@@ -108,6 +118,7 @@ final class HealthCheckHandler: ChannelInboundHandler, @unchecked Sendable {
     private func complete(status: Int?) {
         let ended = self.onCompletion
         self.onCompletion = nil
+        self.send = nil
         ended?(status, self.failureReason)
     }
 }

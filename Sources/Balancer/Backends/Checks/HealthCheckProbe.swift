@@ -9,8 +9,7 @@ struct HealthCheckProbe {
     enum ExpectedResponse {
         /// No response is expected: the check passes once the connection is established.
         case none
-        /// The received data must contain these bytes.
-        case text([UInt8])
+        case script(HealthCheckScript)
         /// The UDP response must contain these bytes.
         case datagram([UInt8])
         case response(HealthCheckResponseReader)
@@ -18,7 +17,7 @@ struct HealthCheckProbe {
 
     /// The kind of the check, which decides how ``HealthCheckStateMachine`` judges its result.
     let kind: HealthCheckStateMachine.Kind
-    /// The bytes to send; nil when the backend is to send first, or nothing is exchanged.
+    /// The bytes to send; nil for a TCP check, which sends only what its script says.
     let request: ByteBuffer?
     let expectedResponse: ExpectedResponse
     let isGRPC: Bool
@@ -26,18 +25,23 @@ struct HealthCheckProbe {
     /// Builds the probe for a backend.
     ///
     /// `body` is the content that the response body must contain.
-    init(_ check: HealthCheck, to endpoint: Endpoint, expecting body: HealthCheckBodyMatcher?) {
+    init(
+        _ check: HealthCheck,
+        to endpoint: Endpoint,
+        expecting body: HealthCheckBodyMatcher?,
+        script: HealthCheckScript?
+    ) {
         self.isGRPC = if case .grpc = check.kind { true } else { false }
         switch check.kind {
         case .tcp:
             self.kind = .tcp
             self.request = nil
             self.expectedResponse = .none
-        case .text(let send, let expected):
+        case .steps:
             let status = HealthCheckHandler.syntheticSuccessStatus
             self.kind = .http(expectedStatuses: [status...status])
-            self.request = send.isEmpty ? nil : ByteBuffer(bytes: send)
-            self.expectedResponse = .text(expected)
+            self.request = nil
+            self.expectedResponse = script.map(ExpectedResponse.script) ?? ExpectedResponse.none
         case .udp(let send, let expected):
             self.kind = .exchange
             self.request = ByteBuffer(bytes: send)
@@ -48,7 +52,7 @@ struct HealthCheckProbe {
             self.expectedResponse = .response(HealthCheckResponseReader())
         case .http(let request):
             self.kind = .http(expectedStatuses: request.expectedStatuses)
-            self.request = request.serialized(for: endpoint.replacing(port: check.port))
+            self.request = request.serialized(for: endpoint)
             self.expectedResponse = .response(
                 HealthCheckResponseReader(
                     isHeadRequest: request.method == "HEAD",

@@ -57,13 +57,22 @@ struct HealthCheckResponseReader {
         return self.matchBody(status: status, against: expected)
     }
 
+    /// The failure reason if a body has begun to arrive and lacks the expected content so far.
+    var mismatch: String? {
+        guard self.reader.bodyBuffer.readableBytes > 0, let status = self.reader.status,
+            let expected = self.expectedBody(forStatus: status),
+            case .invalid(let reason) = self.matchBody(status: status, against: expected)
+        else { return nil }
+        return reason
+    }
+
     /// Returns the body content required for this status, if any.
     private func expectedBody(forStatus status: Int) -> HealthCheckBodyMatcher? {
         self.bodyExpectation.flatMap { $0.statuses.contains { $0.contains(status) } ? $0.body : nil }
     }
 
     private func matchBody(status: Int, against matcher: HealthCheckBodyMatcher) -> Outcome {
-        self.reader.bodyBuffer.withUnsafeReadableBytes { matcher.matches(Self.truncatedToSearchLimit($0)) }
+        self.reader.bodyBuffer.withUnsafeReadableBytes { matcher.matches(Self.truncatedToSearchLimit($0)) == true }
             ? .status(status) : .invalid("status \(status), but not the expected body")
     }
 

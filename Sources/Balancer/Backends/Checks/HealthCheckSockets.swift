@@ -28,18 +28,20 @@ final class HealthCheckSockets: @unchecked Sendable {
     /// - Parameters:
     ///   - address: The backend's address.
     ///   - source: The local address, or nil to let the kernel choose.
+    ///   - isProbe: Whether nothing will be exchanged, so that the server need not see the connection.
     ///   - handler: Reads the response.
     ///   - completion: Called later with the open connection or the error.
     /// - Returns: The connection, or nil if no file descriptor is available.
     func connect(
         to address: SocketAddress,
         from source: SocketAddress? = nil,
+        isProbe: Bool,
         handler: HealthCheckHandler,
         completion: @escaping (Result<Connection, any Error>) -> Void
     ) -> Connection? {
         guard let loop = self.socketPollingLoop ?? (try? EpollEventLoop.embedded()) else { return nil }
         self.socketPollingLoop = loop
-        let connection = SocketConnection(to: address, from: source, for: .background, on: loop)
+        let connection = SocketConnection(to: address, from: source, for: .background, isProbe: isProbe, on: loop)
         connection.delegate = HealthCheckSocketDelegate(connection, handler, onConnectResult: completion) {
             self.openConnectionCount -= 1
         }

@@ -17,17 +17,8 @@ extension HealthChecker {
             self.sendDatagram(attempt, expecting: expected, checkID: check)
             return
         }
-        let handler = HealthCheckHandler(expecting: self.probe.expectedResponse) { [weak self] status, failureReason in
-            guard let self else { return }
-            if self.currentCheckID == check { self.failureReason = failureReason }
-            if let status {
-                self.perform(
-                    self.stateMachine.receivedResponse(checkID: check, status: status, using: &self.random)
-                )
-            } else {
-                self.checkFailed(checkID: check)
-            }
-        }
+        let handler: HealthCheckHandler = self.makeHandler(checkID: check)
+        self.handler = handler
         let (tls, endpoint, version) = (self.tls, self.backend.endpoint, self.proxyProtocolVersion)
         let isStream = if case .response = self.probe.expectedResponse { false } else { true }
         let host =
@@ -47,12 +38,19 @@ extension HealthChecker {
             .connectTimeout(timeout)
             .channelInitializer { channel in
                 if self.currentCheckID == check { self.pendingConnection = .channel(channel) }
+                if self.onlyConnects, let socket = channel as? any SocketOptionProvider {
+                    let quickACK: NIOBSDSocket.Option = NIOBSDSocket.Option(rawValue: TCP_QUICKACK)
+                    _ = socket.unsafeSetSocketOption(level: .tcp, name: quickACK, value: CInt(0))
+                    _ = socket.setSoLinger(linger(l_onoff: 1, l_linger: 0))
+                }
                 return channel.eventLoop.makeCompletedFuture {
                     try DescriptorBudget.requireRoom(for: .background)
                     let pipeline = channel.pipeline.syncOperations
                     if tls != nil, let version { try pipeline.addHandler(ProxyProtocolHeaderSender(local: version)) }
                     if let tls {
-                        try pipeline.addHandler(try tls.makeTLSHandler(for: endpoint, host: host, isTCPProxy: isStream))
+                        try pipeline.addHandler(
+                            try tls.makeTLSHandler(for: endpoint, host: host, isTCPProxy: isStream, isHTTP1: !isHTTP2)
+                        )
                     }
                     if isHTTP2 {
                         let allowsHTTP1 = tls?.tlsSettings.negotiatesProtocol == true
@@ -83,6 +81,23 @@ extension HealthChecker {
             }
     }
 
+    private func makeHandler(checkID check: UInt64) -> HealthCheckHandler {
+        HealthCheckHandler(expecting: self.probe.expectedResponse) { [weak self] status, failureReason in
+            guard let self else { return }
+            if self.currentCheckID == check { self.failureReason = failureReason }
+            if let status {
+                self.perform(
+                    self.stateMachine.receivedResponse(checkID: check, status: status, using: &self.random)
+                )
+            } else {
+                self.checkFailed(checkID: check)
+            }
+        }
+    }
+
+    /// Whether the check exchanges no bytes, so that it can reset its connection before the server accepts it.
+    private var onlyConnects: Bool { self.probe.kind == .tcp && self.tls == nil && self.proxyProtocolVersion == nil }
+
     /// Connects with a raw socket; returns false if a SwiftNIO channel is needed.
     private func connectRawSocket(
         _ attempt: BackendAddressFailover,
@@ -94,6 +109,7 @@ extension HealthChecker {
         let connection = self.scheduler.sockets.connect(
             to: attempt.address,
             from: attempt.source(among: self.sourceAddresses),
+            isProbe: self.onlyConnects,
             handler: handler
         ) { result in
             if self.currentCheckID == check { self.pendingConnection = nil }

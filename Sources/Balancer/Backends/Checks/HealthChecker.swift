@@ -25,8 +25,8 @@ final class HealthChecker: TimerWheelEntry, @unchecked Sendable {
     let eventLoop: any EventLoop
     let scheduler: HealthCheckScheduler
     let backend: SharedBackendState
-    /// The port for checks, when it is not the backend's own.
-    private let portOverride: Int?
+    /// The destination of checks, when it is not the backend's address.
+    let target: HealthCheck.Target?
     let probe: HealthCheckProbe
     /// The version of the PROXY header that a connection begins with; nil for none.
     let proxyProtocolVersion: ProxyProtocolHeader.Version?
@@ -57,6 +57,8 @@ final class HealthChecker: TimerWheelEntry, @unchecked Sendable {
     private var retainedSelf: HealthChecker?
     var connection: HealthCheckConnection?
     var pendingConnection: HealthCheckConnection?
+    /// The reader of the current check's response; nil for UDP.
+    var handler: HealthCheckHandler?
     /// The sequence number of the check in progress, or nil between checks.
     var currentCheckID: UInt64?
     /// Why the last check failed, if its outcome does not already say so.
@@ -77,9 +79,11 @@ final class HealthChecker: TimerWheelEntry, @unchecked Sendable {
         scheduler: HealthCheckScheduler,
         backend: SharedBackendState,
         check: HealthCheck,
+        target: HealthCheck.Target? = nil,
         expecting body: HealthCheckBodyMatcher? = nil,
+        script: HealthCheckScript? = nil,
         proxyProtocolVersion: ProxyProtocolHeader.Version? = nil,
-        tls: BackendTLS? = nil,
+        tls: PoolTLS = PoolTLS(),
         isHTTP2: Bool = false,
         history: HealthCheckHistory.State = .unchecked,
         seed: UInt64,
@@ -89,20 +93,26 @@ final class HealthChecker: TimerWheelEntry, @unchecked Sendable {
         self.eventLoop = eventLoop
         self.scheduler = scheduler
         self.backend = backend
-        self.portOverride = check.port
+        self.target = target
         self.reportOutcome = reportOutcome
         self.timeout = check.timeout
-        let probe = HealthCheckProbe(check, to: backend.endpoint, expecting: body)
+        let probe = HealthCheckProbe(
+            check,
+            to: backend.endpoint.redirected(to: target),
+            expecting: body,
+            script: script
+        )
         self.probe = probe
         let isDatagram = if case .datagram = probe.expectedResponse { true } else { false }
         // Apply the backend's TLS and PROXY protocol settings only to checks on its traffic port, since another port
         // may belong to a different server.
-        let isBackend = check.port == nil && !isDatagram
+        let isBackend = target == nil && !isDatagram
         self.closeIdleConnections = isBackend ? closeIdleConnections : nil
         self.proxyProtocolVersion = isBackend ? proxyProtocolVersion : nil
-        self.tls = isBackend ? tls : nil
+        let used: BackendTLS? = isBackend && check.inheritsTLS ? tls.traffic : tls.checks
+        self.tls = used
         // A gRPC check uses HTTP/2 even on a separate health check port.
-        self.isHTTP2 = isHTTP2 && (isBackend || probe.isGRPC)
+        self.isHTTP2 = probe.isGRPC || isBackend && (isHTTP2 || used?.tlsSettings.negotiatesProtocol == true)
         self.random = FastRandomGenerator(seed: seed)
         self.stateMachine = HealthCheckStateMachine(
             kind: probe.kind,
@@ -165,7 +175,12 @@ final class HealthChecker: TimerWheelEntry, @unchecked Sendable {
             self.setDeadline(after: timeout)
             self.connect(checkID: check, timeout: timeout)
         case .sendRequest:
-            if let request = self.probe.request { self.connection?.send(request) }
+            guard let connection = self.connection else { break }
+            if let request = self.probe.request {
+                connection.send(request)
+            } else {
+                self.handler?.startScript(send: connection.send)
+            }
         case .conclude(let conclusion):
             self.suspendKeepAliveIfBlockingChecks(didRespond: conclusion.failure == nil)
             self.closeConnection()
@@ -215,7 +230,7 @@ final class HealthChecker: TimerWheelEntry, @unchecked Sendable {
         self.timeoutRestartCount = 0
         if let attempt = BackendAddressFailover(
             self.backend,
-            portOverride: self.portOverride,
+            target: self.target,
             timeout: timeout.nanoseconds
         ) {
             self.connect(attempt, checkID: check)
@@ -226,6 +241,11 @@ final class HealthChecker: TimerWheelEntry, @unchecked Sendable {
     }
 
     func checkTimedOut(checkID check: UInt64) {
+        // A wrong response on a connection that stays open is a failure, whereas a timeout may count as overload.
+        if self.currentCheckID == check, let mismatch = self.handler?.mismatch {
+            self.failureReason = mismatch
+            return self.checkFailed(checkID: check)
+        }
         if self.currentCheckID == check, self.connection != nil, !self.isTimeoutExtended,
             let closeIdleConnections = self.closeIdleConnections
         {
@@ -268,6 +288,7 @@ final class HealthChecker: TimerWheelEntry, @unchecked Sendable {
 
     private func closeConnection() {
         self.currentCheckID = nil
+        self.handler = nil
         self.pendingConnection?.close()
         self.pendingConnection = nil
         self.connection?.close()

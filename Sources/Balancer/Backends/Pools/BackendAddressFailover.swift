@@ -1,3 +1,4 @@
+package import ApusConfiguration
 import EventLoops
 import Glibc
 package import NIOCore
@@ -24,8 +25,8 @@ package struct BackendAddressFailover {
     /// The overall deadline for trying all addresses and completing the handshake, in monotonic nanoseconds.
     package let deadline: UInt64
     private let backend: SharedBackendState
-    /// A port to use instead of the backend's, if any.
-    private let portOverride: Int?
+    /// A health check's port or address to use instead of the backend's, if any.
+    private let target: HealthCheck.Target?
     /// The addresses not yet tried.
     private let untriedAddresses: ArraySlice<SocketAddress>
     /// The error of the first failed address.
@@ -35,37 +36,41 @@ package struct BackendAddressFailover {
     ///
     /// - Parameters:
     ///   - backend: The backend to connect to.
-    ///   - portOverride: A port to use instead of the backend's, if any.
+    ///   - target: A health check's port or address to use instead of the backend's, if any.
     ///   - timeout: The total for all addresses, in nanoseconds.
     ///   - now: The monotonic time in nanoseconds.
     package init?(
         _ backend: SharedBackendState,
-        portOverride: Int? = nil,
+        target: HealthCheck.Target? = nil,
         timeout: UInt64,
         now: UInt64 = NIODeadline.now().uptimeNanoseconds
     ) {
-        let addresses = backend.addresses.prefix(Self.maxAddresses)
-        self.init(backend, portOverride, addresses, deadline: now &+ timeout, now: now, firstError: nil)
+        var addresses: ArraySlice<SocketAddress> = backend.addresses.prefix(Self.maxAddresses)
+        if case .address(.ip(let host, let port))? = target {
+            guard let address = try? SocketAddress(ipAddress: host, port: port) else { return nil }
+            addresses = [address]
+        }
+        self.init(backend, target, addresses, deadline: now &+ timeout, now: now, firstError: nil)
     }
 
     private init?(
         _ backend: SharedBackendState,
-        _ port: Int?,
+        _ target: HealthCheck.Target?,
         _ addresses: ArraySlice<SocketAddress>,
         deadline: UInt64,
         now: UInt64,
         firstError: (any Error)?
     ) {
         guard var address = addresses.first, now < deadline else { return nil }
-        if let port, address.port != nil { address.port = port }
+        if case .port(let port)? = target, address.port != nil { address.port = port }
         self.address = address
         self.timeout = (deadline - now) / UInt64(addresses.count)
         self.backend = backend
-        self.portOverride = port
+        self.target = target
         self.untriedAddresses = addresses.dropFirst()
         self.deadline = deadline
         self.firstError = firstError
-        if port == nil { backend.markAddressUsed(address) }
+        if target == nil { backend.markAddressUsed(address) }
     }
 
     package func source(among sources: [SocketAddress]) -> SocketAddress? {
@@ -80,13 +85,13 @@ package struct BackendAddressFailover {
         let code = (error as? IOError)?.errnoCode
         // If this host is out of resources, such as file descriptors, the backend's address is not at fault.
         if let code, code != EADDRNOTAVAIL, IOError.resourceExhaustionCodes.contains(code) { return .exhausted(error) }
-        // A failure on an overridden port says nothing about the backend's own port, so do not record it.
-        if self.portOverride == nil { self.backend.recordConnectFailure(at: self.address) }
+        // A failure at another port or address says nothing about the backend's address, so do not record it.
+        if self.target == nil { self.backend.recordConnectFailure(at: self.address) }
         // EADDRNOTAVAIL may only mean that this host lacks the address family, so prefer any other error.
         let firstError = self.firstError ?? (code == EADDRNOTAVAIL ? nil : error)
         let rest = BackendAddressFailover(
             self.backend,
-            self.portOverride,
+            self.target,
             self.untriedAddresses,
             deadline: self.deadline,
             now: now,

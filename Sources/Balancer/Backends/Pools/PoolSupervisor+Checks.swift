@@ -81,6 +81,18 @@ extension PoolSupervisor {
         }
     }
 
+    /// Restarts the running checks of backends whose check port or address has changed.
+    func restartRetargetedChecks() {
+        guard let check = self.sharedPool.configuration.healthCheck else { return }
+        for index in self.backends.indices {
+            guard let checker = self.backends[index].checker,
+                checker.target != check.target(for: self.backends[index].configuration)
+            else { continue }
+            self.perform(.stopChecking, backend: index)
+            self.perform(.startChecking, backend: index)
+        }
+    }
+
     /// Makes this node health-check every backend itself while the pool has no healthy backend.
     func checkAllBackendsIfNoneUp(isAnyUp: Bool) {
         for index in self.backends.indices where self.backends[index].healthState?.isPoolDown == isAnyUp {
@@ -108,10 +120,12 @@ extension PoolSupervisor {
             scheduler: self.dependencies.checkScheduler.scheduler(on: self.eventLoop),
             backend: shared,
             check: check,
+            target: check.target(for: self.backends[backendIndex].configuration),
             expecting: self.sharedPool.expectedBody,
+            script: self.sharedPool.checkScript,
             proxyProtocolVersion: self.sharedPool.settings.proxyProtocolVersion,
-            tls: self.sharedPool.tls,
-            isHTTP2: self.sharedPool.settings.isHTTP2 || self.sharedPool.settings.negotiatesProtocol,
+            tls: self.sharedPool.allTLS,
+            isHTTP2: self.sharedPool.settings.isHTTP2,
             history: self.backends[backendIndex].healthState?.state ?? .unchecked,
             seed: self.random.next(),
             closeIdleConnections: { [closeKept = self.loopCallbacks.closeIdleConnections] in closeKept(shared, $0) },

@@ -14,9 +14,12 @@ package final class SharedPoolState: Sendable {
     package let settings: PoolSettings
     package let stickyCookieKeys: KeyRing?
     /// The TLS settings of connections to backends; nil without TLS.
-    package let tls: BackendTLS?
+    package var tls: BackendTLS? { self.allTLS.traffic }
+    package let allTLS: PoolTLS
     /// The content required in a health check's response body, if any.
     let expectedBody: HealthCheckBodyMatcher?
+    /// The compiled steps of a TCP health check, if any.
+    let checkScript: HealthCheckScript?
     /// The state of each backend; written by the pool's supervisor, read by endpoints of the admin API.
     package let backendStates: NIOLockedValueBox<[BackendState]>
     /// Whether this node has itself reached a usable backend.
@@ -79,19 +82,20 @@ package final class SharedPoolState: Sendable {
         loops: Int,
         isClustered: Bool = false,
         stickyCookieKeys: KeyRing? = nil,
-        tls: BackendTLS? = nil,
+        tls: PoolTLS = PoolTLS(),
         previous: SharedPoolState? = nil,
         onConnectFailure: @escaping ConnectFailureHandler = { _, _ in }
     ) {
         var settled = configuration
         settled.backends = []
         self.configuration = settled
-        self.tls = tls
+        self.allTLS = tls
         self.isClustered = isClustered
         self.onConnectFailure = onConnectFailure
         self.settings = PoolSettings(configuration)
         // Validation has already rejected invalid regexes.
         self.expectedBody = try? HealthCheckBodyMatcher(configuration.healthCheck)
+        self.checkScript = try? HealthCheckScript(configuration.healthCheck)
         self.retrySlots = NonBlockingSemaphore(limit: configuration.retries?.maxConcurrentRetries)
         self.retryBudget = SharedRetryBudget(retryPercent: self.settings.retryBudgetPercent)
         self.hashLoadBound = configuration.hashBalanceFactor.map {

@@ -4,6 +4,8 @@ extension Endpoint {
         case listening
         /// An address to connect to, which may have a host name; the port cannot be 0.
         case connecting
+        /// The address of a backend's health checks: an IP address with a nonzero port.
+        case checking
         /// The gossip bind address: an IP address with a port.
         case gossip
         /// The address advertised to members: an IP address with a nonzero port.
@@ -28,7 +30,7 @@ extension Endpoint.Purpose {
     var exampleAddress: String {
         switch self {
         case .listening: "0.0.0.0:8080"
-        case .connecting: "10.0.1.10:8000"
+        case .connecting, .checking: "10.0.1.10:8000"
         case .gossip: "0.0.0.0:7946"
         case .advertising, .joining: "10.0.0.5:7946"
         case .nameServer: "10.0.0.2:53"
@@ -38,7 +40,7 @@ extension Endpoint.Purpose {
     var examplePort: Int {
         switch self {
         case .listening: 8080
-        case .connecting: 8000
+        case .connecting, .checking: 8000
         case .gossip, .advertising, .joining: 7946
         case .nameServer: 53
         }
@@ -49,7 +51,7 @@ extension Endpoint.Purpose {
         switch self {
         case .listening: "an IP address with a port, or unix:PATH"
         case .connecting: "HOST:PORT or unix:PATH"
-        case .gossip, .advertising: "an IP address with a port"
+        case .gossip, .advertising, .checking: "an IP address with a port"
         case .joining: "HOST:PORT"
         case .nameServer: "the IP address of a name server, with or without a port"
         }

@@ -23,6 +23,11 @@ extension BackendListEntry {
         else { return nil }
         let isName = if case .host = endpoint { true } else { false }
         if !isName { section.field("addresses")?.reportError("applies only to host names; remove it") }
+        if case .unix = endpoint {
+            section.field("check_port")?.reportError(
+                "does not apply to a Unix socket; remove it or use 'check_address'"
+            )
+        }
         shared.name = name ?? address.value.scalar ?? ""
         shared.address = endpoint
         return shared
@@ -35,6 +40,11 @@ extension BackendListEntry {
         zone = section.readOptional("zone") { $0.parseName() }
         backupLevel = section.readOptional("backup") { Self.readBackupLevel($0, in: section.range(of: "backup")) }
         addressSelection = section.choice("addresses")
+        checkTarget = section.integer("check_port").map(HealthCheck.Target.port)
+        if let address = section.field("check_address")?.endpoint(for: .checking) {
+            section.field("check_port")?.reportError("has no effect with 'check_address'; remove it")
+            checkTarget = .address(address.canonical)
+        }
     }
 
     private static func readName(_ field: ConfigurationValue) -> String? {

@@ -9,6 +9,8 @@ extension BackendListEntry {
             if let zone = backend.zone { text += ", zone: \(quoted(zone))" }
             if let backup = backend.backupLevel { text += ", backup: \(backup == 0 ? "false" : "\(backup)")" }
             if let addresses = backend.addressSelection { text += ", addresses: \(addresses.rawValue)" }
+            if case .port(let port)? = backend.checkTarget { text += ", check_port: \(port)" }
+            if case .address(let address)? = backend.checkTarget { text += ", check_address: \(quoted(address.text))" }
             text += "}\n"
         }
         return Array(text.utf8)

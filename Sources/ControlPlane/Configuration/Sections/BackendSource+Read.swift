@@ -72,7 +72,9 @@ enum BackendEntry {
             field.reportError("has \(presentKeys.joined(separator: " and ")); use a separate entry for each")
             return nil
         }
-        section.field("name")?.reportError("does not apply to an external backend list; remove it")
+        for key in ["name", "check_address"] {
+            section.field(key)?.reportError("does not apply to an external backend list; remove it")
+        }
         var defaults = BackendListEntry(name: "", address: .unix(""))
         defaults.readBackendOptions(section)
         let kind =

@@ -4,19 +4,6 @@ extension HealthCheck {
     /// The allowed size of `send` and `expect` in bytes, small enough to avoid IP fragmentation.
     private static let payloadSizeRange = 1...1_024
 
-    /// Parses `send` and `expect` for a UDP check.
-    static func readUDP(_ section: ConfigurationSection) -> Kind {
-        let send = section.requiredField("send", hintIfMissing: "the datagram to send").flatMap(readPayload)
-        return .udp(send: send ?? [], expect: section.readOptional("expect", readPayload) ?? [])
-    }
-
-    /// Reports `send` or `expect` on a health check type that does not support it.
-    static func rejectSendOrExpectKey(_ section: ConfigurationSection, key: String, supportedCheckTypes: String) {
-        guard let field = section.field(key) else { return }
-        _ = readPayload(field)
-        field.reportError("applies only to checks of type \(supportedCheckTypes); remove it or change 'type'")
-    }
-
     /// Parses text, or `{hex: DIGITS}` for binary data.
     static func readPayload(_ field: ConfigurationValue) -> [UInt8]? {
         let bytes: [UInt8]?

@@ -14,7 +14,7 @@ extension HealthCheck {
             request.expectedStatuses = field.list(of: "statuses", limit: 500)
                 .compactMap { readStatusRange($0, within: section.range(of: "expected_statuses")) }
         }
-        request.expectedBody = section.readOptional("expect", readExpectedBody)
+        request.expectedBody = section.readOptional("expect", readContent)
         if request.method == "HEAD" {
             section.field("expect")?.reportError("a response to HEAD has no body; remove it or change 'method'")
         }
@@ -34,8 +34,8 @@ extension HealthCheck {
         return method
     }
 
-    /// Parses the expected response body: a string, or a mapping with `hex` or `regex`.
-    private static func readExpectedBody(_ field: ConfigurationValue) -> Content? {
+    /// Parses the expected content of a response: a string, or a mapping with `hex` or `regex`.
+    static func readContent(_ field: ConfigurationValue) -> Content? {
         guard case .mapping(let entries) = field.value else { return readPayload(field).map(Content.bytes) }
         guard let section = ConfigurationSection(field, PoolKeys.expectedBody) else { return nil }
         guard entries.count == 1 else {
@@ -57,7 +57,7 @@ extension HealthCheck {
     }
 
     /// Parses a Host header value, with an optional port.
-    private static func readHost(_ field: ConfigurationValue) -> String? {
+    static func readHost(_ field: ConfigurationValue) -> String? {
         field.text(expecting: "a host such as app.example or app.example:8000") { host in
             NameSyntax.isDomain(host) || (try? Endpoint(host, for: .connecting))?.isNetworkAddress == true
                 || host.hasPrefix("[") && host.hasSuffix("]") && ScopedIPAddress(v6: host.dropFirst().dropLast()) != nil

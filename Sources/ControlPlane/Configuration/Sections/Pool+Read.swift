@@ -18,12 +18,7 @@ extension Pool {
         pool.algorithm = section.choice("algorithm") ?? pool.algorithm
         pool.readHashSettings(section)
         pool.readBackends(section, dynamicListName: list)
-        pool.healthCheck = section.section("health_check").map(HealthCheck.read)
-        if pool.healthCheck?.port != nil, let local = pool.backends.first(where: \.isUnixSocket) {
-            section.field("health_check")?.reportError(
-                "\(DiagnosticFormatter.quoted(local.name)) is a Unix socket; remove 'port'"
-            )
-        }
+        pool.readHealthCheck(section)
         pool.passiveHealth = section.field("passive_health").map(PassiveHealth.read) ?? .defaults
         pool.maxIdleConnections = section.integer("keepalive") ?? pool.maxIdleConnections
         if let timeouts = section.section("timeouts") {
@@ -41,6 +36,7 @@ extension Pool {
         pool.isRequiredForReadiness = section.boolean("critical") ?? pool.isRequiredForReadiness
         pool.slowStart = section.section("slow_start").map { $0.duration("window").map(SlowStart.init) ?? .defaults }
         pool.panicThresholdPercent = readPanicThreshold(section)
+        pool.readStrictHealth(section)
         // Join the pool name and its suffix with a dot instead of `@`, which is not allowed in the sticky cookie's name.
         let title = entry.name + (nameSuffix.map { "." + $0 } ?? "")
         pool.stickySessions = section.section("sticky").flatMap { StickySettings.read($0, poolName: title) }
@@ -59,12 +55,48 @@ extension Pool {
         return pool
     }
 
+    private mutating func readHealthCheck(_ section: ConfigurationSection) {
+        self.healthCheck = section.section("health_check").map { [backends] in HealthCheck.read($0, backends: backends)
+        }
+        if self.healthCheck?.port != nil, let local = self.backends.first(where: \.isUnixSocket) {
+            section.field("health_check")?.reportError(
+                "\(DiagnosticFormatter.quoted(local.name)) is a Unix socket; remove 'port'"
+            )
+        }
+        let entries: [Backend] = self.backends + self.backendSources.map(\.backendDefaults)
+        if section.field("health_check") == nil, entries.contains(where: { $0.checkTarget != nil }) {
+            section.field("backends")?.reportWarning(
+                "'check_port' and 'check_address' have no effect; add 'health_check'"
+            )
+        }
+    }
+
+    /// Parses `strict_health` and `single_active`, which implies it.
+    private mutating func readStrictHealth(_ section: ConfigurationSection) {
+        if let field = section.field("single_active"), field.mappingKeys != nil || field.boolean() == true {
+            let settings: ConfigurationSection? =
+                field.mappingKeys == nil ? nil : ConfigurationSection(field, PoolKeys.singleActive)
+            self.singleActive = SingleActive(failsBack: settings?.boolean("failback") ?? false)
+        }
+        let isStrict: Bool? = section.boolean("strict_health")
+        guard isStrict == true || self.singleActive != nil else { return }
+        self.isStrict = true
+        let key: String = self.singleActive == nil ? "strict_health" : "single_active"
+        if isStrict == false { section.field("strict_health")?.reportError("is always true with '\(key)'; remove it") }
+        if section.field("health_check") == nil {
+            section.field(key)?.reportError("requires 'health_check'; remove it or add a health check")
+        }
+        if self.panicThresholdPercent != nil {
+            section.field("panic_threshold")?.reportError("uses unhealthy backends, which '\(key)' forbids; remove it")
+        }
+    }
+
     /// Warns if backend TLS takes its server name from each request's host, but the health check sets no `host`.
     ///
     /// The check then verifies the certificate against the backend's address, which certificates rarely cover.
     private func warnIfHealthCheckLacksHost(_ section: ConfigurationSection) {
-        guard let tls = self.tls, tls.usesRequestHostForSNI, tls.verifiesCertificate, let check = self.healthCheck,
-            check.port == nil
+        guard let check = self.healthCheck, let tls = check.inheritsTLS && check.port == nil ? self.tls : check.tls,
+            tls.usesRequestHostForSNI, tls.verifiesCertificate
         else {
             return
         }
@@ -80,6 +112,8 @@ extension Pool {
         self.isHTTP2 = name == "h2"
         self.tls?.wantsHTTP2 = name == "h2"
         self.tls?.negotiatesProtocol = name == "auto"
+        self.healthCheck?.tls?.wantsHTTP2 = name == "h2"
+        self.healthCheck?.tls?.negotiatesProtocol = name == "auto"
         if name == "auto", section.field("tls") == nil {
             section.field("protocol")?.reportError("'auto' is negotiated by ALPN; add 'tls', or use http1 or h2")
         }
@@ -104,6 +138,9 @@ extension Pool {
         }
         let versions: Set<Bool> = Set(self.sourceAddresses.map { $0.contains(":") })
         for backend in self.backends where versions.count == 1 {
+            if case .address(.ip(let host, _))? = backend.checkTarget, !versions.contains(host.contains(":")) {
+                return field.reportError("has no address of the IP version of the check address \(host); add one")
+            }
             guard case .ip(let host, _) = backend.address, !versions.contains(host.contains(":")) else { continue }
             return field.reportError(
                 "has no address of the IP version of \(DiagnosticFormatter.quoted(backend.name)); add one"

@@ -25,7 +25,10 @@ package enum PoolKeys {
         Key("hash_balance_factor", .integer(100...100_000), .tenants),
         Key("zone_routing", .cases(Pool.ZoneRouting.self), .tenants),
         Key("source_addresses", .list(.string("an IP address such as 10.0.1.5")), .rollouts),
+        Key("strict_health", .boolean, .tenants),
+        Key("single_active", .either(.boolean, .section(singleActive)), .rollouts),
     ]
+    static let singleActive: [Key] = [Key("failback", .boolean, .rollouts)]
     static let hashKey: [Key] = [
         Key("header", .text, .tenants), Key("cookie", .text, .tenants),
         Key("json_pointer", .string("a JSON pointer such as /user/plan"), .tenants),
@@ -37,6 +40,8 @@ package enum PoolKeys {
         Key("max_connections", .integer(1...1_000_000), .backendLabels), Key("zone", .text, .backendLabels),
         Key("backup", .either(.boolean, .integer(1...Pool.Backend.maxBackupLevel)), .backendLabels),
         Key("addresses", .cases(Pool.AddressSelection.self), .tenants),
+        Key("check_port", .integer(1...65_535), .rollouts),
+        Key("check_address", .string("an IP address with a port, such as 10.0.1.10:8008"), .rollouts),
     ]
     static let backendOrList: [Key] = backend + [Key("srv", .text, .rollouts), Key("file", .file, .rollouts)] + urlList
     static let urlList: [Key] = [
@@ -46,7 +51,11 @@ package enum PoolKeys {
         Key("headers", .named(.list(.text)), .rollouts), Key("tls", .section(tls), .rollouts),
     ]
     static let healthCheck: [Key] = [
-        Key("type", .keyword(["http", "tcp", "udp", "grpc"]), .tenants),
+        Key(
+            "type",
+            .keyword(["http", "tcp", "udp", "grpc", "mysql", "postgresql", "redis", "smtp", "ldap"]),
+            .tenants
+        ),
         Key("method", .text, .tenants), Key("path", .string("a path such as /health"), .tenants),
         Key("host", .text, .tenants), Key("headers", .named(.list(.text)), .tenants),
         Key("expected_statuses", .list(.either(.integer(100...599), .string("a range such as 200-299"))), .tenants),
@@ -54,6 +63,12 @@ package enum PoolKeys {
         Key("expect", .either(.text, .section(expectedBody)), .tenants), Key("port", .integer(1...65_535), .tenants),
         Key("interval", .timeout, .tenants), Key("timeout", .timeout, .tenants),
         Key("healthy_threshold", .integer(1...100), .tenants), Key("unhealthy_threshold", .integer(1...100), .tenants),
+        Key("steps", .list(.section(step)), .tenants), Key("user", .text, .tenants),
+        Key("tls", .either(.off, .section(tls)), .tenants),
+    ]
+    static let step: [Key] = [
+        Key("send", .either(.text, .section(payload)), .tenants),
+        Key("expect", .either(.text, .section(expectedBody)), .tenants),
     ]
     static let payload: [Key] = [Key("hex", .text, .tenants)]
     static let expectedBody: [Key] = payload + [Key("regex", .text, .tenants)]

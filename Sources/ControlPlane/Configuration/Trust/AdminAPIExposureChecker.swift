@@ -39,11 +39,17 @@ package struct AdminAPIExposureChecker: Sendable, Equatable {
         resolvePath: (String) -> String = { $0 }
     ) -> Bool {
         guard pool.isFromRollout || pool.origin != nil else { return false }
-        func reachesAdminPort(_ host: String, _ port: Int) -> Bool {
-            isAdminAddress(host, port: port, isLocal: isLocal)
-                || pool.healthCheck?.port.map { isAdminAddress(host, port: $0, isLocal: isLocal) } == true
+        var endpoints: [Endpoint] = [backend.address.canonical] + backend.resolvedAddresses
+        var checkPorts: [Int] = []
+        switch pool.healthCheck?.target(for: backend) {
+        case .port(let port): checkPorts.append(port)
+        case .address(let address): endpoints.append(address)
+        case nil: break
         }
-        return ([backend.address.canonical] + backend.resolvedAddresses).contains { endpoint in
+        func reachesAdminPort(_ host: String, _ port: Int) -> Bool {
+            ([port] + checkPorts).contains { isAdminAddress(host, port: $0, isLocal: isLocal) }
+        }
+        return endpoints.contains { endpoint in
             switch endpoint {
             case .ip(let host, let port): reachesAdminPort(host, port)
             case .host("localhost", let port): reachesAdminPort("127.0.0.1", port) || reachesAdminPort("::1", port)

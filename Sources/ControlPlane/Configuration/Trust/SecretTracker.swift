@@ -14,7 +14,7 @@ struct SecretTracker {
     /// The words that mark a configuration key, and all keys below it, as one that may hold a secret.
     private static let secretWords: Set<Substring> = [
         "attributes", "body", "expect", "issuer", "lists", "locations", "path", "paths", "redirect", "rewrite", "rules",
-        "secret", "send", "url",
+        "secret", "send", "steps", "url",
     ]
     /// The endings of keys that hold a name or a number, wherever they are.
     private static let publicWords: Set<Substring> = [

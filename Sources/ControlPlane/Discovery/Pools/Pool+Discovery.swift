@@ -9,8 +9,9 @@ extension Pool {
     /// Whether the pool's health check or TLS settings need a host and port, which rules out Unix sockets.
     var requiresIPBackends: Bool {
         self.healthCheck?.port != nil
-            || self.tls?.verifiesCertificate == true && self.tls?.serverName == nil
-                && self.tls?.usesRequestHostForSNI == false
+            || [self.tls, self.healthCheck?.tls].compactMap(\.self).contains {
+                $0.verifiesCertificate && $0.serverName == nil && !$0.usesRequestHostForSNI
+            }
     }
 }
 

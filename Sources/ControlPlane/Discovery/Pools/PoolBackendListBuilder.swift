@@ -118,8 +118,9 @@ struct PoolBackendListBuilder: Sendable {
 
     private mutating func add(_ entry: UnresolvedBackend, _ cache: DiscoveryCache) {
         guard !addressesRemovedByOperator.contains(entry.address) else { return }
+        let hasCheckPort: Bool = if case .port? = entry.backendSettings.checkTarget { true } else { false }
         switch entry.backendSettings.address {
-        case .unix where rejectsUnixSockets:
+        case .unix where rejectsUnixSockets || hasCheckPort:
             omittedBackendMessages.append("\(entry.backendSettings.name): the pool cannot use Unix sockets")
         case .unix where entry.isFromBackendListURL:
             omittedBackendMessages.append(

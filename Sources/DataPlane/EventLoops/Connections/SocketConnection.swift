@@ -58,11 +58,12 @@ package final class SocketConnection: Connection, @unchecked Sendable {
 
     /// Starts connecting to an address.
     ///
-    /// The delegate is notified of the result.
+    /// The delegate is notified of the result. `isProbe` hides a connection that is closed at once from the server.
     package init(
         to address: SocketAddress,
         from source: SocketAddress? = nil,
         for use: DescriptorBudget.Use = .traffic,
+        isProbe: Bool = false,
         on loop: EpollEventLoop
     ) {
         self.socket = -1
@@ -71,7 +72,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         self.loop = loop
         super.init()
         do throws(IOError) {
-            self.socket = try StreamSocket.connect(to: address, from: source, for: use)
+            self.socket = try StreamSocket.connect(to: address, from: source, for: use, isProbe: isProbe)
         } catch {
             self.failure = error
             self.loop.retainUntilIterationEnds(self)

@@ -9,13 +9,13 @@ extension Endpoint {
         }
     }
 
-    /// The same host with another port; unchanged if `port` is nil.
-    package func replacing(port: Int?) -> Endpoint {
-        guard let port else { return self }
-        return switch self {
-        case .ip(let host, _): .ip(host, port: port)
-        case .host(let name, _): .host(name, port: port)
-        case .unix: self
+    /// The endpoint that health checks of this backend address connect to.
+    package func redirected(to target: HealthCheck.Target?) -> Endpoint {
+        switch (self, target) {
+        case (_, .address(let address)?): address
+        case (.ip(let host, _), .port(let port)?): .ip(host, port: port)
+        case (.host(let name, _), .port(let port)?): .host(name, port: port)
+        default: self
         }
     }
 

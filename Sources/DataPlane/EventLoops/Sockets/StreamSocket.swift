@@ -7,16 +7,24 @@ package import NIOCore
 /// System calls for TCP and Unix stream sockets.
 package enum StreamSocket {
     /// Starts connecting and returns a non-blocking socket, which becomes writable once connected.
+    ///
+    /// With `isProbe`, the last ACK of the handshake is delayed and closing sends a reset, so a server never accepts a
+    /// connection that is closed at once.
     static func connect(
         to address: SocketAddress,
         from source: SocketAddress? = nil,
-        for use: DescriptorBudget.Use = .traffic
+        for use: DescriptorBudget.Use = .traffic,
+        isProbe: Bool = false
     ) throws(IOError) -> CInt {
         let type = CInt(SOCK_STREAM.rawValue) | CInt(SOCK_CLOEXEC.rawValue) | CInt(SOCK_NONBLOCK.rawValue)
         let socket = DescriptorBudget.open(for: use) { Glibc.socket(CInt(address.protocol.rawValue), type, 0) }
         guard socket >= 0 else { throw IOError(errnoCode: errno, reason: "socket") }
         self.enableNoDelay(socket)
         self.enableKeepAlive(socket)
+        if isProbe {
+            self.setDelayedACKs(on: socket, true)
+            self.resetOnClose(socket)
+        }
         if self.bind(socket, toSource: source),
             address.withSockAddr({ Glibc.connect(socket, $0, socklen_t($1)) }) == 0 || errno == EINPROGRESS
         {

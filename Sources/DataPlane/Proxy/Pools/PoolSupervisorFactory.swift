@@ -19,7 +19,7 @@ struct PoolSupervisorFactory: Sendable {
     /// loop.
     func makeSupervisor(
         for pool: Pool,
-        tls: BackendTLS?,
+        tls: PoolTLS,
         seed: UInt64,
         stickyKeys: KeyRing?,
         previous: PoolSupervisor?

@@ -29,7 +29,7 @@ final class CertificateFileMonitor: Sendable {
             guard let tls = listener.tls, watched.last?.files as? ListenerTLS !== tls else { continue }
             watched.append(("listener", listener.name, tls))
         }
-        for pool in pools { if let tls = pool.tls { watched.append(("pool", pool.settings.name, tls)) } }
+        for pool in pools { for tls in pool.allTLS.contexts { watched.append(("pool", pool.settings.name, tls)) } }
         for (label, name, files) in watched {
             let backendTLS: BackendTLS? = files as? BackendTLS
             let before = backendTLS?.context
