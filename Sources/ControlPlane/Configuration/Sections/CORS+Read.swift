@@ -31,7 +31,8 @@ extension Route.CORS {
                 return age
             }
         )
-        if isOpen, cors.allowsCredentials {
+        let allowsAnyHost: Bool = cors.allowedOrigins?.contains { ($0 + ":").contains("://*:") } ?? true
+        if allowsAnyHost, cors.allowsCredentials {
             section.field("credentials")?.reportError(
                 "would let any website send requests with its visitors' credentials; list specific 'origins'"
             )
@@ -39,7 +40,7 @@ extension Route.CORS {
         return cors
     }
 
-    /// Parses an origin, in which `*` may replace the start of the host or the port.
+    /// Parses an origin, in which `*` may replace the host, its first labels or the port.
     private static func readOrigin(_ field: ConfigurationValue) -> String? {
         let expected = "an origin such as https://app.example.com, https://*.example.com or http://localhost:*"
         guard let text = field.text(expecting: expected)?.lowercased() else { return nil }
@@ -53,6 +54,7 @@ extension Route.CORS {
             field.reportExpected(expected, remedy: "an origin must not have a path")
             return nil
         }
+        if host.wholeMatch(of: #/\*(?::\d+)?/#) != nil { return text }
         let rest = host.hasPrefix("*.") ? host.dropFirst(2) : host.hasSuffix(":*") ? host.dropLast(2) : host
         guard !rest.isEmpty, !rest.contains("*") else {
             field.reportExpected(expected, remedy: "* is allowed only as the first label of the host, or as the port")
