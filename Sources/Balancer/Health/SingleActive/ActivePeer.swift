@@ -1,0 +1,32 @@
+/// The state of the exchange of ``ActiveReport``s with one other member.
+struct ActivePeer: Sendable {
+    /// How long requests must keep failing before a member counts as unreachable.
+    static let timeout: Duration = .seconds(2)
+    static let retryDelay: Duration = .milliseconds(100)
+
+    var report: ActiveReport?
+    var heardAt: Duration?
+    /// Whether gossip has listed the member, whose first request can arrive earlier.
+    var wasListed: Bool = false
+    /// The sequence number of the latest local report that the member has received.
+    var acknowledged: UInt64 = 0
+    /// The sequence number of the report in flight, if any.
+    var sending: UInt64?
+    var completedAt: Duration = .zero
+    /// When the first of the current run of failed requests ended.
+    var failingSince: Duration?
+
+    var isFailing: Bool { failingSince.map { completedAt - $0 >= Self.timeout } ?? false }
+
+    func isQuiet(interval: Duration, now: Duration) -> Bool {
+        heardAt.map { now - $0 > interval + Self.timeout } ?? true
+    }
+
+    func isRequestDue(sequence: UInt64, interval: Duration, now: Duration) -> Bool {
+        guard sending == nil else { return false }
+        if failingSince != nil { return now - completedAt >= (isFailing ? interval : Self.retryDelay) }
+        return acknowledged < sequence || now - completedAt >= interval
+    }
+
+    func entry(of pool: String) -> ActiveReport.Entry? { report?.entries.first { $0.pool == pool } }
+}

@@ -1,0 +1,23 @@
+import Testing
+
+/// Simulates `single_active` in whole clusters.
+///
+/// As with ``ClusterSimulationTests``, `APUS_SIMULATION_SEED` replays a seed and `APUS_SIMULATION_SEEDS` runs up to 1,000.
+@Suite("One active backend on a virtual network, disk and clock")
+struct ActiveSimulationTests {
+    @Test("nodes use one backend at a time, and keep it until it fails, is drained or is removed")
+    func generated() async {
+        for seed in SeedRunner.seeds(usually: 40).prefix(1_000) {
+            var simulation = ActiveSimulation(seed: seed)
+            do {
+                try simulation.run()
+            } catch {
+                Issue.record(
+                    "APUS_SIMULATION_SEED=\(seed): \(error.message)\n\(simulation.trace.joined(separator: "\n"))"
+                )
+                return
+            }
+            await Task.yield()
+        }
+    }
+}
