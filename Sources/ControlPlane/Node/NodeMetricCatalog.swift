@@ -8,7 +8,7 @@ import Statistics
 
 /// Defines the name, help text and value of every metric except the process metrics.
 enum NodeMetricCatalog {
-    private typealias Label = MetricSample.Label
+    typealias Label = MetricSample.Label
 
     /// Returns the metric families in a fixed order.
     ///
@@ -27,7 +27,7 @@ enum NodeMetricCatalog {
             + MetricFamily.makeFamilies(self.listenerMetrics, listeners)
             + MetricFamily.makeFamilies(self.routeMetrics, self.labeledRoutes(listeners))
             + MetricFamily.makeFamilies(self.poolMetrics, pools)
-            + self.connectionLimitModeFamilies(pools) + self.zoneFamilies(pools)
+            + self.connectionLimitModeFamilies(pools) + self.activeFamilies(pools) + self.zoneFamilies(pools)
             + MetricFamily.makeFamilies(self.backendMetrics, backends) + self.backendCounterFamilies(report.pools)
             + MetricFamily.makeFamilies(self.certificateMetrics, self.labeledCertificates(report))
             + MetricFamily.makeFamilies(self.tlsListenerMetrics, listeners)
@@ -195,16 +195,6 @@ enum NodeMetricCatalog {
         .counter("apus_hash_overflows_total", "Requests diverted by hash_balance_factor.") { $0.hashOverflows },
         .gauge("apus_pool_waiting", "Requests queued for a backend with capacity.") { $0.queuedRequestCount },
     ]
-
-    private static func connectionLimitModeFamilies(_ pools: [([Label], PoolReport)]) -> [MetricFamily] {
-        let limited: [([Label], PoolReport)] = pools.compactMap { labels, pool in
-            pool.connectionLimitMode.map {
-                (labels + [Label("mode", $0), Label("reason", pool.approximateLimitReason ?? "")], pool)
-            }
-        }
-        let help: String = "Always 1; the labels say whether max_connections is exact or approximate, and why."
-        return MetricFamily.makeFamilies([.gauge("apus_pool_limit_mode", help) { _ in 1 }], limited)
-    }
 
     private static func zoneFamilies(_ pools: [([Label], PoolReport)]) -> [MetricFamily] {
         let zones: [([Label], PoolReport.Zone)] = pools.flatMap { labels, pool in

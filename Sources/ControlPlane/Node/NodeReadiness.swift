@@ -166,6 +166,8 @@ final class NodeReadiness: Sendable {
     /// Whether the node still waits for health results or cluster state before it opens its listeners.
     var isWaitingToServe: Bool { self.state.withLockedValue { !$0.areListenersOpen && !$0.isDraining } }
 
+    var areListenersOpen: Bool { self.state.withLockedValue { $0.areListenersOpen } }
+
     var isShuttingDown: Bool { self.state.withLockedValue { $0.isDraining } }
 
     /// Whether every event loop has responded recently.

@@ -23,6 +23,20 @@ extension PoolReport: BinaryPackable {
         traffic.pack(&packer)
         packer.packList(&backends)
         packer.packString(&configurationSource)
+        packer.packOptional(&active)
+    }
+}
+
+extension ActiveBackendReport: BinaryPackable {
+    package mutating func pack(_ packer: inout BinaryPacker) {
+        packer.packString(&backend)
+        packer.packString(&reason)
+        packer.packString(&decider)
+        packer.packBool(&isSwitching)
+        var (members, reasons): ([String], [String]) = (Array(disagreements.keys), Array(disagreements.values))
+        packer.packStrings(&members)
+        packer.packStrings(&reasons)
+        disagreements = Dictionary(zip(members, reasons)) { $1 }
     }
 }
 

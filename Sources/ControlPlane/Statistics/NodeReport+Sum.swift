@@ -51,6 +51,7 @@ extension NodeReport {
 
 extension PoolReport {
     fileprivate mutating func add(_ other: PoolReport, fromMember member: String) {
+        if other.active == nil, active?.disagreements[member] == nil { active?.disagreements[member] = "not_enabled" }
         queuedRequestCount &+= other.queuedRequestCount
         traffic += other.traffic
         merge(&backends, other.backends, by: \.name) { own, new in

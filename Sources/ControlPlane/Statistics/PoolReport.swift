@@ -15,6 +15,8 @@ package struct PoolReport: Sendable, Equatable {
     package var queuedRequestCount = 0
     /// The traffic as clients see it, counting each request once regardless of retries.
     package var traffic = TrafficStats()
+    /// The chosen backend; nil without `single_active`.
+    package var active: ActiveBackendReport?
 
     // MARK: Local node only
 

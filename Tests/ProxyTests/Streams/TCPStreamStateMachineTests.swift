@@ -1,3 +1,4 @@
+import Routing
 import TestTraits
 import Testing
 
@@ -62,13 +63,25 @@ import Testing
         #expect(machine.halfClosed(.backend, isWithinConnectTimeout: true) == .finish(.client))
     }
 
+    @Test(arguments: [false, true]) func retries_follow_the_configured_conditions(onReset: Bool) {
+        var rules = RetryRules()
+        (rules.retriesOnConnectFailure, rules.retriesOnConnectionReset) = (!onReset, onReset)
+        var machine = TCPStreamStateMachine()
+        machine.connectStarted()
+        #expect(machine.canRetry(under: rules) != onReset)
+        _ = machine.connected()
+        #expect(machine.canRetry(under: rules) == onReset)
+        rules.maxAttempts = 1
+        #expect(!machine.canRetry(under: rules))
+    }
+
     @Test func connect_failures_are_retried_up_to_the_limit() {
         var machine = TCPStreamStateMachine()
         machine.preambleCompleted()
-        for attempt in 1...TCPStreamStateMachine.maxAttempts {
+        for attempt in 1...RetryRules.defaultMaxAttempts {
             machine.connectStarted()
             #expect(machine.closed(.backend, withError: true, isWithinConnectTimeout: false) == .retry)
-            #expect(machine.canTryAnotherBackend == (attempt < TCPStreamStateMachine.maxAttempts))
+            #expect(machine.canRetry(under: RetryRules()) == (attempt < RetryRules.defaultMaxAttempts))
         }
     }
 

@@ -41,6 +41,10 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
     /// The load that this node reports for each pool, in the order of ``supervisors``.
     var loadTable = PoolLoadTable()
     private var healthCheckedPools: [PoolSupervisor] = []
+    package private(set) var singleActivePools: [PoolSupervisor] = []
+    /// Yields once the node has a `single_active` pool; thread-safe.
+    package let singleActiveSignal: (stream: AsyncStream<Void>, continuation: AsyncStream<Void>.Continuation) =
+        AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
     private var liveMembers: [ClusterView.Member] = []
     /// Operator overrides of backends, by pool name.
     private var overridesByPoolName: [String: [BackendOverride]] = [:]
@@ -125,6 +129,8 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
         self.loadTable.updatePools(patch)
         if (displaced + coming).contains(where: { $0.sharedPool.configuration.healthCheck != nil }) {
             self.healthCheckedPools = self.supervisors.filter { $0.sharedPool.configuration.healthCheck != nil }
+            self.singleActivePools = self.healthCheckedPools.filter { $0.activeGate != nil }
+            if !self.singleActivePools.isEmpty { self.singleActiveSignal.continuation.yield() }
         }
         for supervisor in displaced {
             self.connectionLimitEnforcer.unregisterPool(
@@ -149,6 +155,7 @@ package final class DataPlaneClusterBridge: @unchecked Sendable {
             supervisor.setFaultyMembers(self.faultyMembers)
             supervisor.onHealthReportChanged = { [weak self] in self?.onHealthReportsChanged() }
             if let old { supervisor.copyLoadReports(from: old) }
+            supervisor.setActiveStatus(old?.activeStatus)
             self.applyOverrides(to: supervisor)
         }
     }

@@ -59,7 +59,8 @@ package final class PoolBackendList: Sendable {
             isClustered && (pool.balancesByLoad || hasConnectionLimits || pool.maxConnections != nil)
         self.hasConnectionLimits = hasConnectionLimits || pool.maxConnections != nil
         // A pool's only backend is never ejected.
-        let canEject = configuredBackends.count > 1 && (pool.passiveHealth?.maxEjectedPercent ?? 0) > 0
+        let canEject =
+            !pool.isStrict && configuredBackends.count > 1 && (pool.passiveHealth?.maxEjectedPercent ?? 0) > 0
         self.canEjectBackends = canEject
         let isOfUse = canEject || pool.healthCheck != nil
         self.passiveHealthRules = isOfUse ? PassiveHealthRules(pool.passiveHealth ?? .defaults) : nil

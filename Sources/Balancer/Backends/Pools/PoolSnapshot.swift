@@ -1,7 +1,14 @@
 package import Balancing
+package import Health
 
 /// An immutable view of a pool that the control plane publishes to the event loops.
 package struct PoolSnapshot: Sendable {
+    /// The clients that wait in the queue for a first health check or a switch of the active backend.
+    package enum Hold: Sendable {
+        case tcp
+        case all
+    }
+
     /// The backend list that all indices in the snapshot refer to.
     package let backendList: PoolBackendList
     /// The load balancing table.
@@ -24,6 +31,9 @@ package struct PoolSnapshot: Sendable {
     package var servesNewestFirst: Bool = false
     /// Whether the pool routes by zone, so that event loops measure round-trip times.
     package var hasZones: Bool = false
+    package var hold: Hold?
+    /// The gate of a `single_active` pool, which the other properties already reflect.
+    package var activeGate: ActiveGate?
 
     /// Whether every backend is in service, so no in-flight request needs to fail over and no TCP stream needs closing.
     package var areAllBackendsInService: Bool {

@@ -48,6 +48,7 @@ extension PoolSupervisor {
         }
         let new = backendList.indicesInPreviousList.indices.filter { backendList.indicesInPreviousList[$0] == nil }
         self.assignHealthChecks(ofBackends: new)
+        self.restartRetargetedChecks()
         self.publishSnapshot()
         self.updateConnectionLimitShare()
         // With no backend up, check at once instead of spreading the first checks over a second.

@@ -12,19 +12,20 @@ extension SupervisedBackend {
     /// deadline.
     func mayKeepStickySessions(of pool: Pool, unixMilliseconds: UInt64) -> Bool {
         guard let sticky = pool.stickySessions, self.overrides.isDraining || self.weight == 0 else { return false }
+        guard pool.singleActive == nil else { return false }
         var condition = self.healthInputs
         condition.isDraining = false
         return condition.isUsable
             && self.drainEndUnixMilliseconds(timeout: sticky.drainDeadline).map { unixMilliseconds < $0 } ?? true
     }
 
-    /// Whether TCP streams must close, because the backend is down and the pool closes them, or the drain deadline
-    /// passed.
+    /// Whether TCP streams must close, because the backend is replaced, is down and the pool closes them, or is past
+    /// its drain deadline.
     ///
     /// A down backend that is used in panic mode keeps its streams and gets new ones.
     func mustCloseTCPStreams(of pool: Pool, unixMilliseconds: UInt64) -> Bool {
         guard !self.isUsable else { return false }
-        if self.isDown, pool.onBackendDown == .close { return true }
+        if self.isReplaced || self.isDown && pool.onBackendDown == .close { return true }
         return self.drainEndUnixMilliseconds(timeout: pool.drainDeadline).map { $0 <= unixMilliseconds } ?? false
     }
 

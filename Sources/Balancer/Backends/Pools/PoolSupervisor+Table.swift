@@ -36,11 +36,15 @@ extension PoolSupervisor {
             targetTrafficShares: self.loadCoordinator?.targetTrafficShares,
             hashLoadBound: self.sharedPool.hashLoadBound,
             spills: self.weigher?.spills ?? [],
-            spares: tiers.standbyBackends
+            spares: pool.isStrict ? nil : tiers.standbyBackends
         )
         let states = self.backends.map(\.state)
         self.isAnyBackendUp = states.contains(.up)
-        let isServing = self.backends.contains { $0.isUsable && $0.state != .unchecked && !$0.isReportedUpOnlyByPeers }
+        // A switch of the active backend must not make all nodes unready at once.
+        let isSwitching: Bool = self.hold == .all && self.activeStatus?.choice != nil
+        let isServing = self.backends.contains {
+            ($0.isUsable || isSwitching && $0.state == .up) && $0.state != .unchecked && !$0.isReportedUpOnlyByPeers
+        }
         let unchecked = self.backends.count { $0.state == .unchecked || $0.state == .up && $0.isReportedUpOnlyByPeers }
         self.sharedPool.idleFlag.markActive()
         self.sharedPool.backendStates.withLockedValue { $0 = states }
@@ -60,12 +64,41 @@ extension PoolSupervisor {
         )
     }
 
-    /// Determines which backends may receive new traffic.
+    /// Determines which backends may receive new traffic, and which clients must wait.
+    private func updateUsableBackends(now: Duration) {
+        let wasUsable = self.backends.contains(where: \.isUsable)
+        if let gate = self.activeGate {
+            self.hold = self.restrictBackends(to: gate) ? .all : nil
+        } else if self.sharedPool.configuration.isStrict {
+            self.hold = self.useCheckedBackends() ? .all : nil
+        } else {
+            self.hold = self.useBackendsWithFallbacks() ? .tcp : nil
+        }
+        if !self.backends.contains(where: \.isUsable) {
+            self.sharedPool.outageTracker.beginOutage(now: now.nanoseconds)
+        } else if !wasUsable {
+            self.sharedPool.outageTracker.endOutage()
+        }
+    }
+
+    /// Makes only backends that are up usable, and returns whether clients must wait for a first check instead.
+    private func useCheckedBackends() -> Bool {
+        let tier: Int? = self.backends.lazy.filter { $0.state == .up && $0.weight > 0 }.map(\.configuration.backupLevel)
+            .min()
+        let mustWait: Bool = self.backends.contains {
+            $0.state == .unchecked && $0.weight > 0 && tier.map($0.isPreferredWhileUnchecked(overBackupTier:)) != false
+        }
+        for index in self.backends.indices {
+            self.backends[index].isUsable = !mustWait && self.backends[index].state == .up
+        }
+        return mustWait
+    }
+
+    /// Makes the backends that are up usable, and returns whether TCP clients must wait for a first check.
     ///
     /// If there are none, it falls back to backends that are ejected, overloaded, newly added, or reported down only by
     /// other members.
-    private func updateUsableBackends(now: Duration) {
-        let wasUsable = self.backends.contains(where: \.isUsable)
+    private func useBackendsWithFallbacks() -> Bool {
         let rule = PanicThreshold(maxDownPercent: self.sharedPool.configuration.panicThresholdPercent)
         for (index, isUsable) in rule.usabilityOfBackends(in: self.backends.map(\.state)).enumerated() {
             self.backends[index].isUsable = isUsable
@@ -79,10 +112,6 @@ extension PoolSupervisor {
             if standsIn { self.backends[index].isUsable = true }
             if self.backends[index].isUnresolved { self.backends[index].isUsable = false }
         }
-        if !self.backends.contains(where: \.isUsable) {
-            self.sharedPool.outageTracker.beginOutage(now: now.nanoseconds)
-        } else if !wasUsable {
-            self.sharedPool.outageTracker.endOutage()
-        }
+        return self.backends.contains { $0.state == .unchecked && $0.weight > 0 && ($0.isUsable || tierInUse == nil) }
     }
 }

@@ -13,7 +13,7 @@ extension PoolSupervisor {
         // Without its failures, `least_time` would prefer a backend that fails fast.
         let isTimed: Bool = pool.algorithm == .leastTime
         return PoolWeigher.Settings(
-            weighsFailures: pool.passiveHealth != nil || isTimed,
+            weighsFailures: pool.passiveHealth != nil && !pool.isStrict || isTimed,
             weighsTimes: isTimed,
             spillsToZones: pool.zoneRouting == .nearest
         )

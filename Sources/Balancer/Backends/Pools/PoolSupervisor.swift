@@ -1,9 +1,9 @@
 import ApusConfiguration
 import Balancing
-import Base
+package import Base
 import EventLoops
 import Gossip
-import Health
+package import Health
 package import Logging
 import NIOConcurrencyHelpers
 package import NIOCore
@@ -43,6 +43,11 @@ package final class PoolSupervisor: @unchecked Sendable {
     var selectionTable: BackendSelectionTable
     /// Whether any backend is up in the current snapshot.
     var isAnyBackendUp = false
+    var hold: PoolSnapshot.Hold?
+    /// The cluster's choice for a `single_active` pool.
+    @Boxed package internal(set) var activeStatus: ActiveStateMachine.Status?
+    /// The generation of the latest backend list that had sessions only on the active backend.
+    package var sweptGeneration: Int?
 
     // MARK: Removed backends
 
@@ -220,7 +225,9 @@ package final class PoolSupervisor: @unchecked Sendable {
             shouldCloseTCPStreamsByBackend: flagsByBackend(\.shouldCloseTCPStreams),
             servesNewestFirst: self.queueOverload.endsAt != nil
                 && self.sharedPool.configuration.queue.order == .adaptive,
-            hasZones: self.zoneMap != nil
+            hasZones: self.zoneMap != nil,
+            hold: self.hold,
+            activeGate: self.activeGate
         )
     }
 

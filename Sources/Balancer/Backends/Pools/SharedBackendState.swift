@@ -37,7 +37,7 @@ package final class SharedBackendState: Sendable {
     /// When keep-alive is enabled again, in monotonic nanoseconds.
     let keepAliveResumesAt = Atomic<UInt64>(0)
     private let sourceTurn: Synchronization.Atomic<Int> = Atomic(0)
-    private let poolName: String
+    package let poolName: String
     /// The address of a backend without a host name.
     ///
     /// It never changes, so reading it needs no lock.

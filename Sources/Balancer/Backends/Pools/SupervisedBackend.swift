@@ -38,6 +38,8 @@ package struct SupervisedBackend: Sendable {
     ///
     /// In panic mode, this includes backends that are not up.
     var isUsable = false
+    /// Whether another backend of a `single_active` pool is active, and this one's sessions must end.
+    var isReplaced: Bool = false
     /// Whether the backend still serves its sticky sessions although it receives no new ones.
     package var keepsStickySessions = false
     /// The drain deadline for remaining sticky sessions and TCP streams, in Unix milliseconds; nil if there is none.
@@ -70,6 +72,7 @@ package struct SupervisedBackend: Sendable {
     ) {
         self = former ?? SupervisedBackend(index, in: backendList, joinedAt: joinedAt)
         self.configurationEntry = (backendList.configuredBackends, index)
+        self.isReplaced = false
         self.healthState = Self.initialHealthState(
             previous: former,
             context: rules,

@@ -11,8 +11,8 @@ package enum GossipProtocolVersion {
     /// This release's protocol number.
     ///
     /// 2 adds the number itself, 3 connectivity surveys, 4 backend additions and removals, 5 peer DNS lookups, 6
-    /// certificate sharing and peer queries, 7 peer queries with a topic, 8 balancing messages, and 9 response times and
-    /// adaptive queues.
+    /// certificate sharing and peer queries, 7 peer queries with a topic, 8 balancing messages, and 9 response times,
+    /// adaptive queues and `single_active`.
     package static let current: UInt8 = 9
     /// The first version that supports connectivity surveys.
     static let firstWithConnectivitySurveys: UInt8 = 3
@@ -32,6 +32,8 @@ package enum GossipProtocolVersion {
     package static let firstWithAdaptiveQueues: UInt8 = 9
     /// The first version that keeps using grants while another member has a slow link.
     package static let firstWithSlowMembers: UInt8 = 9
+    /// The first version that takes part in choosing active backends.
+    package static let firstWithSingleActive: UInt8 = 9
     /// The first version that needs no load report entry for an idle backend.
     static let firstWithSparseLoad: UInt8 = 9
 }

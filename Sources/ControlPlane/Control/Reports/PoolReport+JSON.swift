@@ -9,6 +9,7 @@ extension PoolReport: JSONFieldCodable {
         try json.field("name", &name)
         try json.field("algorithm", &algorithm)
         try json.optionalField("origin", &configurationSource)
+        try json.optionalField("active", &active)
         if json.includesTrafficStats {
             try json.field("waiting", &queuedRequestCount)
             try json.field("traffic", &traffic)

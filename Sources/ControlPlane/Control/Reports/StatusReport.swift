@@ -1,3 +1,5 @@
+package import Statistics
+
 /// A node's status, the body of `/v1/status`.
 package struct StatusReport: Sendable, Equatable, JSONFieldCodable {
     package var name = ""
@@ -22,6 +24,8 @@ package struct StatusReport: Sendable, Equatable, JSONFieldCodable {
     package var host: HostStatus?
     /// The listeners with the addresses they are bound to.
     package var listeners: [ListenerAddress] = []
+    /// The chosen backends of `single_active` pools by pool name, or nil if there are no such pools.
+    package var activeBackends: [String: ActiveBackendReport]?
 
     package struct ListenerAddress: Sendable, Equatable, Codable {
         package var name: String
@@ -77,5 +81,6 @@ package struct StatusReport: Sendable, Equatable, JSONFieldCodable {
         try json.nullableField("cluster", &cluster)
         try json.field("listeners", &listeners)
         try json.optionalField("host", &host)
+        try json.optionalField("active", &activeBackends)
     }
 }

@@ -28,6 +28,9 @@ package enum ReportFormatter {
         for listener in report.listeners {
             summary.add(["Listener", "\(listener.name) on \(listener.address)"])
         }
+        for (pool, active) in (report.activeBackends ?? [:]).sorted(by: { $0.key < $1.key }) {
+            summary.add(["Active", "\(pool): \(active.summary)"])
+        }
         var checks = TextTable([("CHECK", .left), ("OK", .left), ("DETAIL", .left)])
         // Omit the "draining" readiness check: the summary already shows it, and a passing row would suggest that the
         // node is draining.
@@ -71,8 +74,15 @@ package enum ReportFormatter {
                 )
             }
         }
-        return table.lines + zoneLines(pools) + maxConnectionsModeLines(pools) + backendSourceLines(pools)
+        return table.lines + activeLines(pools) + zoneLines(pools) + maxConnectionsModeLines(pools)
+            + backendSourceLines(pools)
             + sourceErrorLines(sourceErrors)
+    }
+
+    private static func activeLines(_ pools: [PoolReport]) -> [String] {
+        var table: TextTable = TextTable([("POOL", .left), ("ACTIVE BACKEND", .left)])
+        for pool in pools { if let active = pool.active { table.add([pool.name, active.summary]) } }
+        return pools.contains { $0.active != nil } ? [""] + table.lines : []
     }
 
     private static func zoneLines(_ pools: [PoolReport]) -> [String] {

@@ -72,6 +72,12 @@ function poolNotice(pool, isAlone) {
 
 const nodes = (name) => link(name, "#nodes");
 
+/** Names the members that may not be using a pool's active backend. */
+function activeNotice(pool) {
+  const members = Object.entries(pool.active?.disagreements ?? {}).map(([name, reason]) => `${name} (${reason.replaceAll("_", " ")})`);
+  return members.length ? { isBad: true, parts: [nodes(members.sort().join(", ")), " may not be using the active backend of ", poolLink(pool)] } : null;
+}
+
 function memberNotice(member, { silent, cluster }, isAlone) {
   if (member.state === "dead" || member.state === "suspect") return [nodes(member.name), ` is ${member.state}`];
   const blocked = cluster?.blocked_members?.find(({ name }) => name === member.name);
@@ -108,6 +114,7 @@ export function notices(overview) {
   const others = [...members.map((member) => memberNotice(member, overview, isAlone)), ...seedNotices(overview)];
   return [
     ...pools.map((pool) => poolNotice(pool, isAlone)),
+    ...pools.map(activeNotice),
     ...others.map((parts) => parts && { isBad: false, parts }),
     ...certificates.map((certificate) => certificateNotice(certificate, time)),
     ...(overview.faults ?? []).map(faultNotice),

@@ -38,6 +38,11 @@ function weight({ weight, effective_weight: effective = weight, configured_weigh
   return effective === configured ? String(effective) : `${effective} (${configured})`;
 }
 
+/** Describes the chosen backend of a `single_active` pool. */
+function choice({ backend, reason, switching }) {
+  return backend ? `${switching ? "switching to" : "active:"} ${backend} (reason: ${reason})` : "no active backend";
+}
+
 function cells(tag, classes) {
   return classes.map((name) => make([tag, ...name.split(" ")].join(".")));
 }
@@ -112,7 +117,7 @@ function poolRows(actions) {
     pool = now;
     setText(name, pool.name);
     const waiting = pool.waiting ? count(pool.waiting, "request queued", "requests queued") : "";
-    setText(algorithm, [pool.algorithm.replaceAll("_", " "), pool.origin, waiting].filter(Boolean).join("; "));
+    setText(algorithm, [pool.active ? choice(pool.active) : pool.algorithm.replaceAll("_", " "), pool.origin, waiting].filter(Boolean).join("; "));
     button.setAttribute("aria-expanded", String(actions.isOpen(pool.name)));
     const all = Object.values(pool.states).reduce((sum, some) => sum + some, 0);
     const working = pool.states.up ?? 0;

@@ -3,14 +3,15 @@ import Proxy
 import Rollouts
 import ServiceLifecycle
 
-/// The cluster-wide services other than balancing: bans, request inspection, OIDC sessions, rollouts and moving
-/// client connections between hosts.
+/// The cluster-wide services other than balancing: bans, request inspection, OIDC sessions, rollouts, active
+/// backends and moving client connections between hosts.
 struct AuxiliaryClusterServices: Sendable {
     private let rpc: MemberRPC
     private let proxy: ProxyServer
     private let banService: BanService
     private let requestInspection: RequestInspectionService
     private let oidcSessions: OIDCSessionService
+    private let singleActive: SingleActiveService
     private let startupSyncBarrier: StartupStateSyncBarrier
     private let rolloutService: RolloutService
     private let drainAndRebalancingServices: [any Service]
@@ -31,6 +32,7 @@ struct AuxiliaryClusterServices: Sendable {
         ]
         self.requestInspection = RequestInspectionService(of: proxy, rpc: part.rpc)
         self.oidcSessions = OIDCSessionService(proxy.oidcSessions, part)
+        self.singleActive = SingleActiveService(part, parts)
         self.startupSyncBarrier = StartupStateSyncBarrier(
             banService: self.banService,
             sessions: self.oidcSessions,
@@ -43,11 +45,12 @@ struct AuxiliaryClusterServices: Sendable {
     func restorePersistedState() async {
         await self.banService.loadSavedBansAndBlocklists()
         await self.oidcSessions.replicator.restore()
+        await self.singleActive.replicator.restore()
     }
 
     var services: [any Service] {
         [self.banService, self.requestInspection, self.oidcSessions, self.startupSyncBarrier, self.rolloutService]
-            + self.drainAndRebalancingServices
+            + [self.singleActive] + self.drainAndRebalancingServices
     }
 
     func shutDown() { self.rpc.shutDown() }
@@ -59,6 +62,11 @@ struct AuxiliaryClusterServices: Sendable {
         extended.requestInspector = self.requestInspection
         extended.rolloutCommandHandler = self.rolloutService
         extended.explainRequest = { try await self.proxy.explain($0) }
+        extended.status = {
+            var status: StatusReport = await adminHandlers.status()
+            status.activeBackends = self.singleActive.reports
+            return status
+        }
         extended.clusterOverview = { query in
             async let rollouts = self.rolloutService.dashboardReport()
             var overview = await adminHandlers.clusterOverview(query)

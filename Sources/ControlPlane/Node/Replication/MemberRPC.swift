@@ -54,7 +54,11 @@ final class MemberRPC: Sendable {
     }
 
     /// The name by which the members know this node.
-    var localNodeName: String { self.state.withLockedValue { $0.view?.localIdentity.name } ?? self.configuredNodeName }
+    var localNodeName: String { self.localIdentity.name }
+
+    var localIdentity: MemberIdentity {
+        self.state.withLockedValue { $0.view?.localIdentity } ?? MemberIdentity(name: self.configuredNodeName, epoch: 0)
+    }
 
     /// The other live members, sorted by name.
     var liveMembers: [ClusterView.Member] {

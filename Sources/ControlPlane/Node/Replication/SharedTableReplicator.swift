@@ -127,6 +127,9 @@ final class SharedTableReplicator: Sendable {
 
     // MARK: Persistence
 
+    /// Saves the table without waiting for the next interval.
+    func requestSave() { self.environment.requestSave() }
+
     private func scheduleSaves() async {
         let store = self.replica.persister
         var (intervals, hasGarbage) = (0, false)

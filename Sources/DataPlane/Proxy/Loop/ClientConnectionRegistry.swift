@@ -104,17 +104,16 @@ final class ClientConnectionRegistry {
         // Identify the backend by its ``SharedBackendState``, since a tunnel opened before a reload holds a different
         // ``PerLoopBackendState`` for it.
         let down = backend.shared
-        // Collect first, since failing over one exchange may remove others from the list.
-        var affected: [ClientConnection] = []
-        var connection = self.firstConnection
-        while let current = connection {
-            connection = current.nextConnection
-            if current.exchange?.isInFlight(at: down) == true { affected.append(current) }
-        }
-        for connection in affected {
+        for connection in self.connections(where: { $0.exchange?.isInFlight(at: down) == true }) {
             guard let exchange = connection.exchange, exchange.isInFlight(at: down) else { continue }
             exchange.perform(BackendFailover.backendWentDown(exchange, backend, of: pool, now: now), now: now)
         }
+    }
+
+    /// Copies the matching connections to an array, since ending one may remove others from the list.
+    func connections(where matches: (ClientConnection) -> Bool) -> [ClientConnection] {
+        guard let first = self.firstConnection else { return [] }
+        return sequence(first: first) { $0.nextConnection }.filter(matches)
     }
 
     /// Closes the tunnels of peers that have lost their access.

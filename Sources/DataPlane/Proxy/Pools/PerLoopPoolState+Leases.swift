@@ -79,6 +79,7 @@ extension PerLoopPoolState {
         case .none:
             self.inFlightCounter.requestSlots?.release()
             if self.backendList.mayBeMissingBackends { self.shared.requestDNSLookup(now: now) }
+            if self.snapshot.hold == .all { return .full }
             return .none
         }
     }

@@ -30,6 +30,7 @@ extension ProxyServer {
         let slowStartFactors: [Double]
         let removedBackends: [RemovedBackend]
         let zones: [ZoneStatus]
+        let active: ActiveBackendReport?
         var limitFallbackReason: String?
 
         init(_ supervisor: PoolSupervisor, withBackends: Bool = true) {
@@ -38,6 +39,7 @@ extension ProxyServer {
             self.removedBackendHealthCheckCounts = supervisor.removedBackendCheckCounts
             self.remoteInFlightByBackend = self.backends.indices.map(supervisor.remoteInFlightCount)
             self.zones = supervisor.zoneStatuses
+            self.active = supervisor.activeStatus.map { ActiveBackendReport($0) }
             let now = supervisor.now()
             self.slowStartFactors = self.backends.indices.map { supervisor.slowStartFactor(ofBackend: $0, now: now) }
             self.removedBackends = supervisor.removedBackends.filter {
@@ -92,9 +94,11 @@ extension ProxyServer {
             listener.crlExpiriesByCA = tls.crlExpiryByCAName
             return listener
         }
-        report.certificates += supervisors.compactMap { supervisor in
+        report.certificates += supervisors.flatMap { supervisor in
             let pool = supervisor.sharedPool
-            return pool.tls?.identity.map { CertificateInUse($0, of: "pool \(pool.settings.name)") }
+            return pool.allTLS.contexts.compactMap(\.identity).map {
+                CertificateInUse($0, of: "pool \(pool.settings.name)")
+            }
         }
         report.inFlight = counts.inFlightCount
         report.addLocalResponsesToTraffic()
@@ -208,6 +212,7 @@ extension ProxyServer {
             pool.connectionLimitMode = supervisorState.limitFallbackReason == nil ? "exact" : "approximate"
             pool.approximateLimitReason = supervisorState.limitFallbackReason
         }
+        pool.active = supervisorState.active
         if !supervisorState.zones.isEmpty {
             pool.zones = supervisorState.zones.map { zone in
                 PoolReport.Zone(

@@ -1,3 +1,4 @@
+import ApusConfiguration
 import Backends
 import Balancing
 import EventLoops
@@ -43,16 +44,27 @@ extension TCPProxyStream {
         orFailWith reason: LocalResponseReason = .noBackend,
         now: UInt64
     ) {
+        // A replaced pool no longer learns of health checks or switches.
+        if pool.isReplacedByReload, let successor = pool.replacementPool, successor.shared.configuration.isStrict {
+            (self.triedBackends, self.backend) = (TriedBackends(), nil)
+            self.assignPool(successor, now: now)
+            return
+        }
         // A new TCP stream must not overtake those already queued. A retry skips the queue, since it has had its turn.
         if self.triedBackends.isEmpty, pool.hasQueuedRequests {
             self.enterQueue(pool, now: now)
             return
         }
-        switch pool.acquireBackend(hashKey: self.hashKey, tried: self.triedBackends, now: now) {
+        switch self.pickBackend(in: pool, now: now) {
         case .backend(let lease): self.connect(lease, of: pool, now: now)
         case .none: self.end(reason)
         default: self.enterQueue(pool, now: now)
         }
+    }
+
+    private func pickBackend(in pool: PerLoopPoolState, now: UInt64) -> BackendPickResult {
+        guard pool.snapshot.hold == nil else { return .full }
+        return pool.acquireBackend(hashKey: self.hashKey, tried: self.triedBackends, now: now)
     }
 
     // MARK: Waiting
@@ -75,7 +87,7 @@ extension TCPProxyStream {
     func retryBackendPick() -> Bool {
         guard let pool = self.pool, self.isQueued else { return true }
         let now = self.worker.now
-        switch pool.acquireBackend(hashKey: self.hashKey, tried: self.triedBackends, now: now) {
+        switch self.pickBackend(in: pool, now: now) {
         case .backend(let lease):
             if self.clientSide?.connection.hasPeerClosed == true { self.observeWastedWait(now: now) }
             pool.dequeue(self)
@@ -195,8 +207,7 @@ extension TCPProxyStream {
         else { return }
         // The backend was removed, or its TCP streams were closed, while this stream was connecting.
         guard !pool.shouldCloseTCPStreams(at: backend) else {
-            self.detachUpstream()
-            self.backendFailed(.backendWithdrawn, now: now)
+            self.leaveBackend(now: now)
             return
         }
         backend.counts.requests &+= 1
@@ -235,6 +246,13 @@ extension TCPProxyStream {
         self.backendFailed(LocalResponseReason(connectError: reason), now: now)
     }
 
+    /// Ends the stream because its backend is withdrawn, or retries if it is still connecting.
+    func leaveBackend(now: UInt64) {
+        guard self.stateMachine.phase == .connecting else { return self.end(.backendWithdrawn) }
+        self.detachUpstream()
+        self.backendFailed(.backendWithdrawn, now: now)
+    }
+
     /// Resets the backend connection and detaches it from this stream.
     func detachUpstream() {
         let upstream = self.backendSide
@@ -249,7 +267,8 @@ extension TCPProxyStream {
         self.releaseLease()
         if reason == .resourcesExhausted { self.worker.resourcesExhausted(now: now) }
         if reason.isBackendFailure { pool.recordFailure(reason, backend: failed) }
-        guard self.stateMachine.canTryAnotherBackend, self.triedBackends.insert(failed) else {
+        let rules: RetryRules = pool.settings.retryPolicy?.rules ?? RetryRules()
+        guard self.stateMachine.canRetry(under: rules), self.triedBackends.insert(failed) else {
             self.end(reason)
             return
         }

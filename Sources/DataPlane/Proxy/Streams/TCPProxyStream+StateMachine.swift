@@ -45,18 +45,20 @@ struct TCPStreamStateMachine {
         case reset(Side)
     }
 
-    /// The maximum number of backend attempts, as for an HTTP request.
-    static let maxAttempts = RetryRules.defaultMaxAttempts
-
     private(set) var phase = Phase.readingPreamble
     /// Whether any byte, or an end of input, was forwarded from one side to the other.
     private(set) var hasForwardedData = false
     private var hasClientInputEnded = false
     private var hasBackendInputEnded = false
     private var attemptCount = 0
+    /// Whether the latest attempt established a connection.
+    private var hasConnected: Bool = false
 
     /// Whether another backend may be tried.
-    var canTryAnotherBackend: Bool { self.attemptCount < Self.maxAttempts }
+    func canRetry(under rules: RetryRules) -> Bool {
+        self.attemptCount < rules.maxAttempts
+            && (self.hasConnected ? rules.retriesOnConnectionReset : rules.retriesOnConnectFailure)
+    }
 
     mutating func preambleCompleted() {
         self.phase = .pickingBackend
@@ -66,6 +68,7 @@ struct TCPStreamStateMachine {
     mutating func connectStarted() {
         self.phase = .connecting
         self.hasBackendInputEnded = false
+        self.hasConnected = false
         self.attemptCount += 1
     }
 
@@ -74,6 +77,7 @@ struct TCPStreamStateMachine {
     /// If the client has already half-closed, the backend connection is half-closed too.
     mutating func connected() -> Action {
         self.phase = .open
+        self.hasConnected = true
         guard self.hasClientInputEnded else { return .none }
         self.hasForwardedData = true
         return .finish(.backend)

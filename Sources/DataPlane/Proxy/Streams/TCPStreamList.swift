@@ -28,7 +28,7 @@ final class TCPStreamList {
     }
 
     /// Copies the matching TCP streams to an array, so that callers can end them while this linked list changes.
-    private func streams(where matches: (TCPProxyStream) -> Bool = { _ in true }) -> [TCPProxyStream] {
+    func streams(where matches: (TCPProxyStream) -> Bool = { _ in true }) -> [TCPProxyStream] {
         var found: [TCPProxyStream] = []
         var stream = self.first
         while let current = stream {

@@ -1,0 +1,32 @@
+import Control
+import Statistics
+
+/// The metrics of pool settings that members apply together.
+extension NodeMetricCatalog {
+    static func connectionLimitModeFamilies(_ pools: [([Label], PoolReport)]) -> [MetricFamily] {
+        let limited: [([Label], PoolReport)] = pools.compactMap { labels, pool in
+            pool.connectionLimitMode.map {
+                (labels + [Label("mode", $0), Label("reason", pool.approximateLimitReason ?? "")], pool)
+            }
+        }
+        let help: String = "Always 1; the labels say whether max_connections is exact or approximate, and why."
+        return MetricFamily.makeFamilies([.gauge("apus_pool_limit_mode", help) { _ in 1 }], limited)
+    }
+
+    static func activeFamilies(_ pools: [([Label], PoolReport)]) -> [MetricFamily] {
+        let chosen: [([Label], PoolReport)] = pools.compactMap { labels, pool in
+            pool.active?.backend.map {
+                (labels + [Label("backend", $0), Label("reason", pool.active?.reason ?? "")], pool)
+            }
+        }
+        let choice: MetricDefinition<PoolReport> = .gauge(
+            "apus_pool_active_backend",
+            "1 for the active backend, or 0 during the switch to it."
+        ) { $0.active?.isSwitching == true ? 0 : 1 }
+        let disagreements: MetricDefinition<PoolReport> = .gauge(
+            "apus_pool_active_disagreements",
+            "Members that may not be using the active backend."
+        ) { $0.active?.disagreements.count }
+        return MetricFamily.makeFamilies([choice], chosen) + MetricFamily.makeFamilies([disagreements], pools)
+    }
+}

@@ -1,0 +1,27 @@
+/// The chosen backend of a `single_active` pool, as one node sees it.
+package struct ActiveBackendReport: Sendable, Equatable, Codable {
+    /// The backend's name, or nil before the first choice.
+    package var backend: String?
+    /// Why the previous backend was replaced, such as `failed`.
+    package var reason: String?
+    /// The member that made the choice.
+    package var decider: String?
+    /// Whether new clients wait for the sessions on the previous backend to close.
+    package var isSwitching: Bool = false
+    /// Why members may not be using the backend, by member name.
+    package var disagreements: [String: String] = [:]
+
+    private enum CodingKeys: String, CodingKey {
+        case backend, reason, decider = "decided_by", isSwitching = "switching", disagreements
+    }
+
+    package init() {}
+
+    /// The report as one line of text.
+    package var summary: String {
+        guard let backend, let reason, let decider else { return "none chosen yet" }
+        let choice: String =
+            "\(isSwitching ? "switching to " : "")\(backend) (reason: \(reason), decided by \(decider))"
+        return disagreements.sorted { $0.key < $1.key }.reduce(choice) { "\($0); \($1.key): \($1.value)" }
+    }
+}

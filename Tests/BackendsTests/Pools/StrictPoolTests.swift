@@ -1,0 +1,35 @@
+import Health
+import TestSupport
+import Testing
+
+@testable import Backends
+
+@Suite("Pools with and without strict_health")
+struct StrictPoolTests {
+    private func supervisor(isStrict: Bool) throws -> PoolSupervisor {
+        let backends = "backends: ['127.0.0.1:1', {address: '127.0.0.1:2', backup: true}]"
+        return try Sample.supervisor("\(backends), health_check: {path: /}, strict_health: \(isStrict)")
+    }
+
+    private func check(_ backend: Int, passes: Bool, in supervisor: PoolSupervisor) {
+        var history = HealthCheckHistory(healthyThreshold: 1, unhealthyThreshold: 1)
+        _ = history.record(isSuccess: passes)
+        let now = supervisor.now()
+        _ = supervisor.backends[backend].healthState?.recordCheck(history, now: now)
+        supervisor.publishSnapshot()
+    }
+
+    @Test(arguments: [false, true]) func clients_wait_for_the_first_check_of_a_primary(isStrict: Bool) throws {
+        let supervisor = try self.supervisor(isStrict: isStrict)
+        let hold: PoolSnapshot.Hold = isStrict ? .all : .tcp
+        check(1, passes: true, in: supervisor)
+        #expect(supervisor.snapshot.hold == hold)
+        check(0, passes: false, in: supervisor)
+        #expect(supervisor.snapshot.hold == nil)
+        #expect(supervisor.snapshot.isUsableByBackend == [false, true])
+    }
+
+    @Test(arguments: [false, true]) func a_strict_pool_ejects_nothing(isStrict: Bool) throws {
+        #expect(try supervisor(isStrict: isStrict).backendList.canEjectBackends != isStrict)
+    }
+}

@@ -1,0 +1,65 @@
+import TestTraits
+import Testing
+
+@testable import Harness
+
+@Suite("One active backend", .sockets)
+struct SingleActiveTests {
+    private static let keys = "single_active: true, health_check: {type: tcp, timeout: 60s, interval: 60s}"
+
+    private func list(_ backends: [Backend]) -> [String] {
+        zip(["a", "b"], backends).map { "{name: \($0), address: '\($1.address)'}" }
+    }
+
+    private func metric(_ backend: String, _ reason: String) -> String {
+        "apus_pool_active_backend{pool=\"main\",backend=\"\(backend)\",reason=\"\(reason)\"}"
+    }
+
+    @Test func new_clients_wait_for_old_sessions_and_a_reload_keeps_the_choice() async throws {
+        let backends = try ["a", "b"].map { try Backend.lineEcho($0) }
+        let yaml = streamYAML(list(backends), pool: "\(Self.keys), queue: {timeout: 60s}")
+        try await serve(yaml: yaml, stopping: backends) { node async throws in
+            let old = try node.client()
+            #expect(try old.line() == "a")
+            _ = try await node.put("/v1/pools/main/backends/a", #"{"drain": true}"#)
+            try await node.until(metric("a", "initial"), is: 0)
+            let new = try node.client()
+            try await node.until(#"apus_pool_waiting{pool="main"}"#, is: 1)
+            #expect(try old.exchangeLine("x") == "a: x")
+            old.close()
+            #expect(try new.line() == "b")
+            _ = try await node.put("/v1/pools/main/backends/a", #"{"drain": false}"#)
+            try await node.reload(streamYAML(list(backends), pool: Self.keys))
+            #expect(try node.client().line() == "b")
+            #expect(try new.exchangeLine("x") == "b: x")
+        }
+    }
+
+    @Test func a_removed_backend_loses_its_sessions() async throws {
+        let backends = try ["a", "b"].map { try Backend.lineEcho($0) }
+        let keys = "\(Self.keys), queue: {timeout: 60s}"
+        try await serve(yaml: streamYAML(list(backends), pool: keys), stopping: backends) { node async throws in
+            let old = try node.client()
+            #expect(try old.line() == "a")
+            try await node.reload(streamYAML([list(backends)[1]], pool: "\(keys), drain_deadline: 0s"))
+            #expect(try old.isReset())
+            #expect(try node.client().line() == "b")
+            try await node.until(metric("b", "removed"), is: 1)
+        }
+    }
+
+    @Test func a_joining_node_adopts_the_choice() async throws {
+        let backends = try ["a", "b"].map { try Backend.responding(RawResponse.ok($0)) }
+        let pools = "pools: {main: {\(Self.keys), backends: [\(list(backends).joined(separator: ", "))]}}"
+        try await withCluster(pools: pools, stopping: backends) { cluster async throws in
+            let one = try await cluster.start("one")
+            try await one.until(metric("a", "initial"), is: 1)
+            _ = try await one.put("/v1/pools/main/backends/a", #"{"drain": true}"#)
+            try await one.until(metric("b", "drained"), is: 1)
+            _ = try await one.put("/v1/pools/main/backends/a", #"{"drain": false}"#)
+            let two = try await cluster.start("two")
+            try await two.until(metric("b", "drained"), is: 1)
+            #expect(try two.get().text == "b")
+        }
+    }
+}
