@@ -29,7 +29,8 @@ test_with_sanitizer() {
 compare_imports() {
     require_packages haproxy nginx python3
     python3 -B "$APUS_ROOT/Integration/import-differential/compare.py" "$APUS" --count 1000 &&
-        python3 -B "$APUS_ROOT/Integration/import-differential/access.py" "$APUS" --count 1000
+        python3 -B "$APUS_ROOT/Integration/import-differential/access.py" "$APUS" --count 1000 &&
+        python3 -B "$APUS_ROOT/Integration/import-differential/pools.py" "$APUS" --count 300
 }
 
 build_package() {
@@ -54,6 +55,7 @@ step "ban overhead" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-bans.sh"
 step "documented limits" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-scale.sh"
 step "other CAs and DNS updates" "$APUS_ROOT/Integration/check-certificates.sh" caddy vault updates
 step "OIDC with Glewlwyd" "$APUS_ROOT/Integration/checks/glewlwyd/check.sh"
+step "database failovers" "$APUS_ROOT/Integration/checks/databases/check.sh"
 step "large rollout over a slow network" "$APUS_ROOT/Integration/check-large-rollout.sh"
 step "tracing" "$APUS_ROOT/Integration/check-traces.sh"
 step "alert rules" "$APUS_ROOT/Integration/check-alerts.sh"

@@ -73,7 +73,10 @@ require_packages() {
     exclusively install_packages "${missing[@]}"
     for package in "${missing[@]}"; do
         is_installed "$package" || die "$package is still missing after apt-get install"
-        case $package in apache2 | glewlwyd | nginx | haproxy | postgresql | prometheus | redis-server) keep_from_boot "$package" ;; esac
+        case $package in
+            apache2 | glewlwyd | nginx | haproxy | patroni | postgresql | prometheus | redis-server) keep_from_boot "$package" ;;
+            etcd-server | mariadb-server) keep_from_boot "${package%-server}" ;;
+        esac
     done
 }
 

@@ -1,0 +1,146 @@
+"""Runs one recipe on three nodes, and prints a line per check: failover.py PROGRAM PAGE RECIPE WORK"""
+
+import http.client
+import itertools
+import json
+import os
+import re
+import ssl
+import subprocess
+import sys
+import threading
+import time
+from contextlib import closing, suppress
+from pathlib import Path
+
+from databases import ERRORS, HOSTS, Database, Galera, Patroni, Redis, directory, run, spawn, until
+
+APUS, PAGE, POOL, WORK = os.path.abspath(sys.argv[1]), Path(sys.argv[2]), sys.argv[3], Path(sys.argv[4])
+NODES = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
+(SECTION,) = (section for section in PAGE.read_text().split("\n## ") if f"pool: {POOL}}}" in section)
+RECIPE: dict[str, str] = dict(re.findall(r"```(\w+)\n(.*?)```", SECTION, re.DOTALL))
+PORT = int(re.findall(r"0\.0\.0\.0:(\d+)", RECIPE["yaml"])[0])
+DATABASES: dict[str, Database] = {"postgres": Patroni(), "redis": Redis(), "galera": Galera()}
+
+
+def check(holds: bool, claim: str) -> None:
+    print("ok" if holds else "FAILED", f"{POOL}: {claim}")
+
+
+def create_network() -> None:
+    for path in ["/run", "/dev/shm"]:
+        run("mount", "-t", "tmpfs", "tmpfs", path)
+    commands = ["link set lo up", "link add lan up type bridge", *(f"address add {host}/16 dev lan" for host in HOSTS)]
+    for index, node in enumerate(NODES):
+        commands += [f"netns add {node}", f"link add node{index} up master lan type veth peer name eth0 netns {node}"]
+        commands += [f"-n {node} address add {node}/16 dev eth0", f"-n {node} link set eth0 up", f"-n {node} link set lo up"]
+    for line in commands:
+        run("ip", *line.split())
+
+
+def command(node: str, *words: str) -> str:
+    return run(APUS, *words, "--admin", f"unix:{WORK}/{node}.sock")
+
+
+def start_nodes() -> list[subprocess.Popen[bytes]]:
+    for node in NODES:
+        sections = {
+            "node": {"name": node, "threads": 2, "state_directory": str(directory(node, "root"))},
+            "admin": {"address": f"unix:{WORK}/{node}.sock"},
+            "cluster": {"address": f"{node}:7946", "key_file": f"{WORK}/key", "join": [f"{seed}:7946" for seed in NODES]},
+        }
+        Path(f"{node}.yaml").write_text(RECIPE["yaml"] + "".join(f"{key}: {json.dumps(value)}\n" for key, value in sections.items()))
+    processes = [spawn(node, "ip", "netns", "exec", node, APUS, "run", f"{node}.yaml") for node in NODES]
+    until("the cluster", lambda: all(command(node, "members").count("alive") == len(NODES) for node in NODES))
+    return processes
+
+
+class Writers:
+    """Two clients per node: one keeps its connection, and the other reconnects often."""
+
+    def __init__(self, database: Database) -> None:
+        self.database = database
+        self.numbers = itertools.count()
+        # The number, node and server of each acknowledged write. Numbers increase in the order in which writes begin.
+        self.writes: list[tuple[int, str, str]] = []
+        for arguments in itertools.product(NODES, [5, sys.maxsize]):
+            threading.Thread(target=self.write, args=arguments, daemon=True).start()
+
+    def write(self, node: str, per_connection: int) -> None:
+        while True:
+            with suppress(*ERRORS), self.database.connect(node, PORT) as query:
+                server = query(self.database.identify)[-1]
+                for _ in range(per_connection):
+                    number = next(self.numbers)
+                    self.database.write(query, number)
+                    self.writes.append((number, node, server))
+                    time.sleep(0.05)
+            time.sleep(0.1)
+
+    def wait(self, excluding: str | None = None) -> str:
+        """Waits for 100 more writes through each node, and returns the server of the last one."""
+        start = len(self.writes)
+        until("writes", lambda: all(sum(n == node and s != excluding for _, n, s in self.writes[start:]) >= 100 for node in NODES))
+        return self.writes[-1][2]
+
+
+def check_database(database: Database) -> None:
+    database.set_up(RECIPE.get("sql", ""))
+    nodes, writers = start_nodes(), Writers(database)
+    first = writers.wait()
+    database.crash(first)
+    second = writers.wait(excluding=first)
+    expected = [first, second]
+    shown = f"{second}:{database.port} (reason: failed"
+    check(all(shown in command(node, "status") for node in NODES), "all nodes report the failover")
+    database.start(first)
+    database.wait_for(first)
+    check(writers.wait() == second, "the old primary returns without a failback")
+    for process in nodes:
+        process.kill()
+        process.wait()
+    start_nodes()
+    check(writers.wait() == second, "the choice survives a crash of all nodes")
+    if isinstance(database, Galera):
+        command(NODES[-1], "drain", f"{POOL}/{second}:{database.port}")
+        check(writers.wait(excluding=second) == first, "a drain moves all nodes to the first healthy server")
+        expected.append(first)
+    writes = sorted(writers.writes)
+    servers = [server for server, _ in itertools.groupby(server for _, _, server in writes)]
+    check(servers == expected, f"one server at a time gets writes: {servers[:6]}")
+    lost = {str(number) for number, _, _ in writes} - set(database.query(expected[-1], database.select))
+    check(not lost, f"{len(lost)} of {len(writes)} acknowledged writes are lost")
+
+
+def check_kubernetes() -> None:
+    def respond(host: str, status: int) -> None:
+        (directory(host, "root") / "readyz").write_text(f"HTTP/1.0 {status} Status\r\nContent-Length: {len(host)}\r\n\r\n{host}")
+
+    def server(node: str) -> str:
+        with closing(http.client.HTTPSConnection(node, PORT, timeout=10, context=ssl._create_unverified_context())) as client:
+            client.request("GET", "/readyz")
+            return client.getresponse().read().decode()
+
+    def all_reach(hosts: list[str]) -> bool:
+        return all({server(node) for _ in range(20)} == set(hosts) for node in NODES)
+
+    run("openssl", *"req -x509 -newkey rsa:2048 -nodes -subj /CN=api -keyout api.key -out api.pem".split())
+    for host in HOSTS:
+        respond(host, 200)
+        spawn(host, *f"env -C {host} openssl s_server -HTTP -accept {host}:6443 -key ../api.key -cert ../api.pem".split())
+    start_nodes()
+    until("traffic on all API servers", lambda: all_reach(HOSTS))
+    respond(HOSTS[0], 500)
+    until("the failed check", lambda: all("status 500" in command(node, "pools") for node in NODES))
+    check(all_reach(HOSTS[1:]), "only ready API servers get connections")
+
+
+WORK.mkdir()
+os.chdir(WORK)
+create_network()
+Path("key").touch(0o600)
+Path("key").write_text(run(APUS, "keygen"))
+if POOL == "kubernetes":
+    check_kubernetes()
+else:
+    check_database(DATABASES[POOL])
