@@ -111,6 +111,15 @@ import Testing
         #expect(found.errors == [])
     }
 
+    @Test func aPlaintextRouterThatRedirectsServesNoHTTPS() throws {
+        let labels = [
+            "routers.shop.entrypoints": "web", "routers.shop.middlewares": "to",
+            "middlewares.to.redirectscheme.scheme": "https",
+        ]
+        let found = try routes("Host(`a.test`)", labels)
+        #expect(found.routes == "{match: {host: a.test}, redirect: {scheme: https, status: 307}}")
+    }
+
     @Test func aNoopRouterOnlyRedirects() throws {
         let found = try routes(
             "Host(`a.test`)",

@@ -92,12 +92,20 @@ extension ContainerLabelConfiguration {
                 (route: $0, scope: RouteHostsAndPaths($0))
             }
         let redirecting = Set(routes.filter(\.isRedirect).map(\.name))
+        let upgrades: [LabelDefinedRoute] = routes.filter {
+            let redirect: Settings = $0.labelSettings.settings["redirect"]?.settings ?? Settings()
+            return redirect["scheme"] == "https" && redirect["host"] == nil
+        }
         var (first, middle, last): ([LabelDefinedRoute], [LabelDefinedRoute], [LabelDefinedRoute]) = ([], [], [])
         for var route in routes {
             // An HTTP-only Traefik router that redirects must not proxy HTTPS requests, so drop its proxy route. If
             // that route has access control, keep it where its requests would otherwise reach a lower-priority router.
             if route.traefikRouterPrecedence?.scheme == .http, redirecting.contains(route.name), !route.isRedirect,
                 !others.isEmpty
+                    || upgrades.contains(where: {
+                        $0.name == route.name
+                            && $0.labelSettings.settings["match"] == route.labelSettings.settings["match"]
+                    })
             {
                 guard route.traefikRouterPrecedence?.restrictsAccess == true else { continue }
                 route.existsOnlyToBlockFallthrough = true
