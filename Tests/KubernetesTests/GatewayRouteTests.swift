@@ -227,6 +227,14 @@ struct GatewayRouteTests {
         #expect(world.join().diagnostics.map { $0.contains(": warning: spec.rules[0]: ") } == [true, true, true])
     }
 
+    @Test("CORS origins lose their default port, and a wildcard host gets no credentials")
+    mutating func origins() throws {
+        let origins = #"["https://a.test:443", "http://a.test:443", "https://*"]"#
+        let route = try filtered(#"{"type": "CORS", "cors": {"allowOrigins": \#(origins), "allowCredentials": true}}"#, more: "")
+        #expect(route.cors?.allowedOrigins == ["https://a.test", "http://a.test:443", "https://*"])
+        #expect(route.cors?.allowsCredentials == false)
+    }
+
     @Test("gRPC routes match by service before method and use HTTP/2, also when copied from a member")
     mutating func calls() throws {
         let methods = ["", #""method": "Get""#, #""service": "a.B""#, #""service": "a.B", "method": "Get""#]

@@ -167,15 +167,20 @@ extension GatewayRouteBuilder {
             let names = named.flatMap { $0.isEmpty ? nil : $0 } ?? usual
             if !names.isEmpty, !names.contains("*") { cors[key] = .list(names.map(Setting.text)) }
         }
-        add("origins", origins, otherwise: [])
+        // Browsers omit the default port from the Origin header.
+        add(
+            "origins",
+            origins.map { $0.replacing($0.hasPrefix("https:") ? #/:443$/# : #/:80$/#, with: "") },
+            otherwise: []
+        )
         add("methods", spec.allowMethods, otherwise: ["GET", "HEAD", "POST"])
         add("headers", spec.allowHeaders, otherwise: ["Accept"])
         add("expose_headers", spec.exposeHeaders, otherwise: [])
         if spec.exposeHeaders?.contains("*") == true {
             rule.warnings.append("exposeHeaders has no effect with *; list the headers by name")
         }
-        if cors["origins"] == nil {
-            cors["origins"] = "*"
+        if cors["origins"] == nil { cors["origins"] = "*" }
+        if origins.contains(where: { $0 == "*" || ($0 + ":").contains("://*:") }) {
             if spec.allowCredentials == true {
                 rule.warnings.append(
                     "allowCredentials has no effect with the origin *, because any site could then use a visitor's credentials"
