@@ -15,6 +15,7 @@ struct GatewayServiceTests {
         try world.gateway(more: #", "infrastructure": {"labels": {"team": "shop"}}"#)
         try world.settle()
         var service = try #require(world.objects.services.values.first { $0.metadata.labels?["team"] == "shop" })
+        #expect(service.metadata.labels?["gateway.networking.k8s.io/gateway-name"] == "gate")
         service.metadata.annotations?["foreign"] = "1"
         world.objects.set(service, forKey: service.metadata.namespacedName)
         #expect(try patch(in: &world) == nil)

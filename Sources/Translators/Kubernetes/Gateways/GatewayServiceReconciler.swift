@@ -145,6 +145,8 @@ struct GatewayServiceReconciler {
         annotations[ObjectMetadata.apusLabelPrefix + "gateway"] = gateway.namespacedName
         var labels = objects.gateways[gateway.namespacedName]?.spec.infrastructure?.labels ?? [:]
         labels[Self.templateServiceLabelKey] = templateServiceName
+        // A Gateway's name may be too long for a label value.
+        labels[GatewayAPI.group + "/gateway-name"] = gateway.name.utf8.count <= 63 ? gateway.name : nil
         let present = servicesByName[name]
         let service = GatewayServiceManifest(
             name: name,
