@@ -191,7 +191,7 @@ import Testing
         #expect(try check("check inter 3s").timeout == .seconds(3))
         #expect(try check("check inter 3s", "timeout check 500ms").timeout == .milliseconds(500))
         let other = try check("check port 81 check-ssl", "option httpchk GET /")
-        #expect(other.port == 81 && other.kind == .tcp)
+        #expect(other.port == 81 && other.kind != .tcp)
     }
 
     @Test("a timeout is retried on the next backend")

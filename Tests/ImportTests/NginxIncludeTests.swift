@@ -60,13 +60,13 @@ import Testing
     )
     func unreadablePath(pattern: String, message: String) throws {
         let outcome = try importSite(including: pattern)
-        #expect(outcome.diagnostics.contains { $0.severity == .notImported && $0.advice.contains(message) })
+        #expect(outcome.diagnostics.contains { $0.severity == .denied && $0.advice.contains(message) })
         #expect(outcome.generatedYAML.contains("include \(pattern)"))
     }
 
     @Test("a glob may match nothing in an existing directory")
     func emptyGlob() throws {
-        #expect(try !importSite(including: "acl/*.inc").diagnostics.contains { $0.severity == .notImported })
+        #expect(try !importSite(including: "acl/*.inc").diagnostics.contains { $0.severity == .denied })
     }
 
     @Test(

@@ -50,7 +50,7 @@ import Testing
             "/etc/nginx/snippets/app.conf": "location / { proxy_pass http://10.0.0.1:80; }",
         ]
         let imported = try nginx(
-            "http { include mime.types; include conf.d/*.conf; include gone.conf; }",
+            "http { include mime.types; include conf.d/*.conf; } include gone.conf;",
             others: others
         )
         #expect(

@@ -13,7 +13,7 @@ package struct FilePosition: Hashable, Sendable, CustomStringConvertible {
 package struct ImportDiagnostic: Hashable, Sendable {
     /// The severity, most severe first.
     package enum Severity: Int, Sendable, Comparable {
-        /// The directive restricted access, so the requests that it protected are now denied.
+        /// The directive restricted access or selected a writer, so its routes or pool are now closed.
         case denied
         /// The directive is unsupported, so requests that depend on it get a 501 response.
         case returns501
@@ -38,6 +38,12 @@ package struct ImportDiagnostic: Hashable, Sendable {
     package var directive: String
     /// A message that tells the user how to fix the problem, or how Apus behaves differently.
     package var advice: String
+
+    /// Whether a route or pool is closed or lacks a file, as opposed to a difference in tuning.
+    package var needsAction: Bool { severity <= .fileMissing }
+
+    /// The advice for a directive with bytes that were replaced by U+FFFD.
+    static let encodingAdvice: String = "this text is not valid UTF-8: convert the file with iconv and import again"
 }
 
 /// Collects diagnostics about directives that could not be imported exactly.
@@ -53,6 +59,13 @@ final class ImportDiagnosticCollector {
         recordAndMakeYAMLComments(for: [
             ImportDiagnostic(severity: severity, position: position, directive: directive, advice: advice)
         ]).first ?? ""
+    }
+
+    /// Returns comments for the routes that were closed after the first `count` diagnostics.
+    ///
+    /// TCP and UDP listeners need them, because their closed routes are omitted.
+    func closureComments(after count: Int) -> [String] {
+        recordAndMakeYAMLComments(for: recordedDiagnostics.dropFirst(count).filter(\.needsAction))
     }
 
     /// Records the diagnostics of one configuration block.
@@ -82,9 +95,10 @@ struct ImportDiagnosticGroup {
     /// All but the first omit their arguments.
     var commaSeparatedDirectives: String {
         var names = [firstDiagnostic.directive]
+        var seen: Set<String> = []
         for other in otherDiagnostics {
             let name = "\(other.directiveName) (\(other.position.line))"
-            if !names.contains(name) { names.append(name) }
+            if seen.insert(name).inserted { names.append(name) }
         }
         return names.joined(separator: ", ")
     }
@@ -111,14 +125,20 @@ struct ImportDiagnosticGroup {
 extension [ImportDiagnostic] {
     /// The report for standard error: problems first, then directives that need no action.
     package var reportLines: [String] {
-        let reported = ImportDiagnosticGroup.groups(of: filter { $0.severity != .unneeded }).map { group in
+        let groups: [ImportDiagnosticGroup] = ImportDiagnosticGroup.groups(of: filter { $0.severity != .unneeded })
+        var reported: [String] = groups.map { group in
             "\(group.firstDiagnostic.position): \(group.firstDiagnostic.severity.text): \(group.commaSeparatedDirectives): \(group.firstDiagnostic.advice)"
         }
+        if let first = groups.firstIndex(where: { !$0.firstDiagnostic.needsAction }), first > 0 {
+            reported.insert("other differences, which close no route or pool:", at: first)
+        }
         let unneeded = filter { $0.severity == .unneeded }
-        let files = unneeded.map(\.position.file).reduce(into: [String]()) { if !$0.contains($1) { $0.append($1) } }
+        var seen: Set<String> = []
+        let files: [String] = unneeded.map(\.position.file).filter { seen.insert($0).inserted }
+        let unneededByFile: [String: [ImportDiagnostic]] = Dictionary(grouping: unneeded, by: \.position.file)
         return reported
             + files.map { file in
-                let names = unneeded.filter { $0.position.file == file }.map {
+                let names = unneededByFile[file, default: []].map {
                     "\($0.directiveName) (\($0.position.line))"
                 }
                 return "\(file): nothing to do for: \(names.joined(separator: ", "))"

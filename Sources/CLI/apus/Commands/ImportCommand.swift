@@ -23,6 +23,9 @@ struct ImportCommand: ParsableCommand {
     @Option(name: .customLong("from"), help: "The input format: nginx, haproxy or envoy (default: detected).")
     var product: ImportSourceFormat?
 
+    @Flag(name: .customLong("strict"), help: "Exit with 1 if a route or pool had to be closed, or a file is missing.")
+    var isStrict: Bool = false
+
     func run() throws {
         // Treat `ingress` as a subcommand unless a file has that name, in which case the file is imported, for backward compatibility.
         if files.first == "ingress", product == nil, !IngressCompatibilityCheck.isFile("ingress") {
@@ -51,6 +54,7 @@ struct ImportCommand: ParsableCommand {
             )
         }
         if !outcome.validationErrors.isEmpty { throw ExitStatus.badConfiguration }
+        if isStrict, outcome.diagnostics.contains(where: \.needsAction) { throw ExitStatus.failed }
     }
 }
 

@@ -22,15 +22,19 @@ extension EnvoyImporter {
         if !backends.isEmpty { pool.settings["backends"] = .list(backends) }
         let checks = cluster["health_checks"]?.elements ?? []
         pool.settings["health_check"] = checks.first.map { healthCheckSetting($0, of: cluster) }
-        if checks.count > 1 {
-            pool.comments.append(
-                diagnostics.add(
-                    .changed,
-                    "health_checks",
-                    at: filePosition(ofLine: checks[1].line),
-                    "an Apus pool has one health_check; only the first is imported"
-                )
-            )
+        let endpoints: [YAMLDocument] = (cluster["load_assignment", "endpoints"]?.elements ?? []).flatMap {
+            $0["lb_endpoints"]?.elements ?? []
+        }
+        if let check = checks.first,
+            checks.count > 1 || check["custom_health_check"] != nil || check["alt_port"] != nil
+                || check["http_health_check", "receive"]?.elements.isEmpty == false
+                || (check["tcp_health_check", "receive"]?.elements ?? []).enumerated().contains(where: {
+                    $0.offset > 0 || $0.element["text"] == nil
+                })
+                || endpoints.contains(where: { $0["endpoint", "health_check_config"] != nil })
+        {
+            let advice: String = "only part of these checks is imported: complete health_check and check_port"
+            pool.loseSelectionRule("health_checks", at: filePosition(ofLine: check.line), advice)
         }
         if let ejection = cluster["outlier_detection"] {
             pool.settings["passive_health"] = Self.passiveHealthSetting(ejection)

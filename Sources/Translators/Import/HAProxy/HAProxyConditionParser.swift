@@ -15,6 +15,8 @@ struct HAProxyConditionParser {
     private let sectionPosition: FilePosition
     /// Whether the section is in TCP mode.
     private let isTCPMode: Bool
+    /// The names by which `nbsrv` refers to the section and to the backends that it routes to.
+    private var targetBackends: Set<String>
 
     init(
         _ section: HAProxySection,
@@ -27,7 +29,11 @@ struct HAProxyConditionParser {
         self.readPatternFile = readPatternFile
         sectionPosition = section.position
         isTCPMode = section.listenerKind == .tcp
+        targetBackends = ["", section.name]
         for line in section.lines {
+            if ["use_backend", "default_backend"].contains(line.keyword) {
+                targetBackends.formUnion(line.arguments.prefix(1))
+            }
             if line.keyword == "acl", let name = line.arguments.first {
                 aclDefinitionsByName[name, default: []].append(Array(line.arguments.dropFirst()))
             }
@@ -117,6 +123,7 @@ struct HAProxyConditionParser {
             default: values.append(word)
             }
         }
+        if values.contains(where: { $0.contains("\u{FFFD}") }) { return .unknown(words.joined(separator: " ")) }
         return specialCaseCondition(for: fetch, aclValues: values) ?? condition(
             for: fetch,
             aclValues: values,
@@ -163,9 +170,13 @@ struct HAProxyConditionParser {
     }
 
     /// Evaluates `nbsrv` or `srv_is_up`, assuming that the servers are up.
+    ///
+    /// In TCP mode, the condition may elect a writer. It is unknown unless it only tests whether a target has any server.
     private func conditionAssumingServersUp(for fetch: HAProxySampleFetch, aclValues values: [String])
         -> ConditionExpression
     {
+        let testsForOutage: Bool = ["0", "eq 0", "le 0", "lt 1", "gt 0", "ge 1"].contains(values.joined(separator: " "))
+        if isTCPMode, !(testsForOutage && targetBackends.contains(fetch.argument)) { return .unknown(fetch.name) }
         let advice = "the condition assumes that backends are up; for failover, add backends with backup: true"
         diagnostics.add(
             .changed,

@@ -165,7 +165,9 @@ enum HAProxyFormatTranslator {
         let groups = RegexCaptureGroups.count(in: expression)
         let (before, behind) = (expression.hasPrefix("^") ? "" : "^(.*?)", expression.hasSuffix("$") ? "" : "(.*)$")
         let shift = before.isEmpty ? 0 : 1
-        let target = words[1].replacing(#/\\(\d)/#) { "${\((Int($0.output.1) ?? 0) + shift)}" }
+        let target = String(words[1]).unescapedReplacement.replacing(#/\\(\d)/#) {
+            "${\((Int($0.output.1) ?? 0) + shift)}"
+        }
         let value = (shift == 1 ? "${1}" : "") + target + (behind.isEmpty ? "" : "${\(groups + shift + 1)}")
         let whole = flags + before + (shift == 1 ? "(?:\(expression))" : expression) + behind
         return "map:"
@@ -177,4 +179,9 @@ enum HAProxyFormatTranslator {
                 preferredName: "changed"
             )
     }
+}
+
+extension String {
+    /// An HAProxy regex replacement without the backslashes that only quote punctuation, as in `\/`.
+    var unescapedReplacement: String { replacing(#/\\([^\w\\])/#) { $0.output.1 } }
 }

@@ -1,26 +1,28 @@
 import ApusConfiguration
+import Base
 
 /// Translates the health check options of an HAProxy backend into `health_check` settings.
 struct HAProxyHealthCheck {
-    /// The `health_check` settings, or nil if no server is checked.
-    private(set) var settings: Settings?
+    private(set) var settings: Settings = Settings()
+    /// The lines that are not translated, so that the check may pass where HAProxy's failed.
+    private(set) var unsupportedLines: [HAProxyLine] = []
+    /// The arguments of the `connect` rule, which override the servers' options.
+    private(set) var connectOptions: [String] = ["default"]
 
-    init(_ section: HAProxySection, servers: [HAProxyServer], diagnostics: ImportDiagnosticCollector) {
-        guard let server = servers.first(where: \.hasHealthCheck) else { return }
-        let http = section.lastLine(withKeyword: "option httpchk")
-        var settings =
-            http.map { Self.httpCheckSettings($0, section) } ?? Settings(entries: [.init(key: "type", value: "tcp")])
-        if http == nil, section.lastLine(withKeyword: "option redis-check") != nil {
-            (settings["send"], settings["expect"]) = ("PING\r\n", "+PONG")
+    private static let typesByOption: [String: String] = [
+        "option httpchk": "http", "option tcp-check": "tcp", "option redis-check": "redis",
+        "option mysql-check": "mysql",
+        "option pgsql-check": "postgresql", "option smtpchk": "smtp", "option ldap-check": "ldap",
+        "option external-check": "tcp", "option ssl-hello-chk": "tcp", "option spop-check": "tcp",
+    ]
+
+    /// Translates the section's check, with the timing of `server`.
+    init(_ section: HAProxySection, server: HAProxyServer) {
+        settings["type"] = "tcp"
+        if let option = section.lines.last(where: { Self.typesByOption[$0.keyword] != nil }) {
+            readProtocol(option, section)
         }
-        if http == nil, section.lastLine(withKeyword: "option tcp-check") != nil {
-            Self.readTCPCheck(section, &settings, diagnostics)
-        }
-        if http != nil { Self.readExpectRules(section, &settings, diagnostics) }
-        let time = { (name: String) in
-            server.options[name].flatMap { DirectiveValueConverter.haproxyDuration.convert([$0]) }
-        }
-        settings["interval"] = time("inter")
+        settings["interval"] = server.options["inter"].flatMap { DirectiveValueConverter.haproxyDuration.convert([$0]) }
         settings["timeout"] = section.lastLine(withKeyword: "timeout check").flatMap {
             DirectiveValueConverter.haproxyDuration.convert($0.arguments)
         }
@@ -28,63 +30,75 @@ struct HAProxyHealthCheck {
         if settings["timeout"] == nil { settings["timeout"] = settings["interval"] }
         settings["healthy_threshold"] = server.options["rise"].map { .text($0) }
         settings["unhealthy_threshold"] = server.options["fall"].map { .text($0) }
-        readCheckAddressAndTLS(server, &settings, diagnostics)
-        for option in ["fastinter", "downinter"] where server.options[option] != nil {
-            let text = "\(option) of server \(server.name)"
-            diagnostics.add(
-                .changed,
-                text,
-                at: server.line.position,
-                "Apus checks unhealthy backends at the normal interval"
-            )
-        }
-        for other in servers where other.hasHealthCheck && other.healthCheckOptions != server.healthCheckOptions {
-            let text = "check of server \(other.name)"
-            diagnostics.add(
-                .changed,
-                text,
-                at: other.line.position,
-                "the whole pool uses the health check of \(server.name)"
-            )
-        }
-        self.settings = settings
     }
 
-    /// Imports the check's address, port and TLS options.
-    private func readCheckAddressAndTLS(
-        _ server: HAProxyServer,
-        _ settings: inout Settings,
-        _ diagnostics: ImportDiagnosticCollector
-    ) {
-        if let host = server.options["addr"] {
-            let advice = "Apus health checks use the backend's address"
-            diagnostics.add(.changed, "addr \(host) of server \(server.name)", at: server.line.position, advice)
-        }
-        let serverPort = server.address.split(separator: ":").last.map(String.init)
-        guard let port = server.options["port"], port != serverPort else {
-            guard server.valuelessOptions.contains("check-ssl"), !server.valuelessOptions.contains("ssl") else {
-                return
+    /// The value of an option of the `connect` rule.
+    func connectOption(_ name: String) -> String? { connectOptions.drop { $0 != name }.dropFirst().first }
+
+    /// Sets the check's port if all servers share it, and otherwise each server's check port or address.
+    mutating func assignTargets(to servers: inout [HAProxyServer]) {
+        for (index, server) in servers.enumerated() {
+            let trafficPort: String = String(server.address.split(separator: ":").last ?? "")
+            let port: String = connectOption("port") ?? server.options["port"] ?? trafficPort
+            if let host = connectOption("addr") ?? server.options["addr"], !server.address.hasPrefix(host + ":") {
+                guard IPAddress(host) != nil else {
+                    unsupportedLines.append(server.line)
+                    continue
+                }
+                servers[index].checkTarget["check_address"] = .text(
+                    host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
+                )
+            } else if port != trafficPort {
+                servers[index].checkTarget["check_port"] = .text(port)
             }
-            return fallBackToTCPCheck(server, &settings, diagnostics)
         }
-        settings["port"] = .text(port)
-        // Apus does not use TLS for health checks on a separate port, so reduce `check-ssl` to a TCP connect check.
-        if server.valuelessOptions.contains("check-ssl") { fallBackToTCPCheck(server, &settings, diagnostics) }
+        guard let port = servers.first?.checkTarget["check_port"],
+            servers.allSatisfy({ $0.checkTarget["check_port"] == port })
+        else { return }
+        settings["port"] = port
+        for index in servers.indices { servers[index].checkTarget = Settings() }
     }
 
-    private func fallBackToTCPCheck(
-        _ server: HAProxyServer,
-        _ settings: inout Settings,
-        _ diagnostics: ImportDiagnosticCollector
-    ) {
-        let advice = "Apus cannot use TLS for this health check, so it only tests that a TCP connection opens"
-        diagnostics.add(.changed, "check-ssl of server \(server.name)", at: server.line.position, advice)
-        for key in ["method", "path", "host", "headers", "expected_statuses", "send", "expect"] { settings[key] = nil }
-        settings["type"] = "tcp"
+    private mutating func readProtocol(_ option: HAProxyLine, _ section: HAProxySection) {
+        settings["type"] = Self.typesByOption[option.keyword].map { .text($0) }
+        let argument: Setting? = option.arguments.dropFirst().first.map { .text($0) }
+        switch option.keyword {
+        case "option httpchk":
+            let rules: [HAProxyLine] = readConnectRule(of: "http-check", in: section)
+            let sends: [HAProxyLine] = rules.filter { $0.keyword == "http-check send" }
+            unsupportedLines += sends.filter {
+                $0 != sends[0] || !Set($0.words).isDisjoint(with: ["body", "body-lf", "uri-lf"])
+            }
+            settings = Self.httpCheckSettings(option, sends: sends.prefix(1))
+            readHTTPExpectRules(rules.filter { $0.keyword == "http-check expect" })
+        case "option tcp-check": readSteps(readConnectRule(of: "tcp-check", in: section))
+        case "option mysql-check", "option pgsql-check": settings["user"] = argument
+        case "option smtpchk": settings["host"] = argument
+        case "option external-check": unsupportedLines.append(option)
+        default: break
+        }
+    }
+
+    /// Reads the first `connect` rule of a rule set, and returns the `send` and `expect` rules of that connection.
+    private mutating func readConnectRule(of ruleSet: String, in section: HAProxySection) -> [HAProxyLine] {
+        func isRule(_ line: HAProxyLine) -> Bool {
+            line.words[0] == ruleSet && line.keyword.contains(#/ (connect|expect|send(?!-state))/#)
+        }
+        // A section's rules replace those of its defaults.
+        var rules: [HAProxyLine] = (section.nonInheritedLines ?? []).filter(isRule)
+        if rules.isEmpty { rules = section.lines.filter(isRule) }
+        if let first = rules.first, first.words[1] == "connect" {
+            connectOptions = rules.removeFirst().arguments
+            if !Set(connectOptions).isDisjoint(with: ["via-socks4", "alpn", "proto"]) {
+                unsupportedLines.append(first)
+            }
+        }
+        unsupportedLines += rules.filter { $0.words[1] == "connect" }
+        return Array(rules.prefix { $0.words[1] != "connect" })
     }
 
     /// Translates `option httpchk [METHOD] [URI] [VERSION [HEADERS]]` and `http-check send` into check settings.
-    private static func httpCheckSettings(_ line: HAProxyLine, _ section: HAProxySection) -> Settings {
+    private static func httpCheckSettings(_ line: HAProxyLine, sends: ArraySlice<HAProxyLine>) -> Settings {
         var settings = Settings()
         var method = line.arguments.count > 1 ? line.arguments[0] : nil
         var path = line.arguments.count > 1 ? line.arguments[1] : line.arguments.first
@@ -95,7 +109,7 @@ struct HAProxyHealthCheck {
             let parts = header.split(separator: ":", maxSplits: 1).map { String($0.drop { $0 == " " }) }
             if parts.count == 2 { headers.append((parts[0], parts[1])) }
         }
-        for send in section.allLines(withKeyword: "http-check send") {
+        for send in sends {
             var words = send.arguments[...]
             while let word = words.popFirst() {
                 switch word {
@@ -120,87 +134,76 @@ struct HAProxyHealthCheck {
         return settings
     }
 
-    private static func readExpectRules(
-        _ section: HAProxySection,
-        _ settings: inout Settings,
-        _ diagnostics: ImportDiagnosticCollector
-    ) {
+    /// Parses an `expect` rule, skipping the options that only affect logs and buffering.
+    private static func expectation(of line: HAProxyLine) -> (kind: String, value: String, isNegated: Bool) {
+        let options: Set<String> = [
+            "min-recv", "comment", "ok-status", "error-status", "tout-status", "on-success", "on-error", "status-code",
+        ]
+        var words: ArraySlice<String> = line.arguments[...]
+        while options.contains(words.first ?? "") { words = words.dropFirst(2) }
+        let isNegated: Bool = words.first == "!"
+        if isNegated { words.removeFirst() }
+        return (words.first ?? "", words.dropFirst().first ?? "", isNegated)
+    }
+
+    private mutating func readHTTPExpectRules(_ rules: [HAProxyLine]) {
         settings["expected_statuses"] = "200-399"
-        for line in section.allLines(withKeyword: "http-check expect") {
-            let words = line.arguments.filter { !["comment", "!"].contains($0) }
-            let value = words.dropFirst().joined(separator: " ")
-            switch words.first {
-            case _ where line.arguments.contains("!"):
-                diagnostics.add(
-                    .notImported,
-                    line.text,
-                    at: line.position,
-                    "unsupported expect rule: set health_check.expect to the required content"
-                )
-            case "status":
-                let statuses = value.split(separator: ",").map { Setting.text(String($0)) }
-                settings["expected_statuses"] = statuses.count == 1 ? statuses[0] : .list(statuses)
-            case "string": settings["expect"] = .text(value)
-            case "rstring": settings["expect.regex"] = .text(value)
-            case "rstatus":
-                let digit = value.drop { !$0.isNumber }.prefix(1)
-                settings["expected_statuses"] = .text("\(digit)00-\(digit)99")
-            default: diagnostics.add(.notImported, line.text, at: line.position, "set health_check.expect")
+        var accepted: [Int] = Array(200...599)
+        for line in rules {
+            let (kind, value, isNegated): (String, String, Bool) = Self.expectation(of: line)
+            if kind == "status" {
+                let ranges: [[Int]] = value.split(separator: ",").map {
+                    $0.split(separator: "-").compactMap { Int($0) }
+                }
+                accepted.removeAll { status in
+                    ranges.contains { ($0.first ?? 0) <= status && status <= ($0.last ?? 0) } == isNegated
+                }
+            } else if kind == "rstatus", let regex = try? Regex(value) {
+                accepted.removeAll { String($0).contains(regex) == isNegated }
+            } else {
+                if !isNegated, settings["expect"] == nil, let payload = Self.payload(value, format: kind) {
+                    settings["expect"] = payload
+                } else {
+                    unsupportedLines.append(line)
+                }
+                continue
+            }
+            let all: Set<Int> = Set(accepted)
+            let starts: [Int] = accepted.filter { !all.contains($0 - 1) }
+            let ends: [Int] = accepted.filter { !all.contains($0 + 1) }
+            let ranges: [Setting] = zip(starts, ends).map { .text($0 == $1 ? "\($0)" : "\($0)-\($1)") }
+            settings["expected_statuses"] = ranges.count == 1 ? ranges[0] : .list(ranges)
+        }
+    }
+
+    private mutating func readSteps(_ rules: [HAProxyLine]) {
+        var steps: [Setting] = []
+        for line in rules {
+            let isExpect: Bool = line.words[1] == "expect"
+            let (kind, value, isNegated): (String, String, Bool) =
+                isExpect ? Self.expectation(of: line) : (line.words[1], line.arguments.first ?? "", false)
+            if !isNegated, let payload = Self.payload(value, format: kind) {
+                steps.append([(isExpect ? "expect" : "send"): payload])
+            } else {
+                // The report must not quote a payload, which may contain a password.
+                unsupportedLines.append(isExpect ? line : HAProxyLine(words: [line.keyword], position: line.position))
             }
         }
+        if !steps.isEmpty { settings["steps"] = .list(steps) }
     }
 
-    /// Imports `tcp-check send` and the last `tcp-check expect`.
-    private static func readTCPCheck(
-        _ section: HAProxySection,
-        _ settings: inout Settings,
-        _ diagnostics: ImportDiagnosticCollector
-    ) {
-        let expected = section.allLines(withKeyword: "tcp-check expect")
-        guard let last = expected.last else { return }
-        guard let response = decodeTCPCheckPayload(last.arguments.dropFirst(), format: last.arguments.first ?? "")
-        else {
-            diagnostics.add(.changed, last.text, at: last.position, "Apus health checks only open a connection")
-            return
+    /// Translates the payload of a `send` or `expect` rule, or returns nil if its format is unsupported.
+    private static func payload(_ text: String, format: String) -> Setting? {
+        if format == "rstring" { return ["regex": .text(text)] }
+        if ["binary", "send-binary"].contains(format) { return ["hex": .text(text)] }
+        guard ["string", "send"].contains(format) else { return nil }
+        let escapes: [Substring: UInt8] = ["r": 13, "n": 10, "t": 9]
+        let bytes: [UInt8] = text.matches(of: #/\\([rnt]|x[0-9a-fA-F]{2})|./#).flatMap { match -> [UInt8] in
+            guard let escape = match.output.1 else { return Array(match.output.0.utf8) }
+            return [escapes[escape] ?? UInt8(escape.dropFirst(), radix: 16) ?? 0]
         }
-        let sent = section.lines.filter { $0.keyword.hasPrefix("tcp-check send") }.compactMap { line in
-            decodeTCPCheckPayload(
-                line.arguments.prefix(1),
-                format: line.keyword == "tcp-check send" ? "string" : "binary"
-            )
-        }.flatMap { $0 }
-        if !sent.isEmpty { setPayload(sent, forKey: "send", in: &settings) }
-        setPayload(response, forKey: "expect", in: &settings)
-        for other in expected.dropLast() {
-            diagnostics.add(
-                .changed,
-                other.text,
-                at: other.position,
-                "only the last 'tcp-check expect' rule is imported"
-            )
-        }
-    }
-
-    /// Decodes the payload of a `tcp-check` line.
-    ///
-    /// Returns nil for a regex.
-    private static func decodeTCPCheckPayload(_ words: ArraySlice<String>, format: String) -> [UInt8]? {
-        let text = words.joined(separator: " ")
-        switch format {
-        case "string":
-            return Array(
-                text.replacing("\\r", with: "\r").replacing("\\n", with: "\n").replacing("\\0", with: "\0").utf8
-            )
-        case "binary":
-            let digits = text.compactMap(\.hexDigitValue)
-            return stride(from: 0, to: digits.count - 1, by: 2).map { UInt8(digits[$0] << 4 | digits[$0 + 1]) }
-        default: return nil
-        }
-    }
-
-    private static func setPayload(_ bytes: [UInt8], forKey key: String, in settings: inout Settings) {
-        let isText = bytes.allSatisfy { 0x20...0x7E ~= $0 || [0x0A, 0x0D].contains($0) }
-        let digits = bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
-        settings[key] = isText ? .text(String(decoding: bytes, as: UTF8.self)) : ["hex": .text(digits)]
+        let isText: Bool = bytes.allSatisfy { 0x20...0x7E ~= $0 || [0x0A, 0x0D].contains($0) }
+        let digits: String = bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
+        return isText ? .text(String(decoding: bytes, as: UTF8.self)) : ["hex": .text(digits)]
     }
 }

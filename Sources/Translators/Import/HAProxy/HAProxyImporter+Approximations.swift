@@ -18,6 +18,9 @@ extension HAProxyImporter {
     func reportApproximations(in sections: [HAProxySection]) {
         for section in sections {
             for line in section.lines {
+                if let advice = line.adviceIfUnread(in: section) {
+                    diagnostics.add(.notImported, line.text, at: line.position, advice)
+                }
                 if let advice = line.behaviorDifference(in: section) {
                     diagnostics.add(.changed, line.text, at: line.position, advice)
                 }
@@ -47,8 +50,27 @@ extension HAProxyLine {
             && arguments.count > 1
     }
 
+    /// Returns advice if the importer does not read this line in this kind of section.
+    fileprivate func adviceIfUnread(in section: HAProxySection) -> String? {
+        switch (section.kind, keyword) {
+        case ("userlist", "user"), ("userlist", "group"), ("resolvers", "nameserver"), ("global", "log"): nil
+        case ("resolvers", "hold") where arguments.first == "valid": nil
+        case ("resolvers", _): "review the settings under 'resolver'"
+        case ("userlist", _): "has no known equivalent"
+        case (_, "log") where arguments.first != "global": "Apus has one log destination: set log.access and log.syslog"
+        case (_, "no") where arguments.first == "log": "all listeners share one access log"
+        case ("backend", "http-request set-src"): "set trusted_proxies for the listener"
+        case (_, "stick store-response"): "Apus has no stick tables: review 'sticky' for the pool"
+        default: nil
+        }
+    }
+
     /// Describes how Apus behaves differently from HAProxy for this line, or returns nil if typical requests are unaffected.
     fileprivate func behaviorDifference(in section: HAProxySection) -> String? {
+        if text.contains("\u{FFFD}") { return ImportDiagnostic.encodingAdvice }
+        if section.kind == "global", words.starts(with: ["log", "stderr"]) {
+            return "Apus writes the access log to stdout"
+        }
         if keyword.hasSuffix("replace-value") {
             return "Apus matches the whole header value, not each comma-separated element"
         }

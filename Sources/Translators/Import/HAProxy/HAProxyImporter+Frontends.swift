@@ -10,7 +10,7 @@ extension HAProxyImporter {
         if binds.isEmpty {
             binds = HAProxyBind.parseAll(Array(section.arguments.dropFirst().filter { $0.contains(":") }))
         }
-        let comments = reportUnsupportedDirectives(section)
+        var comments = reportUnsupportedDirectives(section)
         let hasBackend = ["use_backend", "default_backend", "server", "server-template"].contains {
             section.lastLine(withKeyword: $0) != nil
         }
@@ -34,7 +34,9 @@ extension HAProxyImporter {
         importedConfig.sourceConfigDefinesListeners = true
         reportUnsupportedBinds(of: section)
         let kind = section.listenerKind
-        let steps = routingSteps(of: section)
+        let reported: Int = diagnostics.recordedDiagnostics.count
+        let steps = closingAddressRules(in: routingSteps(of: section), of: section)
+        if kind == .tcp { comments += diagnostics.closureComments(after: reported) }
         reportOrderDependentRules(of: section)
         for (index, bind) in binds.enumerated() {
             let port = bind.port.map { "\($0)" } ?? "unix"
@@ -55,9 +57,7 @@ extension HAProxyImporter {
             readListenerSettings(of: &listener, section, bind)
             let info = ConditionExpression.ListenerInfo(usesTLS: bind.usesTLS, port: bind.port)
             listener.routes = RoutingTreeFlattener(listenerInfo: info, listenerProtocol: kind, diagnostics: diagnostics)
-                .routes(
-                    of: steps
-                )
+                .routes(of: steps)
             if kind == .tcp { listener.hoistConnectionLimits(of: steps) }
             listener.substituteListenPort(bind.port)
             for (option, rule) in bind.unsupportedOptions { reportBindOption(option, rule, section, &listener) }
@@ -136,7 +136,7 @@ extension HAProxyImporter {
         }
         var route = ImportedRoute.proxying(toPool: Self.poolName(forSection: section.name))
         route.origin = ImportedRoute.SourceDirective(directive: "listen \(section.name)", position: section.position)
-        return [.route(.constant(true), route)]
+        return serverSteps(of: section, route: route)
     }
 
     private func routingSteps(of section: HAProxySection) -> [RoutingTreeNode] {
@@ -148,8 +148,9 @@ extension HAProxyImporter {
             guard !when.hasUnknownCondition else {
                 // The `use_backend` condition cannot be translated, so respond with 501 rather than send its requests to the wrong backend.
                 let advice = "the condition has no equivalent in Apus: add a 'match' to the route"
+                let severity: ImportDiagnostic.Severity = section.listenerKind == .tcp ? .denied : .returns501
                 routing.append(
-                    .route(when, .notImplemented(diagnostics.add(.returns501, line.text, at: line.position, advice)))
+                    .route(when, .notImplemented(diagnostics.add(severity, line.text, at: line.position, advice)))
                 )
                 continue
             }
@@ -200,30 +201,71 @@ extension HAProxyImporter {
         route.settings[["response_headers", "add", "Set-Cookie"]] = singleServerPersistenceCookie(of: backend).map {
             .text($0)
         }
-        let chosen = backend.allLines(withKeyword: "use-server").compactMap { line -> RoutingTreeNode? in
-            guard let pool = makeSingleServerPool(ofServer: line, in: backend) else { return nil }
+        let steps: [RoutingTreeNode] = statsPageSteps(of: backend) + serverSteps(of: backend, route: route)
+        return closingAddressRules(in: rules.routingSteps(followedBy: steps), of: backend)
+    }
+
+    /// The steps for a section's `use-server` rules, followed by the route to its pool.
+    private func serverSteps(of backend: HAProxySection, route: ImportedRoute) -> [RoutingTreeNode] {
+        let conditions: HAProxyConditionParser = ruleTranslator(backend).conditionParser
+        let lines: [HAProxyLine] = backend.allLines(withKeyword: "use-server").filter {
+            !$0.testsServerState(in: backend)
+        }
+        let chosen: [RoutingTreeNode] = lines.compactMap { line in
+            guard let pool = makeSingleServerPool(ofServer: line, in: backend) else {
+                let closes: Bool = backend.listenerKind == .tcp
+                let advice: String = "unknown server: add a pool and a route for it"
+                diagnostics.add(closes ? .denied : .notImported, line.text, at: line.position, advice)
+                return closes ? .route(conditions.condition(of: line), .responding(withStatus: 403)) : nil
+            }
             var one = route
             (one.actionSettings, one.origin) = (ImportedRoute.proxying(toPool: pool).actionSettings, line.origin)
-            return .route(rules.conditionParser.condition(of: line), one)
+            return .route(conditions.condition(of: line), one)
         }
-        return rules.routingSteps(followedBy: statsPageSteps(of: backend) + chosen + [.route(.constant(true), route)])
+        return chosen + [.route(.constant(true), route)]
     }
 
     /// Creates a single-server pool for `use-server` and returns its name, or nil if the server is unknown.
     private func makeSingleServerPool(ofServer line: HAProxyLine, in backend: HAProxySection) -> String? {
         guard let name = line.arguments.first,
             let server = backend.allLines(withKeyword: "server").first(where: { $0.arguments.first == name }),
-            var pool = importedConfig.pools.first(where: { $0.name == Self.poolName(forSection: backend.name) })
+            var pool = importedConfig.pool(named: Self.poolName(forSection: backend.name))
         else { return nil }
         let address = HAProxyServer(server, common: []).address
         pool.name = NameSanitizer.sanitize("\(pool.name)-\(name)")
-        pool.settings["backends"] = [.text(address)]
+        let original: Setting? = pool.settings["backends"]?.elements.first { $0.settings["address"]?.text == address }
+        let entries: [Settings.Entry] = (original?.settings.entries ?? []).filter {
+            $0.key == "address" || $0.key.hasPrefix("check_")
+        }
+        pool.settings["backends"] = [entries.count > 1 ? .mapping(Settings(entries: entries)) : .text(address)]
         pool.comments = []
         importedConfig.pools[importedConfig.findOrAddPool(named: pool.name)] = pool
         return pool.name
     }
 
     // MARK: Clients
+
+    /// Closes the routes that test the client IP if `trusted_proxies` cannot reproduce the section's `set-src` rules.
+    private func closingAddressRules(in steps: [RoutingTreeNode], of section: HAProxySection) -> [RoutingTreeNode] {
+        let lines: [HAProxyLine] = section.lines.filter { $0.words.prefix(3).contains("set-src") }
+        guard let line = lines.first else { return steps }
+        let source: RequestCondition.Subject? = HAProxySampleFetch(line.arguments.first ?? "").requestAttribute
+        if lines.count == 1, section.kind != "backend",
+            [.header("x-forwarded-for"), .header("x-real-ip")].contains(source)
+        {
+            switch ruleTranslator(section).conditionParser.condition(of: line).simplified {
+            case .constant(true): return steps
+            case .condition(let test) where test.subject == .client && !test.isNegated: return steps
+            default: break
+            }
+        }
+        let advice: String = "address rules would see another client IP: set trusted_proxies, then restore the rules"
+        return steps.map {
+            $0.closingAddressRules(maps: mapTranslator.mapsByName) {
+                diagnostics.add(.denied, line.text, at: line.position, advice)
+            }
+        }
+    }
 
     /// Imports `http-request set-src`, which takes the client IP from a downstream proxy.
     private func readTrustedProxies(of listener: inout ImportedConfig.Listener, _ section: HAProxySection) {

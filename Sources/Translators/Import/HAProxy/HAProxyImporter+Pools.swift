@@ -28,11 +28,7 @@ extension HAProxyImporter {
             importedConfig.addSourceProxyDefaults(["retries.on": "connect_failure"], to: &pool.settings)
         }
         var servers = readServers(in: section)
-        let names = servers.map(\.name)
-        var backends: [Setting] = []
         for server in servers {
-            let isNamed = names.count { $0 == server.name } == 1
-            backends.append(server.backendSetting(includesName: isNamed))
             pool.comments += diagnostics.recordAndMakeYAMLComments(
                 for: server.unsupportedOptions.compactMap {
                     DirectiveImportRule.diagnostic(
@@ -44,21 +40,6 @@ extension HAProxyImporter {
                 }
             )
         }
-        for template in section.allLines(withKeyword: "server-template") where template.arguments.count > 2 {
-            let address = template.arguments[2]
-            backends.append(
-                address.hasPrefix("_")
-                    ? ["srv": .text(String(address.prefix { $0 != ":" }))]
-                    : .text(NginxProxyPassTarget.address(address, defaultPort: 80))
-            )
-            servers.append(
-                HAProxyServer(
-                    HAProxyLine(words: ["server"] + template.arguments.dropFirst(), position: template.position),
-                    common: section.allLines(withKeyword: "default-server")
-                )
-            )
-        }
-        if !backends.isEmpty { pool.settings["backends"] = .list(backends) }
         addDefaultServerTimeouts(section, servers, to: &pool.settings)
         for server in servers { readConnectionOptions(server, &pool) }
         if let other = servers.first(where: {
@@ -68,15 +49,26 @@ extension HAProxyImporter {
             pool.comments.append(diagnostics.add(.changed, other.line.text, at: other.line.position, advice))
         }
         readPassiveHealth(servers, &pool)
-        readHealthCheck(section, servers, &pool)
-        readSourceAddress(servers, &pool)
+        readHealthCheck(section, &servers, &pool)
+        readSingleWriter(section, servers, &pool)
+        readSourceAddress(section, servers, &pool)
+        let serversByName: [String: [HAProxyServer]] = Dictionary(grouping: servers, by: \.name)
+        let backends: [Setting] = servers.map {
+            $0.backendSetting(includesName: $0.line.keyword == "server" && serversByName[$0.name]?.count == 1)
+        }
+        if !backends.isEmpty { pool.settings["backends"] = .list(backends) }
         importedConfig.pools[index] = pool
     }
 
     /// Reads the `server` lines of a section, and assigns the backup servers to tiers.
     private func readServers(in section: HAProxySection) -> [HAProxyServer] {
-        var servers = section.allLines(withKeyword: "server").map {
-            HAProxyServer($0, common: section.allLines(withKeyword: "default-server"))
+        var servers: [HAProxyServer] = []
+        var defaults: [HAProxyLine] = []
+        for line in section.lines {
+            if line.keyword == "default-server" { defaults.append(line) }
+            if ["server", "server-template"].contains(line.keyword) {
+                servers.append(HAProxyServer(line, common: defaults))
+            }
         }
         let hasAllBackups = section.lastLine(withKeyword: "option allbackups") != nil
         let backups = servers.indices.filter { servers[$0].isBackup }
@@ -87,44 +79,25 @@ extension HAProxyImporter {
         return servers
     }
 
-    /// Imports the servers' `source` option if they all have the same fixed address.
-    private func readSourceAddress(_ servers: [HAProxyServer], _ pool: inout ImportedConfig.Pool) {
-        guard let server = servers.first(where: { $0.options["source"] != nil }), let source = server.options["source"]
-        else { return }
-        guard servers.allSatisfy({ $0.options["source"] == source }),
-            let setting = DirectiveValueConverter.sourceAddress.convert([source])
-        else {
-            diagnostics.add(
-                .notImported,
-                server.line.text,
-                at: server.line.position,
-                "source_addresses takes fixed addresses, which apply to the whole pool"
-            )
-            return
-        }
-        pool.settings["source_addresses"] = setting
-    }
-
-    private func readHealthCheck(
+    /// Imports `source` if it gives all servers the same fixed address.
+    private func readSourceAddress(
         _ section: HAProxySection,
         _ servers: [HAProxyServer],
         _ pool: inout ImportedConfig.Pool
     ) {
-        if let check = HAProxyHealthCheck(section, servers: servers, diagnostics: diagnostics).settings {
-            pool.settings["health_check"] = .mapping(check)
-            let times: KeyValuePairs<String, Setting> = [
-                "health_check.interval": "2s", "health_check.timeout": "2s", "health_check.healthy_threshold": "2",
-            ]
-            importedConfig.addSourceProxyDefaults(times, to: &pool.settings)
-            if let time = servers.lazy.compactMap({ $0.options["slowstart"] }).first {
-                pool.settings["slow_start.window"] = DirectiveValueConverter.haproxyDuration.convert([time])
-            }
-        } else if let line = servers.first(where: { $0.options["slowstart"] != nil })?.line {
-            diagnostics.add(
-                .notImported,
-                line.text,
-                at: line.position,
-                ImportedConfig.Pool.slowStartAdvice
+        let common: HAProxyLine? = section.lastLine(withKeyword: "source")
+        guard let line = servers.first(where: { $0.options["source"] != nil })?.line ?? common else { return }
+        let sources: [[String]] = servers.map { server in
+            server.options["source"] == nil
+                ? common?.arguments ?? [] : ["source", "usesrc"].compactMap { server.options[$0] }
+        }
+        if Set(sources).count <= 1,
+            let address = DirectiveValueConverter.sourceAddress.convert(sources.first ?? line.arguments)
+        {
+            pool.settings["source_addresses"] = address
+        } else {
+            pool.comments.append(
+                diagnostics.add(.notImported, line.text, at: line.position, DirectiveValueConverter.sourceAddressAdvice)
             )
         }
     }
@@ -157,33 +130,7 @@ extension HAProxyImporter {
     /// Reads how to connect to a server; in Apus this is the same for all backends of a pool.
     private func readConnectionOptions(_ server: HAProxyServer, _ pool: inout ImportedConfig.Pool) {
         if server.valuelessOptions.contains("ssl"), pool.settings["tls"] == nil {
-            var tls = Settings()
-            let sni = server.options["sni"]
-            let name =
-                sni?.wholeMatch(of: #/str\(([^)]+)\)/#).map { String($0.output.1) }
-                ?? server.options["verifyhost"]
-            tls["server_name"] = name.map { .text($0) }
-            if name == nil, let sni, HAProxySampleFetch(sni).requestAttribute == .host || sni == "ssl_fc_sni" {
-                tls["server_name"] = "${host}"
-            }
-            if (server.options["verify"] ?? globalSection.lastLine(withKeyword: "ssl-server-verify")?.arguments.first)
-                == "none"
-            {
-                tls["verify"] = "false"
-            } else {
-                tls["ca"] = server.options["ca-file"].flatMap {
-                    $0.hasPrefix("@") ? nil : .text(resolvePath($0, baseDirectoryKeyword: "ca-base"))
-                }
-                if tls["server_name"] == nil {
-                    let advice =
-                        "the certificate must match the host in the address; set tls.server_name to override"
-                    diagnostics.add(.changed, "ssl of server \(server.name)", at: server.line.position, advice)
-                }
-            }
-            tls["certificate"] = server.options["crt"].map { .text(resolvePath($0, baseDirectoryKeyword: "crt-base")) }
-            pool.settings["tls"] = .mapping(
-                tls.isEmpty ? Settings(entries: [.init(key: "verify", value: "true")]) : tls
-            )
+            pool.settings["tls"] = tlsSetting(of: server, sni: server.options["sni"])
         }
         if server.options["proto"] == "h2" || server.options["alpn"]?.hasPrefix("h2") ?? false {
             pool.settings["protocol"] = "h2"
@@ -192,6 +139,34 @@ extension HAProxyImporter {
         if server.valuelessOptions.contains(where: { $0.hasPrefix("send-proxy-v2") }) {
             pool.settings["send_proxy"] = "v2"
         }
+    }
+
+    /// The TLS settings for a server's traffic or checks, where `sni` is a sample expression.
+    func tlsSetting(of server: HAProxyServer, sni: String?) -> Setting {
+        var tls = Settings()
+        let name =
+            sni?.wholeMatch(of: #/str\(([^)]+)\)/#).map { String($0.output.1) }
+            ?? server.options["verifyhost"]
+        tls["server_name"] = name.map { .text($0) }
+        if name == nil, let sni, HAProxySampleFetch(sni).requestAttribute == .host || sni == "ssl_fc_sni" {
+            tls["server_name"] = "${host}"
+        }
+        if (server.options["verify"] ?? globalSection.lastLine(withKeyword: "ssl-server-verify")?.arguments.first)
+            == "none"
+        {
+            tls["verify"] = "false"
+        } else {
+            tls["ca"] = server.options["ca-file"].flatMap {
+                $0.hasPrefix("@") ? nil : .text(resolvePath($0, baseDirectoryKeyword: "ca-base"))
+            }
+            if tls["server_name"] == nil {
+                let advice =
+                    "the certificate must match the host in the address; set tls.server_name to override"
+                diagnostics.add(.changed, "ssl of server \(server.name)", at: server.line.position, advice)
+            }
+        }
+        tls["certificate"] = server.options["crt"].map { .text(resolvePath($0, baseDirectoryKeyword: "crt-base")) }
+        return tls.isEmpty ? ["verify": "true"] : .mapping(tls)
     }
 
     /// Resolves a relative path against a base directory from the `global` section.
@@ -248,7 +223,7 @@ extension HAProxyImporter {
             readStickyCookie(cookie, cookieName: name, into: &pool)
         }
         if let stick = section.lines.last(where: { ["stick on", "stick match"].contains($0.keyword) }),
-            pool.settings["sticky"] == nil
+            pool.settings["sticky"] == nil, section.singleWriterLine == nil
         {
             let fetch = HAProxySampleFetch(stick.arguments.first ?? "")
             switch fetch.requestAttribute {

@@ -202,7 +202,11 @@ final class HAProxyImporter {
                 $0.hasPrefix($1) ? String($0.dropFirst($1.count)) : $0
             }
         }
-        guard !servers.isEmpty, importedConfig.settings["resolver.servers"] == nil else { return }
+        guard !servers.isEmpty, importedConfig.settings["resolver.servers"] == nil else {
+            let advice: String = "all pools share one resolver: review the settings under 'resolver'"
+            diagnostics.add(.notImported, "resolvers \(section.name)", at: section.position, advice)
+            return
+        }
         importedConfig.settings["resolver.servers"] = .list(servers.prefix(8).map { .text($0) })
         let valid = section.lines.last { $0.words.prefix(2) == ["hold", "valid"] }
         importedConfig.settings["resolver.interval"] = valid.flatMap {

@@ -221,7 +221,9 @@ extension HAProxyRuleTranslator {
     {
         guard arguments.count > 2, !when.hasUnknownCondition else { return reportUnsupported(line) }
         let name = arguments[0].lowercased()
-        let text = arguments[2...].joined(separator: " ").replacing(#/\\(\d)/#) { "${\($0.output.1)}" }
+        let text = arguments[2...].joined(separator: " ").unescapedReplacement.replacing(#/\\(\d)/#) {
+            "${\($0.output.1)}"
+        }
         guard let value = HAProxyFormatTranslator.translateFormatString(text, using: mapTranslator) else {
             return reportUnsupported(line)
         }
@@ -269,7 +271,10 @@ extension HAProxyRuleTranslator {
     {
         var change: SimplifiedPathRewrite?
         if isRegexReplace, arguments.count > 1 {
-            change = SimplifiedPathRewrite(arguments[0], arguments[1].replacing(#/\\(\d)/#) { "$\($0.output.1)" })
+            change = SimplifiedPathRewrite(
+                arguments[0],
+                arguments[1].unescapedReplacement.replacing(#/\\(\d)/#) { "$\($0.output.1)" }
+            )
         } else if let match = (arguments.first ?? "").wholeMatch(
             of: #/%\[(?:path|url|pathq),regsub\(\^([^,()\[\].*+?|$\\]*?)\/?,([^,)\\]*)(?:,[a-z]*)?\)\]/#
         ) {

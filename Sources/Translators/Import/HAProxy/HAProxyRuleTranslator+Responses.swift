@@ -56,7 +56,9 @@ extension HAProxyRuleTranslator {
         default:
             guard arguments.count > 2 else { return nil }
             let expression = StringMatchPattern(kind: .regexSearch, text: arguments[1]).regex
-            let text = arguments[2...].joined(separator: " ").replacing(#/\\(\d)/#) { "${\($0.output.1)}" }
+            let text = arguments[2...].joined(separator: " ").unescapedReplacement.replacing(#/\\(\d)/#) {
+                "${\($0.output.1)}"
+            }
             guard !text.contains("%[") else { return nil }
             change[["replace", first.lowercased()]] = ["regex": .text(expression), "with": .text(text)]
         }

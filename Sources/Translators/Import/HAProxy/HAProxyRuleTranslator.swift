@@ -49,7 +49,7 @@ struct HAProxyRuleTranslator {
         var allowed: [String: [ConditionExpression]] = [:]
         // Later rules match against the path as rewritten by earlier rules.
         var rewritten: ConditionalPathRewrite?
-        let lines = section.lines.inEvaluationOrder.filter { $0.keyword != "acl" }
+        let lines = section.lines.inEvaluationOrder.filter { !["acl", "use-server"].contains($0.keyword) }
         let hasTooManyRewrites = lines.count(where: rewritesPathConditionally) > Self.maxConditionalRulesPerRoute
         for (index, line) in lines.enumerated() {
             let isTCP = line.keyword.hasPrefix("tcp-request")

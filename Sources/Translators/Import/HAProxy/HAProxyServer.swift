@@ -15,13 +15,16 @@ struct HAProxyServer {
     ///
     /// Lower tiers are used first.
     var backupTier = 1
+    /// The `check_port` or `check_address`, if the pool's health check does not imply it.
+    var checkTarget: Settings = Settings()
 
     init(_ line: HAProxyLine, common: [HAProxyLine]) {
         self.line = line
         name = line.arguments.first ?? ""
-        address = Self.parseAddress(line.arguments.dropFirst().first ?? "", line)
+        let words: ArraySlice<String> = line.arguments.dropFirst(line.keyword == "server-template" ? 2 : 1)
+        address = Self.parseAddress(words.first ?? "", line)
         for defaults in common { parseOptions(defaults.arguments[...]) }
-        parseOptions(line.arguments.dropFirst(2))
+        parseOptions(words.dropFirst())
     }
 
     private static func parseAddress(_ text: String, _ line: HAProxyLine) -> String {
@@ -69,6 +72,7 @@ struct HAProxyServer {
                 text += " \(value)"
             } else {
                 valuelessOptions.insert(word)
+                valuelessOptions.remove(word.hasPrefix("no-") ? String(word.dropFirst(3)) : "no-" + word)
             }
             switch option.rule.resolved(forArguments: options[word].map { [$0] } ?? []) {
             case .handled, .unneeded: break
@@ -81,11 +85,16 @@ struct HAProxyServer {
     /// Whether health checks are enabled.
     var hasHealthCheck: Bool { valuelessOptions.contains("check") }
 
-    /// The options that affect the server's health check.
+    /// Whether HAProxy checks the server over TLS, unless a `connect` rule decides.
+    var checksWithTLS: Bool {
+        valuelessOptions.contains("check-ssl")
+            || valuelessOptions.contains("ssl") && !valuelessOptions.contains("no-check-ssl") && options["port"] == nil
+                && options["addr"] == nil
+    }
+
+    /// The health check options that Apus sets for a whole pool.
     var healthCheckOptions: [String?] {
-        ["inter", "rise", "fall", "port", "addr"].map { options[$0] } + [
-            valuelessOptions.contains("check-ssl") ? "ssl" : nil
-        ]
+        ["inter", "rise", "fall", "check-sni"].map { options[$0] } + ["\(hasHealthCheck) \(checksWithTLS)"]
     }
 
     /// The server as an entry of `backends`.
@@ -93,10 +102,12 @@ struct HAProxyServer {
         var settings = Settings()
         // Omit the server's name if it only repeats the server's address.
         let host = address.split(separator: ":").first.map(String.init) ?? address
-        if includesName, name != host, !address.hasPrefix("unix:") {
+        if includesName, name != host, !address.hasPrefix("unix:"), !address.hasPrefix("_") {
             settings["name"] = .text(NameSanitizer.sanitize(name))
         }
-        settings["address"] = .text(address)
+        let isSRV: Bool = address.hasPrefix("_")
+        settings[isSRV ? "srv" : "address"] = .text(isSRV ? host : address)
+        settings.entries += checkTarget.entries
         if let weight = options["weight"].flatMap(Int.init), weight != 1 {
             settings["weight"] = .text("\(weight)")
         }
@@ -105,6 +116,6 @@ struct HAProxyServer {
         }
         if isBackup { settings["backup"] = backupTier == 1 ? "true" : .text("\(backupTier)") }
         if valuelessOptions.contains("disabled") { settings["weight"] = "0" }
-        return settings.entries.count == 1 ? .text(address) : .mapping(settings)
+        return settings.entries.count == 1 && !isSRV ? .text(address) : .mapping(settings)
     }
 }

@@ -72,12 +72,15 @@ extension ImportedConfig {
         comments += differences.filter(\.0).map(\.1)
     }
 
-    /// Adds comments on how timeouts and client limits differ, where the imported settings use them.
+    /// Adds comments on how connection reuse, timeouts and client limits differ, where the imported settings use them.
     mutating func addLimitDifferenceComments() {
         let routes: [Settings] = listeners.flatMap(\.routes).map(\.settings)
         let all: [Settings] = routes + listeners.map(\.settings) + pools.map(\.settings)
         if all.contains(where: { $0["timeouts"]?.allStrings.contains(UnitConverter.maxTimeoutText) == true }) {
             comments.append("A timeout cannot be disabled in Apus; the longest one is \(UnitConverter.maxTimeoutText).")
+        }
+        if listeners.contains(where: { $0.kind == .http && $0.routes.contains(where: \.isProxied) }) {
+            comments.append("Backend connections are reused and shared among clients, unless a pool has keepalive: 0.")
         }
         if routes.count(where: { $0["rate_limit"] != nil || $0["client_limit"] != nil }) > 1 {
             comments.append(

@@ -59,7 +59,11 @@ extension ImportedConfig {
         for listener in listeners where listener.kind != .http && listener.routes.isEmpty {
             comments += ["\(listener.name) on \(listener.address) is omitted:"] + listener.comments
         }
-        for index in pools.indices { pools[index].omitTLSFiles(where: { !exists($0) }, reportMissing: report) }
+        for index in pools.indices {
+            for key in ["tls", "health_check.tls"] {
+                pools[index].omitTLSFiles(under: key, where: { !exists($0) }, reportMissing: report)
+            }
+        }
     }
 }
 
@@ -70,19 +74,25 @@ extension ImportedConfig.Pool {
     /// Removes references to missing TLS files.
     ///
     /// If a pool's CA file is missing, no backend certificate passes verification.
-    fileprivate mutating func omitTLSFiles(where isMissing: (String) -> Bool, reportMissing: (String, String) -> Void) {
-        for (key, other) in [("tls.ca", "tls.ca"), ("tls.certificate", "tls.key"), ("tls.key", "tls.certificate")] {
+    fileprivate mutating func omitTLSFiles(
+        under tls: String,
+        where isMissing: (String) -> Bool,
+        reportMissing: (String, String) -> Void
+    ) {
+        for (key, other) in [
+            ("\(tls).ca", "\(tls).ca"), ("\(tls).certificate", "\(tls).key"), ("\(tls).key", "\(tls).certificate"),
+        ] {
             guard let path = settings[key]?.text, isMissing(path) else { continue }
             (settings[key], settings[other]) = (nil, nil)
-            if key == "tls.ca" { settings["tls.verify_depth"] = nil }
+            if key == "\(tls).ca" { settings["\(tls).verify_depth"] = nil }
             comments.append("FILE MISSING: \(key): \(path)")
-            if key == "tls.ca", settings["tls.verify"]?.text != "false" {
+            if key == "\(tls).ca", settings["\(tls).verify"]?.text != "false" {
                 reportMissing(path, "pool \(name) cannot verify backends: copy the file here and import again")
-                settings["tls.server_name"] = Self.unverifiableServerName
+                settings["\(tls).server_name"] = Self.unverifiableServerName
             } else {
                 reportMissing(path, "omitted from pool \(name)")
             }
-            if settings["tls"] == nil { settings["tls.verify"] = "true" }
+            if settings[tls] == nil { settings["\(tls).verify"] = "true" }
         }
     }
 }

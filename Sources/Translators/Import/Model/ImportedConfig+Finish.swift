@@ -6,7 +6,7 @@ extension ImportedConfig {
     /// The placeholder backend address for an imported configuration snippet that defines no backends.
     private static let placeholderBackendAddress = "127.0.0.1:8000"
     /// A placeholder Unix socket address on which nothing ever listens.
-    private static let unreachableBackendAddress = "unix:/run/apus/nowhere.sock"
+    static let unreachableBackendAddress = "unix:/run/apus/nowhere.sock"
     /// The settings that are valid on both routes and pools.
     ///
     /// If all routes to a pool have the same value, the importer sets it once on the pool instead.
@@ -29,6 +29,7 @@ extension ImportedConfig {
         let isSnippet = listeners.isEmpty && !sourceConfigDefinesListeners
         sourceConfigDefinesListeners = !isSnippet
         for name in listeners.flatMap({ $0.routes.flatMap(\.poolNames) }) { _ = findOrAddPool(named: name) }
+        closeUnsafePools(diagnostics)
         if !isSnippet { disableRoutesToMissingPools(diagnostics) }
         listeners.removeAll { $0.kind != .http && $0.routes.isEmpty }
         for index in listeners.indices where listeners[index].routes.isEmpty {
@@ -36,7 +37,7 @@ extension ImportedConfig {
                 .responding(withStatus: 404, comments: ["No routes were imported for this listener."])
             ]
         }
-        if pools.isEmpty { pools.append(Pool(name: isSnippet ? "web" : "nowhere")) }
+        if pools.isEmpty { _ = findOrAddPool(named: isSnippet ? "web" : "nowhere") }
         for index in pools.indices where pools[index].settings["backends"] == nil {
             pools[index].settings["backends"] = [
                 .text(isSnippet ? Self.placeholderBackendAddress : Self.unreachableBackendAddress)
@@ -118,21 +119,22 @@ extension ImportedConfig {
         }
         let comments = pools.filter { missing.contains($0.name) }.flatMap(\.comments)
         self.comments += comments.filter { !self.comments.contains($0) }
-        pools.removeAll { missing.contains($0.name) }
+        removePools(named: missing)
     }
 
     private mutating func hoistRouteSettingToPools(_ key: String) {
+        var routesByPools: [[String]: [(listener: Int, route: Int)]] = [:]
+        for listener in listeners.indices {
+            for (index, route) in listeners[listener].routes.enumerated() {
+                routesByPools[route.poolNames, default: []].append((listener, index))
+            }
+        }
         for index in pools.indices where pools[index].settings[key] == nil {
-            let name = pools[index].name
-            let values = listeners.flatMap(\.routes).filter { $0.poolNames == [name] }.map { $0.settings[key] }
+            let routes: [(listener: Int, route: Int)] = routesByPools[[pools[index].name]] ?? []
+            let values: [Setting?] = routes.map { listeners[$0.listener].routes[$0.route].settings[key] }
             guard let first = values.first, let value = first, values.allSatisfy({ $0 == value }) else { continue }
             pools[index].settings[key] = value
-            for listener in listeners.indices {
-                for route in listeners[listener].routes.indices
-                where listeners[listener].routes[route].poolNames == [name] {
-                    listeners[listener].routes[route].settings[key] = nil
-                }
-            }
+            for (listener, route) in routes { listeners[listener].routes[route].settings[key] = nil }
         }
     }
 

@@ -14,19 +14,11 @@ extension ImportedConfig {
                 where listeners[listener].routes[route].poolNames.contains(pool.name) {
                     if names[port] == nil {
                         let isFirst = names.isEmpty
-                        let name =
-                            isFirst
-                            ? pool.name : NameSanitizer.uniqueName("\(pool.name)-\(port)", taken: pools.map(\.name))
-                        names[port] = name
-                        if !isFirst {
-                            pools.append(
-                                Pool(
-                                    name: name,
-                                    settings: pool.settingsResolvingRelativePorts(listenerPort: port),
-                                    comments: pool.comments
-                                )
-                            )
-                        }
+                        var copy: Pool = pool
+                        if !isFirst { copy.name = unusedPoolName("\(pool.name)-\(port)") }
+                        copy.settings = pool.settingsResolvingRelativePorts(listenerPort: port)
+                        names[port] = copy.name
+                        pools[findOrAddPool(named: copy.name)] = copy
                     }
                     listeners[listener].routes[route].replacePool(named: pool.name, with: names[port] ?? pool.name)
                 }

@@ -5,7 +5,10 @@ struct ImportedConfig {
     /// The imported listeners, in source order.
     var listeners: [Listener] = []
     /// The imported pools, in source order.
+    ///
+    /// Add and remove pools only with the methods below, which maintain the index.
     var pools: [Pool] = []
+    private var poolIndicesByName: [String: Int] = [:]
     /// The top-level sections other than `listeners` and `pools`, such as `log`.
     var settings = Settings()
     /// The comments at the top of the generated file.
@@ -45,6 +48,8 @@ struct ImportedConfig {
         var settings = Settings()
         /// Comments to write above the pool.
         var comments: [String] = []
+        /// The unsupported directives that decided which backends get traffic, until they are reported.
+        var lostSelectionRules: [ImportDiagnostic] = []
     }
 
     /// Fills unset keys with the default values of the proxy being imported.
@@ -64,9 +69,21 @@ struct ImportedConfig {
 
     /// Returns the index of the named pool, creating the pool if it does not exist.
     mutating func findOrAddPool(named name: String) -> Int {
-        if let index = pools.firstIndex(where: { $0.name == name }) { return index }
+        if let index = poolIndicesByName[name] { return index }
+        poolIndicesByName[name] = pools.count
         pools.append(Pool(name: name))
         return pools.count - 1
+    }
+
+    mutating func removePools(named names: Set<String>) {
+        pools.removeAll { names.contains($0.name) }
+        poolIndicesByName = Dictionary(zip(pools.map(\.name), pools.indices)) { first, _ in first }
+    }
+
+    func pool(named name: String) -> Pool? { poolIndicesByName[name].map { pools[$0] } }
+
+    func unusedPoolName(_ preferred: String) -> String {
+        NameSanitizer.uniqueName(preferred) { poolIndicesByName[$0] != nil }
     }
 }
 
@@ -81,9 +98,13 @@ enum NameSanitizer {
 
     /// The name, with a numeric suffix if it is already taken.
     static func uniqueName(_ preferred: String, taken: some Sequence<String>) -> String {
-        let taken = Set(taken)
+        let taken: Set<String> = Set(taken)
+        return uniqueName(preferred) { taken.contains($0) }
+    }
+
+    fileprivate static func uniqueName(_ preferred: String, isTaken: (String) -> Bool) -> String {
         let name = sanitize(preferred)
-        guard taken.contains(name) else { return name }
-        return (2...).lazy.map { "\(name.prefix(60))-\($0)" }.first { !taken.contains($0) } ?? name
+        guard isTaken(name) else { return name }
+        return (2...).lazy.map { "\(name.prefix(60))-\($0)" }.first { !isTaken($0) } ?? name
     }
 }

@@ -57,7 +57,17 @@ struct InvalidSettingRemover {
             guard let rest = Self.relativePath(of: error.keyPath, below: "pools.\(config.pools[index].name)") else {
                 continue
             }
-            config.pools[index].comments.append(reportAndMakeComment(for: error))
+            let selectsBackends: Bool =
+                rest.contains(#/^(health_check(?!\.(interval|timeout|\w+_threshold))|single_active)/#)
+                || rest.hasPrefix("backends") && config.pools[index].isStrict
+            if selectsBackends {
+                let position: FilePosition = FilePosition(file: firstInputFile, line: 1)
+                config.pools[index].loseSelectionRule(error.keyPath, at: position, error.message)
+                // A strict pool is about to be closed, and its comment should show all of its settings.
+                if config.pools[index].isStrict { return }
+            } else {
+                config.pools[index].comments.append(reportAndMakeComment(for: error))
+            }
             return removeSetting(atKeyPath: rest, from: &config.pools[index].settings)
         }
         config.comments.append(reportAndMakeComment(for: error))

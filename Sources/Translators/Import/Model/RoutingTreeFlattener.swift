@@ -14,10 +14,13 @@ struct RoutingTreeFlattener {
     /// Flattens the routing steps into an equivalent first-match list of routes.
     func routes(of steps: [RoutingTreeNode]) -> [ImportedRoute] {
         var routes: [ImportedRoute] = []
+        var earlierMatches: [String: [GeneratedRouteMatch]] = [:]
         // Skip routes that are shadowed by an earlier route with the same match.
         for route in self.routes(of: steps, within: .constant(true)) {
-            let isShadowed = routes.contains { $0.match == route.match && $0.actionSettings["redirect.scheme"] == nil }
-            if !isShadowed { routes.append(route) }
+            let key: String = YAMLWriter.renderInFlowStyle(.mapping(route.match.settings(routeRewritesPrefix: false)))
+            guard !earlierMatches[key, default: []].contains(route.match) else { continue }
+            if route.actionSettings["redirect.scheme"] == nil { earlierMatches[key, default: []].append(route.match) }
+            routes.append(route)
         }
         // Denied TCP or UDP clients must not fall through to later routes. Remove those routes, so that the connection
         // matches nothing and is reset.

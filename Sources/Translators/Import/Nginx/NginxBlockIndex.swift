@@ -4,6 +4,8 @@ final class NginxBlockIndex {
     typealias Entry = (location: NginxLocation, index: NginxBlockIndex)
 
     let directivesByName: [String: [NginxDirective]]
+    /// The distinct directive names, in order of first occurrence.
+    let names: [String]
     /// The block's `allow` and `deny` directives, in order.
     let addressRules: [NginxDirective]
     /// The block's last `root` or `alias` directive.
@@ -31,6 +33,8 @@ final class NginxBlockIndex {
 
     init(_ block: [NginxDirective]) {
         directivesByName = Dictionary(grouping: block, by: \.name)
+        var seen: Set<String> = []
+        names = block.map(\.name).filter { seen.insert($0).inserted }
         addressRules = block.filter { $0.name == "allow" || $0.name == "deny" }
         rootDirective = block.last { $0.name == "root" || $0.name == "alias" }
     }

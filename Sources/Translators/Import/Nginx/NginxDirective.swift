@@ -8,6 +8,8 @@ struct NginxDirective: Hashable {
     var position: FilePosition
     /// Distinguishes the copies of a `location` whose file is included more than once; nil for other directives.
     var locationID: Int?
+    /// The reason for a `return` that the importer inserted to close a block.
+    var comments: [String] = []
 
     /// The first argument, or an empty string.
     var firstArgument: String { arguments.first ?? "" }

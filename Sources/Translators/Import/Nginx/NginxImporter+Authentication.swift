@@ -75,8 +75,8 @@ extension NginxImporter {
         if let file = scope.lastDirective("auth_jwt_key_file")?.firstArgument, !file.contains("$") {
             settings["jwks_file"] = .text(resolvePath(file))
         } else if let request = scope.lastDirective("auth_jwt_key_request")?.firstArgument,
-            let pass = scope.enclosingBlocks.joined().last(where: {
-                $0.name == "location" && $0.arguments.last == request
+            let pass = scope.definitions("location").last(where: {
+                $0.arguments.last == request
             })?
             .block?
             .last(where: { $0.name == "proxy_pass" }), !pass.firstArgument.contains("$")
@@ -104,7 +104,7 @@ extension NginxImporter {
     }
 
     private func forwardAuth(_ directive: NginxDirective, in scope: NginxScope) -> AuthTranslation {
-        let locations = scope.enclosingBlocks.joined().filter { $0.name == "location" }
+        let locations = scope.definitions("location")
         let exact = locations.last { $0.arguments.last == directive.firstArgument }
         let location = exact ?? scope.location(for: directive.firstArgument)?.directive
         // The auth location may delegate to a named location through `try_files`, so look for `proxy_pass` there too.

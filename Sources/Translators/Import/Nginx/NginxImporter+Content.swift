@@ -108,7 +108,7 @@ extension NginxImporter {
     /// The named proxy location that `try_files` falls back to, if any.
     private func fallbackLocation(of tryFiles: NginxDirective, in scope: NginxScope) -> NginxLocation? {
         guard let last = tryFiles.arguments.last, !last.hasPrefix("=") else { return nil }
-        let named = scope.enclosingBlocks.joined().filter { $0.name == "location" && $0.firstArgument == last }.last
+        let named = scope.definitions("location").filter { $0.firstArgument == last }.last
         let found = last.hasPrefix("@") ? named.map { NginxLocation($0) } : nil
         guard let found, found.isProxied, !scope.isDirectlyInside(found) else {
             return nil
@@ -158,7 +158,7 @@ extension NginxImporter {
 
     /// Translates `split_clients` into weighted pools.
     private func splitClientsStep(_ directive: NginxDirective, in scope: NginxScope) -> RoutingTreeNode? {
-        let splits = scope.enclosingBlocks.joined().filter { $0.name == "split_clients" && $0.arguments.count == 2 }
+        let splits = scope.definitions("split_clients").filter { $0.arguments.count == 2 }
         guard let split = splits.last(where: { directive.firstArgument.contains($0.arguments[1]) }) else { return nil }
         var rest = 10_000
         var shares: [Setting] = []

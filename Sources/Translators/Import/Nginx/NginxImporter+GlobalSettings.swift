@@ -9,11 +9,13 @@ extension NginxImporter {
         if importedConfig.settings["log.level"] == "error" || importedConfig.settings["log.level"] == "info" {
             importedConfig.settings["log.level"] = nil
         }
-        let logs = scope.enclosingBlocks.joined().flatMap { directive in
-            directive.name == "access_log" ? [directive] : (directive.block ?? []).filter { $0.name == "access_log" }
-        }.filter { $0.firstArgument != "off" }
+        let all: [NginxDirective] = scope.enclosingBlocks.joined().flatMap { [$0] + $0.descendants }
+        for log in all where log.name == "error_log" && !["stderr", "/dev/stderr"].contains(log.firstArgument) {
+            reportBehaviorDifference(log, "Apus logs errors to standard error, which systemd sends to the journal")
+        }
+        let logs: [NginxDirective] = all.filter { $0.name == "access_log" && $0.firstArgument != "off" }
         guard let log = logs.first else { return }
-        for other in logs.dropFirst() where other.firstArgument != log.firstArgument {
+        for other in all where other.name == "access_log" && other.firstArgument != log.firstArgument {
             diagnostics.add(.changed, other.text, at: other.position, "in Apus, all listeners share one access log")
         }
         let name = log.firstArgument.split(separator: "/").last.map(String.init) ?? "access.log"
@@ -33,6 +35,8 @@ extension NginxImporter {
             )
             importedConfig.settings["log.access.to"] = "syslog"
             importedConfig.settings["log.syslog"] = target.settings
+        } else if !isStandard {
+            reportBehaviorDifference(log, "the log moves to /var/log/apus/\(name): update the programs that read it")
         }
     }
 

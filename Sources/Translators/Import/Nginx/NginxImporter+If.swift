@@ -33,6 +33,7 @@ extension NginxImporter {
         scope.captureGroups = inner.captureGroups
         for set in block where set.name == "set" { scope.applySetDirective(set, when: when) }
         scope.captureGroups = outerGroups
+        guard when != .constant(false) else { return [] }
         var steps = rewritePhaseSteps(block, in: &inner, location: location)
         if !steps.isOver, Self.hasDirectivesBeyondRewritePhase(block) {
             // An `if` block without its own content handler uses the location's handler, with the block's settings.
@@ -149,6 +150,7 @@ extension NginxImporter {
         let root = scope.lastDirective("root").map { resolvePath($0.firstArgument) } ?? ""
         let file = scope.uniqueExpansion(words[1])?.replacing(#/\$\{?document_root\}?/#) { _ in root } ?? words[1]
         let dependsOnRequest = file.contains("$")
+        if dependsOnRequest, !words[0].hasPrefix("!"), file.contains("remote_addr") { return nil }
         let advice =
             dependsOnRequest
             ? "file tests are not supported: the file is assumed to be missing"

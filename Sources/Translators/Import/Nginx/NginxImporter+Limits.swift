@@ -7,7 +7,7 @@ extension NginxImporter {
     ///
     /// `unit` is what the limit counts: `connections`, or `sessions` for UDP.
     func clientLimitSetting(in scope: NginxScope, limitUnit unit: String = "connections") -> Setting? {
-        let zones = scope.enclosingBlocks.joined().filter { $0.name == "limit_conn_zone" }
+        let zones = scope.definitions("limit_conn_zone")
         var found: Settings?
         let limits = scope.isOn("limit_conn_dry_run") ? [] : scope.allDirectives("limit_conn")
         for limit in limits where limit.arguments.count == 2 {

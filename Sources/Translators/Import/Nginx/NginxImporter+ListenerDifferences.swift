@@ -1,13 +1,53 @@
+import ApusConfiguration
+import Base
+
 // nginx applies some directives per server or location, whereas Apus has one value per listener.
 
 extension NginxImporter {
     private static let listenerWideDirectives: [(name: String, effect: String)] = [
-        ("set_real_ip_from", "access rules may see another client IP"),
-        ("real_ip_header", "access rules may see another client IP"),
+        ("set_real_ip_from", "logs, limits and backends may see another client IP"),
+        ("real_ip_header", "logs, limits and backends may see another client IP"),
         ("keepalive_timeout", "connections may close at another time"),
         ("keepalive_time", "connections may close at another time"),
         ("keepalive_requests", "connections may close at another time"),
     ]
+
+    /// Whether the listener takes the client IP from the same source as nginx did in a server and all its locations.
+    func keepsClientIP(
+        in block: NginxDirective,
+        enclosedBy outer: NginxScope,
+        defaultServer: NginxScope,
+        usesProxyProtocol: Bool
+    ) -> Bool {
+        let scope: NginxScope = outer.entering(block.block ?? [])
+        guard let networks = scope.realIPNetworks, networks == defaultServer.realIPNetworks else { return false }
+        let headers: [String] = usesProxyProtocol ? ["proxy_protocol"] : ["x-real-ip", "x-forwarded-for"]
+        let hasSameHeader: Bool =
+            scope.realIPHeader == defaultServer.realIPHeader && headers.contains(scope.realIPHeader)
+        return (networks.isEmpty ? !usesProxyProtocol : hasSameHeader)
+            && (block.block ?? []).filter { $0.name == "location" }.allSatisfy {
+                keepsClientIP(
+                    in: $0,
+                    enclosedBy: scope,
+                    defaultServer: defaultServer,
+                    usesProxyProtocol: usesProxyProtocol
+                )
+            }
+    }
+
+    /// Closes the routes of a server that test the client IP.
+    func closingAddressRules(in steps: [RoutingTreeNode], of server: NginxDirective, _ scope: NginxScope)
+        -> [RoutingTreeNode]
+    {
+        var maps: [String: Settings] = generatedMaps.mapsByName
+        for (variable, map) in scope.mapsByVariable { maps[NginxMapTranslator.mapName(of: variable)] = map }
+        let advice: String =
+            "address rules would see another client IP: give all servers on this address the same set_real_ip_from networks "
+            + "and real_ip_header (X-Real-IP, X-Forwarded-For, or proxy_protocol if 'listen' has it), and import again"
+        return steps.map {
+            $0.closingAddressRules(maps: maps) { diagnostics.add(.denied, server.text, at: server.position, advice) }
+        }
+    }
 
     /// Reports the listener-wide values of a server and its locations that differ from the default server's.
     ///
@@ -31,5 +71,15 @@ extension NginxImporter {
             + directives.filter { $0.name == "location" }.flatMap {
                 reportListenerSettingDifferences(in: $0, enclosedBy: scope, defaultServer: defaultServer)
             }
+    }
+}
+
+extension NginxScope {
+    var realIPHeader: String { lastDirective("real_ip_header")?.firstArgument.lowercased() ?? "x-real-ip" }
+
+    /// The networks in `set_real_ip_from`, or nil if one is a hostname, which Apus does not accept.
+    var realIPNetworks: Set<String>? {
+        let all: [String] = allDirectives("set_real_ip_from").map(\.firstArgument)
+        return all.allSatisfy { $0 == "unix:" || IPAddress(String($0.prefix { $0 != "/" })) != nil } ? Set(all) : nil
     }
 }

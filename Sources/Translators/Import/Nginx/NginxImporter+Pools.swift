@@ -5,7 +5,7 @@ import ApusConfiguration
 extension NginxImporter {
     /// Imports an nginx `upstream` block as a pool.
     func readUpstream(_ upstream: NginxDirective, _ enclosingScope: NginxScope) {
-        let name = NameSanitizer.uniqueName(upstream.firstArgument, taken: importedConfig.pools.map(\.name))
+        let name = importedConfig.unusedPoolName(upstream.firstArgument)
         poolNamesByUpstream[upstream.firstArgument] = name
         let block = upstream.block ?? []
         let index = importedConfig.findOrAddPool(named: name)
@@ -19,17 +19,25 @@ extension NginxImporter {
         )
         if let hash = block.last(where: { $0.name == "hash" }) { readHashBalancing(hash, enclosingScope, &pool) }
         if let sticky = block.last(where: { $0.name == "sticky" }) { readStickySessions(sticky, &pool) }
+        if let time = block.last(where: { $0.text.contains("least_time") && $0.text.contains("last_byte") }) {
+            reportBehaviorDifference(
+                time,
+                "Apus measures only the time to the first byte of HTTP responses"
+            )
+        }
         var backends: [Setting] = []
+        var indicesByAddress: [String?: Int] = [:]
         for server in block where server.name == "server" {
             guard let backend = backendSetting(server, &pool) else { continue }
             let address = backend.text ?? backend.settings["address"]?.text
-            if let duplicate = backends.firstIndex(where: { ($0.text ?? $0.settings["address"]?.text) == address }) {
+            if let duplicate = indicesByAddress[address], address != nil {
                 let weights = [backends[duplicate], backend].map { $0.settings["weight"]?.text.flatMap(Int.init) ?? 1 }
                 var both = backends[duplicate].settings
                 both["address"] = address.map { .text($0) }
                 both["weight"] = .text("\(weights[0] + weights[1])")
                 backends[duplicate] = .mapping(both)
             } else {
+                indicesByAddress[address] = backends.count
                 backends.append(backend)
             }
         }
@@ -148,15 +156,16 @@ extension NginxImporter {
     /// Nil if the target has no address.
     func findOrCreatePool(for target: NginxProxyPassTarget, in scope: NginxScope) -> String? {
         let kind = (target.usesTLS ? "s" : "") + (target.isGRPC ? "c" : "")
-        let key = target.authority + "|" + kind
-        if let name = poolNamesByTarget[key] { return name }
+        let source: Setting? = sourceAddress(scope.lastDirective(target.isGRPC ? "grpc_bind" : "proxy_bind"), in: scope)
+        let key: String = kind + "|" + (source?.text ?? "")
+        if let name = poolNamesByTarget[target.authority]?[key] { return name }
         let upstream = poolNamesByUpstream[target.authority]
-        let isTaken = upstream.map { name in poolNamesByTarget.values.contains(name) } ?? false
+        let isTaken: Bool = poolNamesByTarget[target.authority] != nil
         var pool = ImportedConfig.Pool(name: upstream ?? poolName(for: target))
-        if let upstream, let own = importedConfig.pools.first(where: { $0.name == upstream }) { pool = own }
+        if let upstream, let own = importedConfig.pool(named: upstream) { pool = own }
         // Backends that are reached in two ways, such as with TLS and without, need two pools.
         if upstream == nil || isTaken {
-            pool.name = NameSanitizer.uniqueName(pool.name, taken: importedConfig.pools.map(\.name))
+            pool.name = importedConfig.unusedPoolName(pool.name)
         }
         if upstream == nil { pool.settings["backends"] = [.text(target.address)] }
         pool.settings.addMissingEntries(from: directlyMappedSettings(for: .pool, in: scope))
@@ -178,12 +187,25 @@ extension NginxImporter {
             }
             pool.settings["passive_health.statuses"] = reasons.isEmpty ? "off" : .list(reasons)
         }
-        if target.isGRPC { pool.settings["protocol"] = "h2" }
-        if target.usesTLS { pool.settings["tls"] = .mapping(backendTLSSettings(in: scope, target: target)) }
+        pool.settings["protocol"] = target.isGRPC ? "h2" : nil
+        pool.settings["tls"] = target.usesTLS ? .mapping(backendTLSSettings(in: scope, target: target)) : nil
+        pool.settings["source_addresses"] = source
         readHealthCheck(in: scope, &pool)
         importedConfig.pools[importedConfig.findOrAddPool(named: pool.name)] = pool
-        poolNamesByTarget[key] = pool.name
+        poolNamesByTarget[target.authority, default: [:]][key] = pool.name
         return pool.name
+    }
+
+    /// Translates `proxy_bind` or `grpc_bind`.
+    private func sourceAddress(_ bind: NginxDirective?, in scope: NginxScope) -> Setting? {
+        guard let bind, bind.firstArgument != "off" else { return nil }
+        let address: Setting? = DirectiveValueConverter.sourceAddress.convert(
+            bind.arguments.map { scope.uniqueExpansion($0) ?? $0 }
+        )
+        if address == nil {
+            diagnostics.add(.notImported, bind.text, at: bind.position, DirectiveValueConverter.sourceAddressAdvice)
+        }
+        return address
     }
 
     /// Whether a pool has, or may get, more than one backend.
@@ -245,8 +267,7 @@ extension NginxImporter {
             }
             if let key = keys[parts[0]] { settings[key] = .text(parts[1]) }
             if parts[0] == "match" {
-                diagnostics.add(
-                    .notImported,
+                pool.loseSelectionRule(
                     check.text,
                     at: check.position,
                     "'match' is not imported: set health_check.expected_statuses and expect"

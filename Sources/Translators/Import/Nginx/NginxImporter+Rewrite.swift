@@ -61,7 +61,11 @@ extension NginxImporter {
         else { return [.route(rewrite.condition, fallBackTo501("unsupported rewrite: add a route with rewrite.path"))] }
         let changed = steps.map { step in
             applyingRewrite(to: step, rewrite: rewrite, targetPath: target) {
-                fallBackTo501("nginx cannot use 'alias' after this rewrite: change it to 'root' and import again")
+                fallBackTo501(
+                    scope.serverIndex.allLocations.contains { $0.directive.descendants.contains { $0.name == "alias" } }
+                        ? "nginx cannot use 'alias' after this rewrite: change it to 'root' and import again"
+                        : "the path is rewritten twice: add a route with the combined rewrite.path"
+                )
             }
         }
         return [.group(rewrite.condition, changed)]

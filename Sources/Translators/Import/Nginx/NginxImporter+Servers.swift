@@ -58,7 +58,7 @@ extension NginxImporter {
         -> ImportedConfig.Listener
     {
         let main = entries.firstIndex { $0.listen.isDefaultServer } ?? 0
-        let entries =
+        var entries =
             entries.contains(where: \.listen.usesTLS)
             ? withClientCertificateChecks(entries, defaultServerIndex: main, in: scope) : entries
         let listen = entries[main].listen
@@ -74,7 +74,16 @@ extension NginxImporter {
             in: inner,
             usesProxyProtocol: entries.contains(where: \.listen.usesProxyProtocol)
         )
-        for entry in entries {
+        let usesProxyProtocol: Bool = listener.settings["accept_proxy"] != nil
+        for (index, entry) in entries.enumerated() {
+            if !keepsClientIP(
+                in: entry.server,
+                enclosedBy: scope,
+                defaultServer: inner,
+                usesProxyProtocol: usesProxyProtocol
+            ) {
+                entries[index].steps = closingAddressRules(in: entry.steps, of: entry.server, scope)
+            }
             listener.comments += reportListenerSettingDifferences(
                 in: entry.server,
                 enclosedBy: scope,
@@ -82,7 +91,7 @@ extension NginxImporter {
             )
         }
         if isSecure { listener.settings["tls"] = .mapping(listenerTLSSettings([entries[main]] + entries, scope)) }
-        let directives = entries.flatMap { $0.server.descendants } + scope.enclosingBlocks.joined()
+        let directives = entries.flatMap { $0.server.descendants } + scope.definitions("proxy_set_header")
         if let port = listen.port, ![80, 443].contains(port),
             directives.contains(where: { $0.arguments == ["Host", "$host"] })
         {
@@ -162,7 +171,7 @@ extension NginxImporter {
                 directive.firstArgument == "unix:" ? "unix" : CIDRNotation.clearingHostBits(directive.firstArgument)
             )
         }
-        let headerName = scope.lastDirective("real_ip_header")?.firstArgument.lowercased() ?? "x-real-ip"
+        let headerName = scope.realIPHeader
         if usesProxyProtocol {
             let own: [Setting] = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8", "fc00::/7"]
             listener.settings["accept_proxy"] = .list(networks.isEmpty ? own : networks)
@@ -174,6 +183,11 @@ extension NginxImporter {
         } else if !networks.isEmpty {
             listener.settings["trusted_proxies"] = .list(networks)
             if headerName == "x-real-ip" { listener.settings["trusted_headers"] = "x-real-ip" }
+            if headerName == "x-real-ip" || !scope.isOn("real_ip_recursive") {
+                listener.comments.append(
+                    "trusted_proxies: unlike nginx, Apus skips all of these in X-Forwarded-For, which it also reads if X-Real-IP is missing."
+                )
+            }
             if !["x-real-ip", "x-forwarded-for"].contains(headerName),
                 let header = scope.lastDirective("real_ip_header")
             {

@@ -18,7 +18,7 @@ extension NginxImporter {
         readRequestHeaders(&settings, in: scope, target: target)
         settings.addMissingEntries(from: responseHeaderSettings(in: scope))
         settings.addMissingEntries(from: responseSettings(in: scope, rewritesHost: settings["rewrite.host"] != nil))
-        let mayRetry = importedConfig.pools.first { $0.name == pool }.map(mayHaveMultipleBackends) ?? true
+        let mayRetry = pool.flatMap { importedConfig.pool(named: $0) }.map(mayHaveMultipleBackends) ?? true
         settings["retries"] = retrySetting(in: scope, responseTimeout: mayRetry ? settings["timeouts.response"] : nil)
         if let limit = rateLimitSetting(in: scope) { settings["rate_limit"] = limit }
         settings["client_limit"] = clientLimitSetting(in: scope)
@@ -34,9 +34,9 @@ extension NginxImporter {
     ) -> Settings {
         var settings = Settings()
         var seen: Set<String> = []
-        for directive in scope.enclosingBlocks.joined() where seen.insert(directive.name).inserted {
-            guard case .mappedKey(targetSection, let path, let conversion)? = ruleForDirective(directive.name),
-                let last = scope.lastDirective(directive.name)
+        for name in scope.directiveNames where seen.insert(name).inserted {
+            guard case .mappedKey(targetSection, let path, let conversion)? = ruleForDirective(name),
+                let last = scope.lastDirective(name)
             else {
                 continue
             }
@@ -94,8 +94,8 @@ extension NginxImporter {
     /// Translates `mirror`, using the pool that its location proxies to.
     private func mirrorSetting(in scope: NginxScope) -> Setting? {
         guard let mirror = scope.lastDirective("mirror"), mirror.firstArgument != "off" else { return nil }
-        let location = scope.enclosingBlocks.joined().last {
-            $0.name == "location" && $0.arguments.last == mirror.firstArgument
+        let location = scope.definitions("location").last {
+            $0.arguments.last == mirror.firstArgument
         }
         guard let pass = location?.block?.last(where: { $0.name == "proxy_pass" }),
             let target = NginxProxyPassTarget(pass.firstArgument, isGRPC: false),
@@ -126,7 +126,7 @@ extension NginxImporter {
             directive.arguments.first { $0.hasPrefix(key + "=") }.map { String($0.dropFirst(key.count + 1)) }
         }
         let zone = value("zone", of: limit)?.split(separator: ":").first
-        let zones = scope.enclosingBlocks.joined().filter { $0.name == "limit_req_zone" }
+        let zones = scope.definitions("limit_req_zone")
         guard let definition = zones.last(where: { value("zone", of: $0)?.split(separator: ":").first == zone }),
             let rate = value("rate", of: definition), let requests = Int(rate.prefix(while: \.isNumber))
         else {

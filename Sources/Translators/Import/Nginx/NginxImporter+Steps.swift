@@ -193,6 +193,7 @@ extension NginxImporter {
             route.settings[["response_headers", "add", name]] = nil
         }
         route.origin = directive.origin
+        route.comments += directive.comments
         return route
     }
 

@@ -5,13 +5,21 @@ import ApusConfiguration
 extension NginxImporter {
     /// Imports the servers of an nginx `stream` block as TCP and UDP listeners.
     func readStreamBlock(_ block: [NginxDirective]) {
-        importedConfig.comments += reportUnsupportedDirectives(block)
+        importedConfig.comments += reportUnsupportedDirectives(block, ruleForDirective: NginxDirectiveTable.streamRule)
         var scope = NginxScope(enclosingBlocks: [block], generatedMaps: generatedMaps)
         scope.defineVariables(block)
+        // An upstream in the `http` block may have the same name.
+        poolNamesByTarget = [:]
         let upstreams = poolNamesByUpstream
         for upstream in block where upstream.name == "upstream" { readUpstream(upstream, scope) }
+        for time in block.flatMap(\.descendants) where time.text.contains("least_time") {
+            reportBehaviorDifference(time, "for TCP and UDP, least_time works like least_connections")
+        }
         for server in block where server.name == "server" {
-            let comments = reportUnsupportedDirectives(server.block ?? [])
+            let comments = reportUnsupportedDirectives(
+                server.block ?? [],
+                ruleForDirective: NginxDirectiveTable.streamRule
+            )
             let inner = scope.entering(server.block ?? [])
             for listen in Self.listenDirectives(server) { readStreamServer(listen, in: inner, comments) }
         }
@@ -48,6 +56,7 @@ extension NginxImporter {
             )
         }
         var steps = denySteps(in: scope)
+        if scope.isOn("ssl_verify_client") { steps = [.route(.constant(true), .responding(withStatus: 403))] }
         for directive in scope.enclosingBlocks.last ?? [] where directive.name == "proxy_pass" {
             steps += scope.possibleExpansions(of: directive.firstArgument).map { possible in
                 var target = NginxProxyPassTarget("tcp://" + possible.text, isGRPC: false)
@@ -63,15 +72,17 @@ extension NginxImporter {
                     )
                     return .route(.constant(false), .responding(withStatus: 403))
                 }
-                // Remove the HTTP-only settings from a pool that serves TCP or UDP traffic.
-                for key in ["request_buffering", "abort_on_close"] {
-                    importedConfig.pools[importedConfig.findOrAddPool(named: pool)].settings[key] = nil
-                }
-                if scope.isOn("proxy_protocol"), kind == .tcp {
-                    importedConfig.pools[importedConfig.findOrAddPool(named: pool)].settings["send_proxy"] = "v1"
-                }
+                importedConfig.pools[importedConfig.findOrAddPool(named: pool)].applyStreamSettings(
+                    of: scope,
+                    kind: kind
+                )
                 return .route(possible.when, .proxying(toPool: pool))
             }
+        }
+        if listen.usesProxyProtocol, scope.realIPNetworks?.isEmpty ?? true, let origin = scope.lastDirective("listen") {
+            let reported: Int = diagnostics.recordedDiagnostics.count
+            steps = closingAddressRules(in: steps, of: origin, scope)
+            listener.comments += diagnostics.closureComments(after: reported)
         }
         let info = ConditionExpression.ListenerInfo(usesTLS: listen.usesTLS, port: listen.port)
         listener.routes = RoutingTreeFlattener(listenerInfo: info, listenerProtocol: kind, diagnostics: diagnostics)
@@ -79,5 +90,18 @@ extension NginxImporter {
                 of: steps
             )
         importedConfig.listeners.append(listener)
+    }
+}
+
+extension ImportedConfig.Pool {
+    /// Replaces the HTTP-only settings with those of a stream server.
+    fileprivate mutating func applyStreamSettings(of scope: NginxScope, kind: ImportedConfig.ListenerProtocol) {
+        for key in ["request_buffering", "abort_on_close", "health_check.path", "health_check.expected_statuses"] {
+            settings[key] = nil
+        }
+        if scope.isOn("health_check") { settings["health_check.type"] = .text(kind.rawValue) }
+        guard kind == .tcp else { return }
+        if scope.isOn("proxy_protocol") { settings["send_proxy"] = "v1" }
+        if !scope.isOn("proxy_next_upstream", default: true) { settings["retries"] = "off" }
     }
 }

@@ -53,7 +53,7 @@ extension NginxImporter {
     ///
     /// Returns nil for other variables.
     func expiresRulesByContentType(_ expires: NginxDirective, in scope: NginxScope) -> [Setting]? {
-        let map = scope.enclosingBlocks.joined().last { $0.name == "map" && $0.arguments.last == expires.firstArgument }
+        let map = scope.definitions("map").last { $0.arguments.last == expires.firstArgument }
         guard let map, map.firstArgument == "$sent_http_content_type" else { return nil }
         let entries = (map.block ?? []).filter { !["hostnames", "volatile"].contains($0.name) }
         let patterns = entries.filter { $0.name != "default" }.map { entry in

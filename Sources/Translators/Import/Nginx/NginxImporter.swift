@@ -10,8 +10,8 @@ final class NginxImporter {
     var poolNamesByUpstream: [String: String] = [:]
     /// The Apus `maps` entries that are generated for nginx variables and conditions.
     let generatedMaps = GeneratedVariableMaps()
-    /// Pool names, keyed by the host and protocol of a `proxy_pass` or `grpc_pass` target.
-    var poolNamesByTarget: [String: String] = [:]
+    /// Pool names, keyed by the host of a `proxy_pass` or `grpc_pass` target, then by protocol and source address.
+    var poolNamesByTarget: [String: [String: String]] = [:]
     /// The number of nested nginx internal redirects that the importer is currently following.
     var internalRedirectDepth = 0
     /// The longest chain of internal redirects to follow before assuming a loop.
@@ -46,10 +46,18 @@ final class NginxImporter {
         readGlobalSettings(scope)
         for directive in http where directive.name == "upstream" { readUpstream(directive, scope) }
         readServers(http.filter { $0.name == "server" }, scope)
+        reportUnknownDirectives(in: http)
         let maps = scope.mapsByVariable.map { (NginxMapTranslator.mapName(of: $0.key), $0.value) }
         importedConfig.add(maps: generatedMaps.mapsByName.merging(maps) { first, _ in first })
         for stream in main where stream.name == "stream" { readStreamBlock(stream.block ?? []) }
         readResolver(in: main)
+        for listen in main + main.flatMap(\.descendants) where listen.name == "listen" {
+            for option in listen.arguments.dropFirst()
+            where !NginxListen.knownOptions.contains(option.prefix { $0 != "=" }) {
+                let advice: String = option == "quic" ? DirectiveValueConverter.http3Advice : "has no known equivalent"
+                diagnostics.add(.notImported, "\(option) of \(listen.text)", at: listen.position, advice)
+            }
+        }
         addNginxDifferencesComment(httpBlock: http)
         for mail in main where mail.name == "mail" {
             importedConfig.comments.append(
@@ -97,6 +105,14 @@ final class NginxImporter {
                     "this directive is outside a location: move it into one, or for TCP and UDP, import the file that has the stream block"
                 )
             }
+        }
+    }
+
+    /// Reports unknown directives at any depth, including the blocks for which no route is generated.
+    private func reportUnknownDirectives(in block: [NginxDirective]) {
+        _ = reportUnsupportedDirectives(block.filter { NginxDirectiveTable.rule(for: $0.name) == nil })
+        for directive in block where ["server", "location", "if", "limit_except"].contains(directive.name) {
+            reportUnknownDirectives(in: directive.block ?? [])
         }
     }
 

@@ -19,6 +19,8 @@ struct NginxIncludeExpander {
     /// The canonical path of each file included so far, with repetitions.
     private var includedFiles: [String] = []
     private var locationCount: Int = 0
+    /// The indices in `diagnostics` of unreadable text for which no block has been closed yet.
+    private var unreadable: [Int] = []
 
     /// Expands the input files.
     ///
@@ -40,6 +42,26 @@ struct NginxIncludeExpander {
             expanded.append((path, try expand(file.directives)))
         }
         directives = expanded.filter { !includedFiles.contains($0.path) }.flatMap(\.directives)
+        // The top level of a main file cannot have access rules.
+        if !directives.contains(where: { ["http", "stream"].contains($0.name) }) {
+            var root: NginxDirective = NginxDirective(
+                name: "http",
+                block: directives,
+                position: FilePosition(file: "", line: 1)
+            )
+            close(&root, ifUnreadableSince: 0)
+            directives = root.block ?? []
+        }
+    }
+
+    /// Denies all clients in a block if part of it, which may have held access rules, could not be read.
+    private mutating func close(_ directive: inout NginxDirective, ifUnreadableSince start: Int) {
+        // These blocks affect requests outside them, so the enclosing block is closed instead.
+        guard unreadable.count > start, !["map", "geo", "if", "limit_except"].contains(directive.name) else { return }
+        defer { unreadable.removeSubrange(start...) }
+        guard ["http", "stream", "server", "location"].contains(directive.name) else { return }
+        for index in unreadable[start...] { diagnostics[index].severity = .denied }
+        directive = directive.closed(because: diagnostics[unreadable[start]])
     }
 
     private mutating func expand(_ block: [NginxDirective]) throws(Importer.Failure) -> [NginxDirective] {
@@ -49,7 +71,16 @@ struct NginxIncludeExpander {
                 expanded += try expand(include: directive)
                 continue
             }
+            if directive.text.contains("\u{FFFD}") {
+                // A damaged pattern no longer matches the requests that it denied. Map keys are parsed as names.
+                if ["location", "if", "rewrite"].contains(directive.name) || directive.name.contains("\u{FFFD}") {
+                    unreadable.append(diagnostics.count)
+                }
+                report(directive, .changed, ImportDiagnostic.encodingAdvice)
+            }
+            let start: Int = unreadable.count
             if let inner = directive.block { directive.block = try expand(inner) }
+            close(&directive, ifUnreadableSince: start)
             if directive.name == "location" {
                 directive.locationID = locationCount
                 locationCount += 1
@@ -98,6 +129,7 @@ struct NginxIncludeExpander {
             return []
         }
         guard includedFiles.count < Self.maxIncludedFiles else {
+            unreadable.append(diagnostics.count)
             report(include, .notImported, "the limit of \(Self.maxIncludedFiles) included files is exceeded")
             return []
         }
@@ -176,7 +208,8 @@ struct NginxIncludeExpander {
     ) {
         let reason: String = if case .failure(let reason) = error { reason } else { "Is a directory" }
         let advice: String =
-            "cannot read \(path) (\(reason)), so any access rules in it are missing: make it readable, or import nginx.conf as root on the nginx host"
+            "cannot read \(path) (\(reason)): make it readable or remove the include, and import again"
+        unreadable.append(diagnostics.count)
         report(include, .notImported, advice)
     }
 
@@ -184,5 +217,21 @@ struct NginxIncludeExpander {
         diagnostics.append(
             ImportDiagnostic(severity: severity, position: include.position, directive: include.text, advice: advice)
         )
+    }
+}
+
+extension NginxDirective {
+    /// The block with rules that deny all clients in it and in its servers and locations.
+    fileprivate func closed(because cause: ImportDiagnostic) -> Self {
+        guard let block, ["http", "stream", "server", "location"].contains(name) else { return self }
+        var rules: [Self] = [Self(name: "deny", arguments: ["all"], position: cause.position)]
+        // Only a stream server has `proxy_pass` outside a location.
+        if name == "location" || name == "server" && !block.contains(where: { $0.name == "proxy_pass" }) {
+            let comment: String = "CLOSED: \(cause.directive): \(cause.advice)"
+            rules.append(Self(name: "return", arguments: ["403"], position: cause.position, comments: [comment]))
+        }
+        var copy: Self = self
+        copy.block = rules + block.map { $0.closed(because: cause) }
+        return copy
     }
 }

@@ -113,7 +113,7 @@ struct NginxScope {
     /// Any other argument is returned unchanged.
     func resolvingNamedLocationToPath(_ text: String) -> String {
         guard text.hasPrefix("@") else { return text }
-        let block = enclosingBlocks.joined().last { $0.name == "location" && $0.firstArgument == text }?.block ?? []
+        let block = definitions("location").last { $0.firstArgument == text }?.block ?? []
         guard block.count == 1, block[0].name == "rewrite", block[0].arguments.count > 1 else { return text }
         let target = block[0].arguments[1]
         return target.hasPrefix("/") && !target.contains("$") ? target : text
@@ -133,8 +133,11 @@ struct NginxScope {
     /// The effective `root` or `alias` directive.
     var rootDirective: NginxDirective? { blockIndexes.last { $0.rootDirective != nil }?.rootDirective }
 
-    /// The names of the directives in all enclosing blocks.
-    var directiveNames: Set<String> { Set(blockIndexes.flatMap(\.directivesByName.keys)) }
+    /// The names of the directives in all enclosing blocks, outermost first.
+    var directiveNames: [String] { blockIndexes.flatMap(\.names) }
+
+    /// The directives with this name in all enclosing blocks, outermost first.
+    func definitions(_ name: String) -> [NginxDirective] { blockIndexes.flatMap { $0.directivesByName[name] ?? [] } }
 
     /// The effective nginx directive with this name: its last occurrence in the innermost block that has one.
     func lastDirective(_ name: String) -> NginxDirective? { allDirectives(name).last }

@@ -89,6 +89,11 @@ struct DirectiveValueConverter: Sendable {
     /// HTTP/3 is left off because it needs a UDP port that the Apus system package does not open by default.
     static let http3Advice = "clients use HTTP/2 until you set http3: true for the listener"
 
+    /// The advice for a source address that ``sourceAddress`` cannot convert.
+    static let sourceAddressAdvice: String =
+        "source_addresses takes only fixed addresses for a whole pool, so backends see an address of this host: "
+        + "review their access rules, and consider send_proxy"
+
     /// Uses the directive's first argument as the Apus value, unchanged.
     static let firstArgument = Self { $0.first.map { .text($0) } }
     static let integer = Self { $0.first.flatMap(Int.init).map { .text("\($0)") } }

@@ -4,7 +4,7 @@ extension HAProxyKeywordTable {
     private static let scriptingAdvice = "scripting is not supported"
     private static let bodyFilterAdvice = "Apus forwards bodies unchanged"
     private static let errorPageAdvice = "clients get the default or backend error pages; set error_pages"
-    private static let tcpCheckAdvice = "Apus health checks only open a connection"
+    private static let tcpCheckAdvice = "this health check only opens a connection"
     private static let responseRulesAdvice = "to modify responses, set response_rules for the routes"
     private static let cacheAdvice = "Apus has no cache: put nginx, Varnish or another cache behind Apus"
     private static let dynamicDestinationAdvice = "list the backends in a pool; their names are re-resolved"
@@ -33,17 +33,15 @@ extension HAProxyKeywordTable {
         }
     }
 
-    private static let healthCheckConnectRule = DirectiveImportRule.byArguments { words in
-        let advice = "Apus health checks use the pool's connection settings"
-        return words.isEmpty ? .unneeded(advice) : .changed(advice)
-    }
-
     static let unsupportedKeywordRules: [String: DirectiveImportRule] = [
         "nbproc": .changed("Apus runs one thread per core; start more instances for more processes"),
         "debug": .changed("set log.level: debug"), "limited-quic": .changed(DirectiveValueConverter.http3Advice),
         "log-steps": .changed("Apus logs each request once, when it completes"),
         "prealloc-fd": .changed("Apus does not preallocate file descriptors"),
         "option forceclose": .changed(keepAliveAdvice), "option httpclose": .changed(keepAliveAdvice),
+        "option http-server-close": .changed(
+            "Apus reuses backend connections: set keepalive: 0 for the pool to close them"
+        ),
         "option dontlog-normal": .changed(unfilteredAccessLogAdvice),
         "http-request set-log-level": .changed(unfilteredAccessLogAdvice),
         "http-response set-log-level": .changed(unfilteredAccessLogAdvice),
@@ -68,11 +66,7 @@ extension HAProxyKeywordTable {
         "log-format": .notImported("set log.access.format; the json format includes every log field"),
         "error-log-format": .unneeded("Apus includes errors in the access log"),
         "option httpslog": .notImported("set log.access; it includes TLS details"),
-        "option mysql-check": .changed(tcpCheckAdvice), "option pgsql-check": .changed(tcpCheckAdvice),
-        "option smtpchk": .changed(tcpCheckAdvice), "option ldap-check": .changed(tcpCheckAdvice),
-        "option spop-check": .changed(tcpCheckAdvice), "option external-check": .changed(tcpCheckAdvice),
-        "option ssl-hello-chk": .changed(tcpCheckAdvice),
-        "http-check connect": healthCheckConnectRule, "tcp-check connect": healthCheckConnectRule,
+        "option spop-check": .changed(tcpCheckAdvice), "option ssl-hello-chk": .changed(tcpCheckAdvice),
         "http-check disable-on-404": .changed("in Apus, a backend that returns 404 is marked down, not drained"),
         "option transparent": .notImported("Apus connects from its own address"),
         "option http_proxy": .notImported("Apus is not a forward proxy"),
@@ -104,7 +98,6 @@ extension HAProxyKeywordTable {
         "http-response send-spoe-group": .notImported("SPOE is not supported"),
         "http-request set-src-port": .notImported("Apus takes the client port from the connection"),
         "http-send-name-header": .notImported("Apus does not send the server name to backends"),
-        "tcp-check send-lf": .changed(tcpCheckAdvice), "tcp-check send-binary-lf": .changed(tcpCheckAdvice),
         "http-request ot-group": .notImported("configure 'traces' instead"),
         "http-response ot-group": .notImported("configure 'traces' instead"),
         "http-after-response ot-group": .notImported("configure 'traces' instead"),

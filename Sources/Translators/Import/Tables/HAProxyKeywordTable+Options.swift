@@ -21,12 +21,12 @@ extension HAProxyKeywordTable {
                 "verify ca-file crt sni verifyhost alpn proto on-marked-down observe error-limit resolvers", true,
                 .handled
             ),
-            ("check ssl send-proxy send-proxy-v2 check-ssl", false, .handled),
+            ("check ssl send-proxy send-proxy-v2 check-ssl no-check-ssl agent-check", false, .handled),
             ("send-proxy-v2-ssl send-proxy-v2-ssl-cn", false, .changed(proxyHeaderAdvice)),
             ("check-send-proxy", false, .unneeded("Apus health checks follow the pool's send_proxy")),
-            ("fastinter downinter addr", true, .handled),
+            ("fastinter downinter addr check-sni track on-marked-up usesrc", true, .handled),
             (
-                "check-sni check-alpn check-proto", true,
+                "check-alpn check-proto", true,
                 .changed("Apus health checks use the pool's connection settings")
             ),
             (
@@ -67,14 +67,12 @@ extension HAProxyKeywordTable {
                 .notImported(proxyHeaderAdvice)
             ),
             ("minconn maxqueue", true, .notImported("set max_connections and queue.limit")),
-            ("on-error on-marked-up", true, .notImported("not supported: use health_check and passive_health")),
+            ("on-error", true, .notImported("not supported: use health_check and passive_health")),
             ("crl-file", true, .notImported("CRLs are not supported for backends")),
             ("source", true, .handled),
-            ("interface usesrc namespace", true, .notImported("source_addresses takes only fixed addresses")),
+            ("interface namespace", true, .notImported("source_addresses takes only fixed addresses")),
             ("redir", true, .notImported("per-server redirects are not supported: add a route with 'redirect'")),
-            ("track", true, .notImported("add a health_check for the pool")),
             ("socks4", true, .notImported("Apus connects to backends directly")), ("check-via-socks4", false, .handled),
-            ("agent-check", false, .notImported("agent checks are not supported: set weights through the admin API")),
             ("agent-port agent-addr agent-inter agent-send", true, .handled),
         ],
         valuelessOptions: ["backup", "disabled"]

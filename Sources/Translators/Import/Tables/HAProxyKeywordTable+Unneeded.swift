@@ -44,7 +44,7 @@ extension HAProxyKeywordTable {
         (
             idleConnectionReason,
             """
-            option http-server-close, option http-keep-alive
+            option http-keep-alive
             option http-pretend-keepalive, option idle-close-on-response
             option http-use-proxy-header, option independent-streams, timeout client-fin
             timeout server-fin, option http-ignore-probes

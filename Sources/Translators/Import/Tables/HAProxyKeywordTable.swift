@@ -51,6 +51,8 @@ enum HAProxyKeywordTable {
         "option allbackups", "http-check send", "http-check expect", "tcp-check send", "tcp-check expect",
         "tcp-check send-binary", "timeout check", "timeout client", "clitimeout", "timeout http-request",
         "timeout http-keep-alive",
+        "option mysql-check", "option pgsql-check", "option smtpchk", "option ldap-check", "option external-check",
+        "http-check connect", "tcp-check connect", "tcp-check send-lf", "tcp-check send-binary-lf", "source",
         "stick on", "stick match", "stick store-request", "stick store-response",
         "rspadd", "reqadd", "rspdel", "rspidel", "reqdel", "reqidel", "reqrep", "reqirep",
         "stats enable", "stats uri",
@@ -60,7 +62,6 @@ enum HAProxyKeywordTable {
     private static let directlyMappedKeywordRules: [String: DirectiveImportRule] = [
         "maxconn": .mappedKey(.listener, "max_connections", .integer),
         "timeout connect": .mappedKey(.pool, "timeouts.connect", .haproxyDuration),
-        "source": .mappedKey(.pool, "source_addresses", .sourceAddress),
         "contimeout": .mappedKey(.pool, "timeouts.connect", .haproxyDuration),
         "srvtimeout": .mappedKey(.pool, "timeouts", durationConverter(forKey: "response", andKey: "idle")),
         "timeout server": .mappedKey(.pool, "timeouts", durationConverter(forKey: "response", andKey: "idle")),

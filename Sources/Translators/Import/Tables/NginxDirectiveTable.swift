@@ -9,6 +9,25 @@ enum NginxDirectiveTable {
         return rulesByDirectivePrefix.first { name.hasPrefix($0.0) }?.1
     }
 
+    /// The import rule for a directive in a `stream` block, where the importer reads only the listed directives.
+    static func streamRule(for name: String) -> DirectiveImportRule? {
+        if streamDirectives.contains(name) || name.hasPrefix("proxy_ssl") { return rule(for: name) }
+        if name == "ssl_verify_client" { return .denied("add a TCP listener with tls.client_certificates") }
+        switch rule(for: name) {
+        case .handled, .mappedKey:
+            return .notImported("is not imported from a stream block: configure the listener or pool manually")
+        case let other: return other
+        }
+    }
+
+    private static let streamDirectives: Set<String> = [
+        "server", "upstream", "map", "geo", "listen", "allow", "deny", "set_real_ip_from", "limit_conn",
+        "limit_conn_zone",
+        "limit_conn_dry_run", "proxy_pass", "proxy_bind", "proxy_protocol", "proxy_timeout", "proxy_connect_timeout",
+        "proxy_next_upstream", "proxy_responses", "health_check", "ssl_certificate", "ssl_certificate_key",
+        "ssl_preread", "resolver",
+    ]
+
     /// The import rule for each nginx directive that is matched by its full name rather than by prefix.
     static let rulesByDirective: [String: DirectiveImportRule] =
         Dictionary(uniqueKeysWithValues: handledDirectives.map { ($0, .handled) })
@@ -30,7 +49,8 @@ enum NginxDirectiveTable {
         // Directives that control requests to backends.
         "proxy_set_header", "grpc_set_header", "proxy_pass_request_headers", "proxy_next_upstream",
         "grpc_next_upstream",
-        "mirror", "proxy_protocol", "proxy_timeout", "proxy_responses", "health_check", "proxy_ssl",
+        "proxy_bind", "grpc_bind", "mirror", "proxy_protocol", "proxy_timeout", "proxy_responses", "health_check",
+        "proxy_ssl",
         "proxy_ssl_verify", "proxy_ssl_trusted_certificate", "proxy_ssl_certificate", "proxy_ssl_certificate_key",
         "proxy_ssl_name", "proxy_ssl_protocols", "grpc_ssl_verify", "grpc_ssl_trusted_certificate",
         "grpc_ssl_certificate", "grpc_ssl_certificate_key", "grpc_ssl_name",
@@ -68,8 +88,6 @@ enum NginxDirectiveTable {
         "keepalive_requests": .mappedKey(.listener, "limits.requests_per_connection", .integer),
         "preread_timeout": .mappedKey(.listener, "timeouts.head", .nginxDuration),
         "proxy_connect_timeout": .mappedKey(.pool, "timeouts.connect", .nginxDuration),
-        "proxy_bind": .mappedKey(.pool, "source_addresses", .sourceAddress),
-        "grpc_bind": .mappedKey(.pool, "source_addresses", .sourceAddress),
         "grpc_connect_timeout": .mappedKey(.pool, "timeouts.connect", .nginxDuration),
         "proxy_read_timeout": .mappedKey(.route, "timeouts.response", .nginxDuration),
         "grpc_read_timeout": .mappedKey(.route, "timeouts.response", .nginxDuration),
@@ -135,7 +153,10 @@ enum NginxDirectiveTable {
         "random": .mappedKey(
             .pool,
             "algorithm",
-            DirectiveValueConverter { $0.contains { $0.hasPrefix("least_") } ? "least_connections" : "random" }
+            DirectiveValueConverter { words in
+                words.contains { $0.hasPrefix("least_time") }
+                    ? "least_time" : words.contains("least_conn") ? "least_connections" : "random"
+            }
         ),
         "hash": .handled, "sticky": .handled, "include": .handled,
         "queue": .mappedKey(.pool, "queue.limit", .integer),

@@ -10,11 +10,14 @@ struct YAMLAnchorAssigner {
     /// Finds the repeated values in the routes.
     init(_ routes: [ImportedRoute]) {
         var counted: [(key: String, value: Setting, count: Int)] = []
-        for entry in routes.flatMap(\.settings.entries)
-        where YAMLWriter.renderInFlowStyle(entry.value).count >= Self.minAnchoredValueLength {
-            if let index = counted.firstIndex(where: { $0.key == entry.key && $0.value == entry.value }) {
+        var indicesByText: [String: [Int]] = [:]
+        for entry in routes.flatMap(\.settings.entries) {
+            let text: String = YAMLWriter.renderInFlowStyle(entry.value)
+            guard text.count >= Self.minAnchoredValueLength else { continue }
+            if let index = indicesByText[entry.key + text]?.first(where: { counted[$0].value == entry.value }) {
                 counted[index].count += 1
             } else {
+                indicesByText[entry.key + text, default: []].append(counted.count)
                 counted.append((entry.key, entry.value, 1))
             }
         }

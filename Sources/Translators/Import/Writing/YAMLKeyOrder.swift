@@ -10,13 +10,14 @@ enum YAMLKeyOrder {
         "limits", "upgrades", "request_id",
         // Keys of a pool.
         "algorithm", "hash_key", "hash_balance_factor",
-        "sticky", "send_proxy", "backends", "health_check", "slow_start", "passive_health",
+        "sticky", "send_proxy", "source_addresses", "backends", "health_check", "strict_health", "single_active",
+        "slow_start", "passive_health",
         "panic_threshold",
         // Keys of a route.
         "match", "basic_auth", "forward_auth", "jwt", "cors", "rate_limit", "client_limit", "rewrite", "rewrite_back",
         "request_headers", "response_headers", "response_rules",
         "error_pages", "intercept_errors", "compression", "mirror", "retries", "timeouts",
-        "queue", "keepalive", "request_buffering", "abort_on_close", "on_down",
+        "queue", "keepalive", "request_buffering", "abort_on_close", "on_down", "drain_deadline",
         "files", "pool", "pools", "split_key", "redirect", "respond", "routes",
         // Keys under `timeouts`.
         "head", "connect", "body", "response", "idle", "tunnel",

@@ -11,11 +11,22 @@ struct YAMLWriter {
 
     /// Renders a configuration and its comments.
     static func render(_ config: ImportedConfig) -> String {
-        var writer = Self(anchors: YAMLAnchorAssigner(config.routesInGeneratedYAML))
+        let twins: [Int: Int] = config.earlierListenersWithSameRoutes
+        let anchored: Set<Int> = Set(twins.values)
+        let routes: [ImportedRoute] = config.listeners.indices.flatMap {
+            twins[$0] == nil ? config.listeners[$0].routes : []
+        }
+        var writer = Self(anchors: YAMLAnchorAssigner(routes))
         writer.writeComment(config.comments, indent: 0)
         if !config.comments.isEmpty { writer.output += "\n" }
         writer.output += "listeners:\n"
-        for index in config.listeners.indices { writer.writeListener(index, of: config.listeners) }
+        for (index, listener) in config.listeners.enumerated() {
+            writer.writeListener(
+                listener,
+                twin: twins[index].map { config.listeners[$0] },
+                isAnchored: anchored.contains(index)
+            )
+        }
         writer.output += "\npools:\n"
         for pool in config.pools {
             writer.writeComment(pool.comments, indent: 2)
@@ -35,8 +46,11 @@ struct YAMLWriter {
 
     // MARK: Listeners
 
-    private mutating func writeListener(_ index: Int, of listeners: [ImportedConfig.Listener]) {
-        let listener = listeners[index]
+    private mutating func writeListener(
+        _ listener: ImportedConfig.Listener,
+        twin: ImportedConfig.Listener?,
+        isAnchored: Bool
+    ) {
         writeComment(listener.comments, indent: 2)
         writeLine(2, YAMLScalarFormatter.formatted(listener.name, isInFlowCollection: false) + ":")
         var settings = listener.settings
@@ -47,11 +61,10 @@ struct YAMLWriter {
             writeComment(route.comments, indent: 4)
             return writeEntries(route.actionSettings, indent: 4)
         }
-        if let twin = listeners[..<index].first(where: { $0.hasSameRoutes(as: listener) }) {
+        if let twin {
             return writeLine(4, "routes: *\(Self.routesAnchorName(twin))")
         }
-        let hasTwin = listeners[(index + 1)...].contains { $0.hasSameRoutes(as: listener) }
-        writeLine(4, hasTwin ? "routes: &\(Self.routesAnchorName(listener))" : "routes:")
+        writeLine(4, isAnchored ? "routes: &\(Self.routesAnchorName(listener))" : "routes:")
         for route in listener.routes { self.writeRoute(route) }
     }
 
@@ -107,10 +120,11 @@ struct YAMLWriter {
             return writeLine(indent, "- \(flow)")
         }
         // Put the first key of a YAML list item on the same line as its dash, which replaces that key's indentation.
-        let before = output
-        output = ""
+        var element: String = ""
+        swap(&element, &output)
         writeEntries(settings, indent: indent + 2)
-        output = before + String(repeating: " ", count: indent) + "- " + output.dropFirst(indent + 2)
+        swap(&element, &output)
+        output += String(repeating: " ", count: indent) + "- " + element.dropFirst(indent + 2)
     }
 
     /// Renders a value in flow style, on one line.
@@ -160,16 +174,20 @@ extension ImportedRoute {
 
 extension ImportedConfig.Listener {
     fileprivate func hasSameRoutes(as other: Self) -> Bool {
-        kind == other.kind && routes.map(\.withoutComments) == other.routes.map(\.withoutComments)
+        kind == other.kind && routes.elementsEqual(other.routes) { $0.withoutComments == $1.withoutComments }
     }
 }
 
 extension ImportedConfig {
-    /// The routes that appear in the generated YAML.
-    ///
-    /// A listener with the same routes as an earlier one uses a YAML alias instead.
-    fileprivate var routesInGeneratedYAML: [ImportedRoute] {
-        listeners.indices.filter { index in !listeners[..<index].contains { $0.hasSameRoutes(as: listeners[index]) } }
-            .flatMap { listeners[$0].routes }
+    /// Maps the index of each listener that repeats another's routes, and so uses a YAML alias, to the other's index.
+    fileprivate var earlierListenersWithSameRoutes: [Int: Int] {
+        var twins: [Int: Int] = [:]
+        var candidates: [[String]: [Int]] = [:]
+        for (index, listener) in listeners.enumerated() {
+            let key: [String] = listener.routes.flatMap { Setting.mapping($0.actionSettings).allStrings }
+            twins[index] = candidates[key]?.first { listeners[$0].hasSameRoutes(as: listener) }
+            if twins[index] == nil { candidates[key, default: []].append(index) }
+        }
+        return twins
     }
 }

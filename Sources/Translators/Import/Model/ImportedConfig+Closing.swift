@@ -1,0 +1,66 @@
+import ApusConfiguration
+
+// Closes the pools and routes whose translation could send writes to a replica or admit a denied client.
+
+extension ImportedConfig {
+    /// Reports each pool's lost selection rules, and closes the pool if it serves TCP.
+    mutating func closeUnsafePools(_ diagnostics: ImportDiagnosticCollector) {
+        let tcpPools: Set<String> = Set(listeners.filter { $0.kind == .tcp }.flatMap(\.routes).flatMap(\.poolNames))
+        for (index, pool) in pools.enumerated() where !pool.lostSelectionRules.isEmpty {
+            let closes: Bool = tcpPools.contains(pool.name) || pool.isStrict
+            let effect: String = closes ? "pool \(pool.name) is closed, because writes could reach a replica; " : ""
+            pools[index].lostSelectionRules = []
+            pools[index].comments += pool.lostSelectionRules.map {
+                diagnostics.add(closes ? .denied : .notImported, $0.directive, at: $0.position, effect + $0.advice)
+            }
+            guard closes else { continue }
+            pools[index].comments +=
+                ["CLOSED: correct these settings, then use them instead of the placeholder backend:"]
+                + pool.settings.entries.map { "\($0.key): \(YAMLWriter.renderInFlowStyle($0.value))" }
+            pools[index].settings = Settings()
+            pools[index].settings["backends"] = [.text(Self.unreachableBackendAddress)]
+        }
+    }
+}
+
+extension ImportedConfig.Pool {
+    var isStrict: Bool { settings["strict_health"] != nil || settings["single_active"] != nil }
+
+    /// Records an unsupported directive that may have kept traffic from some backends.
+    mutating func loseSelectionRule(_ directive: String, at position: FilePosition, _ advice: String) {
+        lostSelectionRules.append(
+            .init(severity: .notImported, position: position, directive: directive, advice: advice)
+        )
+    }
+}
+
+extension RoutingTreeNode {
+    /// Denies the requests whose route depends on the client IP, for use where Apus would see another IP.
+    ///
+    /// `report` is called for each closed route, and returns its comment.
+    func closingAddressRules(maps: [String: Settings], report: () -> String) -> Self {
+        switch self {
+        case .route(let when, _), .group(let when, _):
+            let widened: ConditionExpression = when.replacingAddressTests(with: true, maps: maps)
+            if widened != when { return .route(widened, .responding(withStatus: 403, comments: [report()])) }
+        }
+        guard case .group(let when, let inner) = self else { return self }
+        return .group(when, inner.map { $0.closingAddressRules(maps: maps, report: report) })
+    }
+}
+
+extension ConditionExpression {
+    /// Replaces each test of the client IP with a constant, which is inverted inside a negation.
+    fileprivate func replacingAddressTests(with result: Bool, maps: [String: Settings]) -> Self {
+        switch self {
+        case .condition(let test):
+            guard case .map(let name) = test.subject else { return test.subject == .client ? .constant(result) : self }
+            let key: String = maps[name]?["key"]?.text ?? "client_ip"
+            return key.contains("client_ip") || key.contains("${map:") ? .constant(result) : self
+        case .not(let inner): return .not(inner.replacingAddressTests(with: !result, maps: maps))
+        case .all(let parts): return .all(parts.map { $0.replacingAddressTests(with: result, maps: maps) })
+        case .any(let parts): return .any(parts.map { $0.replacingAddressTests(with: result, maps: maps) })
+        case .constant, .secure, .port, .unknown: return self
+        }
+    }
+}
