@@ -29,6 +29,13 @@ struct StrictPoolTests {
         #expect(supervisor.snapshot.isUsableByBackend == [false, true])
     }
 
+    @Test(arguments: [false, true]) func sessions_leave_the_last_backend_of_a_strict_pool(isStrict: Bool) throws {
+        let supervisor = try self.supervisor(isStrict: isStrict)
+        for backend in 0...1 { check(backend, passes: false, in: supervisor) }
+        #expect(supervisor.snapshot.shouldFailOver(fromBackend: 0) == isStrict)
+        #expect(supervisor.snapshot.shouldEndUDPSession(onBackend: 0, isBackendSilent: false) == isStrict)
+    }
+
     @Test(arguments: [false, true]) func a_strict_pool_ejects_nothing(isStrict: Bool) throws {
         #expect(try supervisor(isStrict: isStrict).backendList.canEjectBackends != isStrict)
     }

@@ -31,6 +31,8 @@ package struct PoolSnapshot: Sendable {
     package var servesNewestFirst: Bool = false
     /// Whether the pool routes by zone, so that event loops measure round-trip times.
     package var hasZones: Bool = false
+    /// Whether traffic leaves a backend that is down even if no other is usable.
+    var isStrict: Bool = false
     package var hold: Hold?
     /// The gate of a `single_active` pool, which the other properties already reflect.
     package var activeGate: ActiveGate?
@@ -46,9 +48,10 @@ package struct PoolSnapshot: Sendable {
         self.isUsableByBackend.isEmpty || zip(self.isUsableByBackend, self.isDrainingByBackend).contains { !$0 && !$1 }
     }
 
-    /// Whether in-flight requests should abandon a backend because it is down and another is usable.
+    /// Whether in-flight requests should abandon a backend because it is down.
     package func shouldFailOver(fromBackend index: Int) -> Bool {
-        self.isDownByBackend[index] && !self.isUsableByBackend[index] && self.isUsableByBackend.contains(true)
+        self.isDownByBackend[index] && !self.isUsableByBackend[index]
+            && (self.isStrict || self.isUsableByBackend.contains(true))
     }
 
     /// Whether a UDP session must leave a backend that accepts no new traffic while others do.
@@ -60,6 +63,6 @@ package struct PoolSnapshot: Sendable {
         else {
             return false
         }
-        return self.acceptsNewTrafficByBackend.contains(true)
+        return self.isStrict && self.isDownByBackend[index] || self.acceptsNewTrafficByBackend.contains(true)
     }
 }

@@ -226,6 +226,7 @@ package final class PoolSupervisor: @unchecked Sendable {
             servesNewestFirst: self.queueOverload.endsAt != nil
                 && self.sharedPool.configuration.queue.order == .adaptive,
             hasZones: self.zoneMap != nil,
+            isStrict: self.sharedPool.configuration.isStrict,
             hold: self.hold,
             activeGate: self.activeGate
         )
