@@ -111,13 +111,15 @@ import Testing
         #expect(found.errors == [])
     }
 
-    @Test func aPlaintextRouterThatRedirectsServesNoHTTPS() throws {
+    @Test func aPlaintextRouterThatRedirectsServesHTTPSOnlyForNamedHosts() throws {
         let labels = [
             "routers.shop.entrypoints": "web", "routers.shop.middlewares": "to",
             "middlewares.to.redirectscheme.scheme": "https",
         ]
-        let found = try routes("Host(`a.test`)", labels)
-        #expect(found.routes == "{match: {host: a.test}, redirect: {scheme: https, status: 307}}")
+        for (rule, serves) in [("Host(`a.test`)", true), ("PathPrefix(`/`)", false), ("HostRegexp(`.+`)", false)] {
+            let found = try routes(rule, labels).routes
+            #expect(found.contains("redirect: ") && found.contains("pool: web") == serves)
+        }
     }
 
     @Test func aNoopRouterOnlyRedirects() throws {

@@ -92,9 +92,11 @@ extension ContainerLabelConfiguration {
                 (route: $0, scope: RouteHostsAndPaths($0))
             }
         let redirecting = Set(routes.filter(\.isRedirect).map(\.name))
+        // A lone router that names its hosts still serves HTTPS for them.
         let upgrades: [LabelDefinedRoute] = routes.filter {
             let redirect: Settings = $0.labelSettings.settings["redirect"]?.settings ?? Settings()
             return redirect["scheme"] == "https" && redirect["host"] == nil
+                && RouteHostsAndPaths($0).matchesUnknownHosts
         }
         var (first, middle, last): ([LabelDefinedRoute], [LabelDefinedRoute], [LabelDefinedRoute]) = ([], [], [])
         for var route in routes {

@@ -35,6 +35,9 @@ struct RouteHostsAndPaths {
         literalPathPrefix = exact ?? rankedPrefix ?? ""
     }
 
+    /// Whether the route has no host, or a catch-all pattern such as `.+`.
+    var matchesUnknownHosts: Bool { matchSettings["host"] == nil && mayMatch(anyOfHosts: ["unknown.invalid"]) }
+
     /// Whether a request may match both routes; true if in doubt.
     func overlaps(_ other: Self) -> Bool {
         (exactHosts.isEmpty || other.exactHosts.isEmpty || !exactHosts.isDisjoint(with: other.exactHosts))
