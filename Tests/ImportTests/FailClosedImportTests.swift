@@ -86,7 +86,7 @@ expectClosed(try listen(text))
     @Test(
 "translates or reports nginx directives that deny nobody",
 arguments: [
-("server { set_real_ip_from 10.0.0.9; location / { RULES PASS } }", "trusted_proxies"),
+("server { set_real_ip_from 10.0.0.9; location / { PASS } }", "trusted_proxies"),
 ("server { listen 81 proxy_protocol; real_ip_header proxy_protocol; set_real_ip_from 10.0.0.9; location / { RULES PASS } }", "accept_proxy"),
 ("include /gone; http { server { location / { RULES PASS } } }", "cannot read"),
 ("server { location / { proxy_bind 10.0.0.9; PASS } }", "source_addresses: 10.0.0.9"),

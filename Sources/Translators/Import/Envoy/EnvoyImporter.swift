@@ -139,6 +139,12 @@ final class EnvoyImporter {
             ) {
                 return diagnostics.recordAndMakeYAMLComments(for: [diagnostic])
             }
+            if EnvoyFieldTable.singleEntryFields.contains(entry.key),
+                let second = entry.document.elements.dropFirst().first
+            {
+                let advice: String = "only the first entry is imported: put the one that you need first"
+                diagnostics.add(.notImported, entry.key, at: filePosition(ofLine: second.line), advice)
+            }
             guard let part = EnvoyFieldTable.nestedMessageKey(forField: entry.key, inMessageType: messageType) else {
                 return []
             }

@@ -284,11 +284,22 @@ struct HAProxyConditionParser {
         "x-forwarded-for",
     ]
 
+    /// Extends a denial to the elements of every header that it tests, so that a comma cannot evade it.
+    static func matchingListElements(in denial: ConditionExpression) -> ConditionExpression {
+        denial.replacingTests { test, isPositive in
+            guard isPositive, case .header = test.subject else { return nil }
+            return .condition(test.subject, test.patterns.map(listElementPattern))
+        }
+    }
+
     /// Adapts a pattern to match any element of a comma-separated list.
     private static func listElementPattern(_ pattern: StringMatchPattern) -> StringMatchPattern {
-        guard [.exact, .prefix].contains(pattern.kind) else { return pattern }
-        let end = pattern.kind == .exact ? "" : "[^,]*"
-        let text = "(?:.*, *)?\(StringMatchPattern.escaped(pattern.text))\(end)(?: *,.*)?"
+        let isAnchored: Bool = pattern.kind == .regexSearch && pattern.text.contains { "^$".contains($0) }
+        guard isAnchored || [.exact, .prefix, .suffix].contains(pattern.kind) else { return pattern }
+        let whole: String = StringMatchPattern(kind: pattern.kind, text: pattern.text).regex
+        let element: String =
+            isAnchored ? "(?:\(whole))" : pattern.kind == .prefix ? "\(whole.dropLast(2))[^,]*" : whole
+        let text = #"(?:.*,\s*)?\#(element)(?:\s*,.*)?"#
         return StringMatchPattern(kind: .whole, text: text, ignoresCase: pattern.ignoresCase)
     }
 

@@ -19,7 +19,7 @@ struct HAProxyHealthCheck {
     /// Translates the section's check, with the timing of `server`.
     init(_ section: HAProxySection, server: HAProxyServer) {
         settings["type"] = "tcp"
-        if let option = section.lines.last(where: { Self.typesByOption[$0.keyword] != nil }) {
+        if let option = section.lines.consume(where: { Self.typesByOption[$0.keyword] != nil }).last {
             readProtocol(option, section)
         }
         settings["interval"] = server.options["inter"].flatMap { DirectiveValueConverter.haproxyDuration.convert([$0]) }
@@ -86,7 +86,8 @@ struct HAProxyHealthCheck {
         }
         // A section's rules replace those of its defaults.
         var rules: [HAProxyLine] = (section.nonInheritedLines ?? []).filter(isRule)
-        if rules.isEmpty { rules = section.lines.filter(isRule) }
+        let all: [HAProxyLine] = section.lines.consume(where: isRule)
+        if rules.isEmpty { rules = all }
         if let first = rules.first, first.words[1] == "connect" {
             connectOptions = rules.removeFirst().arguments
             if !Set(connectOptions).isDisjoint(with: ["via-socks4", "alpn", "proto"]) {

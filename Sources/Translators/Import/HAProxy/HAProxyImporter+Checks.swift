@@ -58,6 +58,7 @@ extension HAProxyImporter {
     func readSingleWriter(_ section: HAProxySection, _ servers: [HAProxyServer], _ pool: inout ImportedConfig.Pool) {
         let check: Settings = pool.settings["health_check"]?.settings ?? Settings()
         if let stick = section.singleWriterLine {
+            stick.receipt.consume()
             pool.settings["single_active"] = "true"
             if check.isEmpty {
                 pool.loseSelectionRule(stick.text, at: stick.position, "single_active needs a health_check")

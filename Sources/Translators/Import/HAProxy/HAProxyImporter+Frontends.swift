@@ -28,6 +28,7 @@ extension HAProxyImporter {
                     advice
                 )
             )
+            for line in section.nonInheritedLines ?? [] { line.receipt.consume() }
             importedConfig.sourceConfigDefinesListeners = true
             return
         }
@@ -245,21 +246,10 @@ extension HAProxyImporter {
 
     // MARK: Clients
 
-    /// Closes the routes that test the client IP if `trusted_proxies` cannot reproduce the section's `set-src` rules.
+    /// Closes the routes that test the client IP after `set-src`, which reads fewer addresses than `trusted_proxies`.
     private func closingAddressRules(in steps: [RoutingTreeNode], of section: HAProxySection) -> [RoutingTreeNode] {
-        let lines: [HAProxyLine] = section.lines.filter { $0.words.prefix(3).contains("set-src") }
-        guard let line = lines.first else { return steps }
-        let source: RequestCondition.Subject? = HAProxySampleFetch(line.arguments.first ?? "").requestAttribute
-        if lines.count == 1, section.kind != "backend",
-            [.header("x-forwarded-for"), .header("x-real-ip")].contains(source)
-        {
-            switch ruleTranslator(section).conditionParser.condition(of: line).simplified {
-            case .constant(true): return steps
-            case .condition(let test) where test.subject == .client && !test.isNegated: return steps
-            default: break
-            }
-        }
-        let advice: String = "address rules would see another client IP: set trusted_proxies, then restore the rules"
+        guard let line = section.lines.first(where: { $0.words.prefix(3).contains("set-src") }) else { return steps }
+        let advice: String = "address rules could see another client IP: review trusted_proxies, then restore the rules"
         return steps.map {
             $0.closingAddressRules(maps: mapTranslator.mapsByName) {
                 diagnostics.add(.denied, line.text, at: line.position, advice)
@@ -272,7 +262,8 @@ extension HAProxyImporter {
         for line in section.allLines(withKeyword: "option forwardfor") where line.arguments.contains("if-none") {
             importedConfig.passesForwardedHeaders = true
         }
-        guard let line = section.lastLine(withKeyword: "http-request set-src") else { return }
+        guard let line = section.lines.last(where: { $0.keyword == "http-request set-src" }) else { return }
+        line.receipt.consume()
         let field = HAProxySampleFetch(line.arguments.first ?? "").requestAttribute
         guard [.header("x-forwarded-for"), .header("x-real-ip")].contains(field) else {
             diagnostics.add(
@@ -307,9 +298,8 @@ extension HAProxyImporter {
         if let limit = bind.options["maxconn"]?.first, Int(limit) ?? 0 > 0 {
             listener.settings["max_connections"] = .text(limit)
         }
-        let header = section.allLines(withKeyword: "tcp-request connection").first {
-            $0.arguments.first == "expect-proxy"
-        }
+        let header = section.lines.first { $0.words.starts(with: ["tcp-request", "connection", "expect-proxy"]) }
+        header?.receipt.consume()
         if let header,
             case .condition(let condition) = ruleTranslator(section).conditionParser.condition(of: header).simplified,
             condition.subject == .client, !condition.isNegated

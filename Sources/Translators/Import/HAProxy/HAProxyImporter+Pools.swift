@@ -64,9 +64,12 @@ extension HAProxyImporter {
     private func readServers(in section: HAProxySection) -> [HAProxyServer] {
         var servers: [HAProxyServer] = []
         var defaults: [HAProxyLine] = []
-        for line in section.lines {
-            if line.keyword == "default-server" { defaults.append(line) }
-            if ["server", "server-template"].contains(line.keyword) {
+        for line in section.lines.consume(where: {
+            ["default-server", "server", "server-template"].contains($0.keyword)
+        }) {
+            if line.keyword == "default-server" {
+                defaults.append(line)
+            } else {
                 servers.append(HAProxyServer(line, common: defaults))
             }
         }
@@ -186,6 +189,10 @@ extension HAProxyImporter {
             if words.first == "url_param" { fetch.argument = words.dropFirst().first ?? "" }
             switch (fetch.name, fetch.requestAttribute) {
             case ("roundrobin", _), ("static-rr", _), ("", _): break
+            case ("first", _)
+            where section.listenerKind == .tcp && readServers(in: section).count(where: { !$0.isBackup }) > 1:
+                let advice: String = "mark all servers but the first as backups, or choose an algorithm"
+                pool.loseSelectionRule(balance.text, at: balance.position, advice)
             case ("leastconn", _): pool.settings["algorithm"] = "least_connections"
             case ("random", _):
                 pool.settings["algorithm"] = "random"
@@ -225,6 +232,7 @@ extension HAProxyImporter {
         if let stick = section.lines.last(where: { ["stick on", "stick match"].contains($0.keyword) }),
             pool.settings["sticky"] == nil, section.singleWriterLine == nil
         {
+            stick.receipt.consume()
             let fetch = HAProxySampleFetch(stick.arguments.first ?? "")
             switch fetch.requestAttribute {
             case .client:

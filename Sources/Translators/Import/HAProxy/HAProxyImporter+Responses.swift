@@ -10,7 +10,7 @@ extension HAProxyImporter {
     /// The error page and compression settings in a section's lines.
     func responseSettings(_ lines: [HAProxyLine]) -> Settings {
         var settings = Settings()
-        for line in lines where line.keyword == "errorfile" && line.arguments.count == 2 {
+        for line in lines.consume(where: { $0.keyword == "errorfile" && $0.arguments.count == 2 }) {
             let (status, path) = (line.arguments[0], line.arguments[1])
             guard !path.hasPrefix(Self.stockErrorPageDirectory) else {
                 diagnostics.add(.unneeded, line.text, at: line.position, "Apus has built-in error pages")
@@ -25,7 +25,8 @@ extension HAProxyImporter {
         }
         let codings = lines.last { $0.keyword == "compression algo" }?.arguments ?? []
         guard codings.contains("gzip") else { return settings }
-        let types = lines.last { $0.keyword == "compression type" }?.arguments ?? []
+        let types =
+            lines.consume { $0.words[0] == "compression" }.last { $0.keyword == "compression type" }?.arguments ?? []
         settings["compression"] = "true"
         if !types.allSatisfy(ResponseSettings.Compression.isCompressibleType) {
             settings["compression"] = ["types": .list(types.map { .text($0) })]
@@ -46,6 +47,7 @@ extension HAProxyImporter {
             let status = file.statusLine.prefixMatch(of: #/HTTP\/\d\.\d (\d+)/#).flatMap({ Int($0.output.1) }),
             status != 503
         {
+            page?.receipt.consume()
             var route = ImportedRoute.responding(withStatus: status)
             for (name, value) in file.headers where !["connection", "content-length"].contains(name) {
                 route.actionSettings[["respond", "headers", name]] = .text(value)

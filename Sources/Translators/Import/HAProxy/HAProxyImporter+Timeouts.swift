@@ -59,13 +59,13 @@ extension HAProxyImporter {
 extension HAProxySection {
     /// The duration argument of the section's last directive with one of the given names.
     fileprivate func duration(forKeywords keywords: String...) -> Setting? {
-        lines.last { keywords.contains($0.keyword) }.flatMap {
+        lines.consume { keywords.contains($0.keyword) }.last.flatMap {
             DirectiveValueConverter.haproxyDuration.convert($0.arguments)
         }
     }
 
     fileprivate func milliseconds(forKeywords keywords: String...) -> Int? {
-        lines.last { keywords.contains($0.keyword) }.flatMap {
+        lines.consume { keywords.contains($0.keyword) }.last.flatMap {
             UnitConverter.parseHAProxyMilliseconds($0.arguments.first ?? "")
         }
     }

@@ -90,6 +90,7 @@ final class HAProxyImporter {
             )
         }
         importedConfig.add(maps: mapTranslator.mapsByName)
+        diagnostics.reportUnconsumed(sections.flatMap(\.unconsumed))
         return importedConfig
     }
 
@@ -162,6 +163,7 @@ final class HAProxyImporter {
             else {
                 continue
             }
+            line.receipt.consume()
             switch conversion.convert(line.arguments) {
             case .mapping(let inner)?: for entry in inner.entries { settings["\(path).\(entry.key)"] = entry.value }
             case let value: settings[path] = value

@@ -5,6 +5,7 @@ struct HAProxyLine: Hashable {
     /// The line's words, unquoted.
     var words: [String]
     var position: FilePosition
+    let receipt: DirectiveReceipt = DirectiveReceipt()
 
     /// The keyword, which may consist of two words, such as `timeout server`.
     var keyword: String {
@@ -85,9 +86,10 @@ struct HAProxySection {
 
     var hasServers: Bool { lines.contains { $0.keyword == "server" || $0.keyword == "server-template" } }
 
-    func allLines(withKeyword keyword: String) -> [HAProxyLine] { lines.filter { $0.keyword == keyword } }
-    /// The section's last line that starts with the given keyword.
-    func lastLine(withKeyword keyword: String) -> HAProxyLine? { lines.last { $0.keyword == keyword } }
+    /// Consumes and returns the lines with the given keyword.
+    func allLines(withKeyword keyword: String) -> [HAProxyLine] { lines.consume { $0.keyword == keyword } }
+    /// The last line with the given keyword, which is consumed along with those that it overrides.
+    func lastLine(withKeyword keyword: String) -> HAProxyLine? { allLines(withKeyword: keyword).last }
 
     /// Parses an HAProxy configuration file into sections.
     ///
@@ -171,6 +173,13 @@ struct HAProxySection {
 }
 
 extension [HAProxyLine] {
+    /// Consumes and returns the matching lines.
+    func consume(where matches: (HAProxyLine) -> Bool) -> Self {
+        let lines: Self = filter(matches)
+        for line in lines { line.receipt.consume() }
+        return lines
+    }
+
     /// The lines in the order in which HAProxy evaluates rules, regardless of file order.
     var inEvaluationOrder: Self {
         func evaluationPhase(_ line: HAProxyLine) -> Int {

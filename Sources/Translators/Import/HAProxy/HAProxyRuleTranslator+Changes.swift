@@ -64,6 +64,7 @@ extension HAProxyRuleTranslator {
         case "del-query": apply = { $0["rewrite.query"] = "" }
         default: return nil
         }
+        line.receipt.consume()
         guard let apply else { return nil }
         return routeModifications(for: line, arguments: words, when: when, apply: apply)
     }

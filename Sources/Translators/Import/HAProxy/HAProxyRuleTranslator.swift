@@ -68,7 +68,9 @@ struct HAProxyRuleTranslator {
             } else if let passwords = translateBasicAuthRule(line, when: when) {
                 changes += passwords
             } else if let route = localResponse(line) {
-                steps.append(.route(when, addingOriginAndDiagnostics(to: route, from: line, when: when)))
+                let widened: ConditionExpression =
+                    route.deniesRequests ? HAProxyConditionParser.matchingListElements(in: when) : when
+                steps.append(.route(widened, addingOriginAndDiagnostics(to: route, from: line, when: when)))
             } else if let rules = translateResponseRule(line, when: when) {
                 changes += rules
             } else if let change = translateHeaderOrPathRule(line, when: when) {
@@ -97,7 +99,10 @@ struct HAProxyRuleTranslator {
             ) {
                 // Fail closed: the unsupported rule could have denied any client.
                 steps.append(.route(when, .responding(withStatus: 403)))
+            } else {
+                continue
             }
+            line.receipt.consume()
         }
         changes = enforcingConditionalRuleLimit(on: changes)
         let following = rewritten.map { laterSteps.map($0.undoingRewrite) } ?? laterSteps

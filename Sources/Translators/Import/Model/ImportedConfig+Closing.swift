@@ -41,7 +41,13 @@ extension RoutingTreeNode {
     func closingAddressRules(maps: [String: Settings], report: () -> String) -> Self {
         switch self {
         case .route(let when, _), .group(let when, _):
-            let widened: ConditionExpression = when.replacingAddressTests(with: true, maps: maps)
+            let widened: ConditionExpression = when.replacingTests { test, isPositive in
+                guard case .map(let name) = test.subject else {
+                    return test.subject == .client ? .constant(isPositive) : nil
+                }
+                let key: String = maps[name]?["key"]?.text ?? "client_ip"
+                return key.contains("client_ip") || key.contains("${map:") ? .constant(isPositive) : nil
+            }
             if widened != when { return .route(widened, .responding(withStatus: 403, comments: [report()])) }
         }
         guard case .group(let when, let inner) = self else { return self }
@@ -50,16 +56,16 @@ extension RoutingTreeNode {
 }
 
 extension ConditionExpression {
-    /// Replaces each test of the client IP with a constant, which is inverted inside a negation.
-    fileprivate func replacingAddressTests(with result: Bool, maps: [String: Settings]) -> Self {
+    /// Replaces each test, given whether a match of its patterns helps to make the whole expression true.
+    func replacingTests(isPositive: Bool = true, with replace: (RequestCondition, Bool) -> Self?) -> Self {
         switch self {
         case .condition(let test):
-            guard case .map(let name) = test.subject else { return test.subject == .client ? .constant(result) : self }
-            let key: String = maps[name]?["key"]?.text ?? "client_ip"
-            return key.contains("client_ip") || key.contains("${map:") ? .constant(result) : self
-        case .not(let inner): return .not(inner.replacingAddressTests(with: !result, maps: maps))
-        case .all(let parts): return .all(parts.map { $0.replacingAddressTests(with: result, maps: maps) })
-        case .any(let parts): return .any(parts.map { $0.replacingAddressTests(with: result, maps: maps) })
+            let plain: RequestCondition = RequestCondition(subject: test.subject, patterns: test.patterns)
+            guard let new = replace(plain, isPositive != test.isNegated) else { return self }
+            return test.isNegated ? .not(new) : new
+        case .not(let inner): return .not(inner.replacingTests(isPositive: !isPositive, with: replace))
+        case .all(let parts): return .all(parts.map { $0.replacingTests(isPositive: isPositive, with: replace) })
+        case .any(let parts): return .any(parts.map { $0.replacingTests(isPositive: isPositive, with: replace) })
         case .constant, .secure, .port, .unknown: return self
         }
     }

@@ -10,6 +10,7 @@ struct NginxDirective: Hashable {
     var locationID: Int?
     /// The reason for a `return` that the importer inserted to close a block.
     var comments: [String] = []
+    let receipt: DirectiveReceipt = DirectiveReceipt()
 
     /// The first argument, or an empty string.
     var firstArgument: String { arguments.first ?? "" }

@@ -93,7 +93,7 @@ extension NginxImporter {
     /// An access control directive in effect that has no equivalent in Apus, whatever its arguments.
     private func untranslatableAccessDirective(in scope: NginxScope) -> NginxDirective? {
         scope.directiveNames.sorted().lazy.compactMap { name -> NginxDirective? in
-            guard let last = scope.lastDirective(name), last.firstArgument != "off",
+            guard let last = scope.peek(name).last, last.firstArgument != "off",
                 case .denied? = NginxDirectiveTable.rule(for: name)?.resolved(forArguments: last.arguments)
             else { return nil }
             return last

@@ -110,15 +110,17 @@ extension NginxImporter {
         // The auth location may delegate to a named location through `try_files`, so look for `proxy_pass` there too.
         let name = location?.block?.last { $0.name == "try_files" }?.arguments.last
         let next = name.flatMap { name in locations.last { $0.firstArgument == name } }
+        let block: [NginxDirective] = (location?.block ?? []) + (next?.block ?? [])
         guard
             let pass = (location?.block ?? []).last(where: { $0.name == "proxy_pass" })
                 ?? (next?.block ?? []).last(where: { $0.name == "proxy_pass" }), exact != nil || !proxyPassHasURI(pass),
             let target = NginxProxyPassTarget(pass.firstArgument, isGRPC: false), target.path?.contains("$") != true,
-            let pool = findOrCreatePool(for: target, in: scope)
+            let pool = findOrCreatePool(for: target, in: scope.serverScope.entering(block))
         else {
             return .unusable(directive, advice: "unsupported auth location: set forward_auth.pool to the auth service")
         }
-        reportAuthRequestHeaders(in: (location?.block ?? []) + (next?.block ?? []))
+        pass.receipt.consume()
+        reportAuthRequestHeaders(in: block)
         var settings = Settings()
         settings["pool"] = .text(pool)
         settings["path"] = .text(target.path ?? directive.firstArgument)
@@ -135,6 +137,7 @@ extension NginxImporter {
         let sent =
             #/host|connection|content-length|x-real-ip|x-(forwarded|original)-(for|proto|host|port|method|ur[il])/#
         for header in block where header.name == "proxy_set_header" {
+            header.receipt.consume()
             guard header.firstArgument.lowercased().wholeMatch(of: sent) == nil else { continue }
             let advice = "Apus cannot set this header for the auth service: pass its value in forward_auth.path"
             diagnostics.add(.notImported, header.text, at: header.position, advice)

@@ -134,6 +134,7 @@ extension NginxImporter {
     private func proxyPassSteps(_ directive: NginxDirective, in scope: NginxScope, location: NginxLocation?)
         -> [RoutingTreeNode]
     {
+        directive.receipt.consume()
         if let shares = splitClientsStep(directive, in: scope) { return [shares] }
         return scope.possibleExpansions(of: directive.firstArgument).map { possible in
             guard !possible.when.hasUnknownCondition,

@@ -41,6 +41,7 @@ extension NginxImporter {
         if rest.actionSettings["respond.status"] == "404" { addNotFoundFallbackPage(to: &directory, in: scope) }
         var steps: [RoutingTreeNode] = stepsProtectingIndexFiles(of: &directory, in: scope, location: location)
         if rest.actionSettings["respond.status"] != "404" { route.actionSettings = rest.actionSettings }
+        (scope.enclosingLocations.last ?? scope.rootDirective)?.receipt.consume()
         directory.servesPrecompressed = scope.isOn("gzip_static") || scope.isOn("zstd_static")
         directory.mediaTypesByExtension = mediaTypes(in: scope).typesByExtension
         reportDotfiles(directive, in: scope, location: location)

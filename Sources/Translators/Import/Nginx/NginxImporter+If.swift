@@ -48,7 +48,12 @@ extension NginxImporter {
             if case .route(_, let route) = $0 { route.deniesRequests } else { false }
         }
         guard when.hasUnknownCondition else {
-            return [.group(when, Self.addingComments(to: steps.steps, comments: comments))]
+            return [
+                .group(
+                    restricts ? ignoringNameCase(in: when) : when,
+                    Self.addingComments(to: steps.steps, comments: comments)
+                )
+            ]
         }
         // The `if` condition cannot be translated, so deny or respond with 501 to every request that it might match.
         let advice = "unsupported condition: add a route with an equivalent 'match'"
@@ -58,6 +63,26 @@ extension NginxImporter {
             ? Self.addingComments(to: steps.steps, comments: [comment])
             : [.route(.constant(true), .notImplemented(comment))]
         return [.group(when, responses)]
+    }
+
+    /// Extends a denial to the other spellings of its argument and cookie names, whose case nginx ignores.
+    private func ignoringNameCase(in denial: ConditionExpression) -> ConditionExpression {
+        denial.replacingTests { test, isPositive in
+            let (key, name): (String, String)
+            switch test.subject {
+            case .query(let argument) where isPositive: (key, name) = ("${query}", argument)
+            case .cookie(let cookie) where isPositive: (key, name) = ("${header:cookie}", cookie)
+            default: return nil
+            }
+            let regex: String = "(?:^|[&;, ])(?!\(name)=)(?i:\(name)) *="
+            let map: String = generatedMaps.registerMap(
+                key: key,
+                matching: regex,
+                value: "1",
+                preferredName: "other-case-\(name)"
+            )
+            return .any([.condition(test), .condition(.map(map), [.anything])])
+        }
     }
 
     /// Whether a block has a directive that serves requests.

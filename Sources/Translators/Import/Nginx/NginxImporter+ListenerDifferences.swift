@@ -21,9 +21,11 @@ extension NginxImporter {
     ) -> Bool {
         let scope: NginxScope = outer.entering(block.block ?? [])
         guard let networks = scope.realIPNetworks, networks == defaultServer.realIPNetworks else { return false }
-        let headers: [String] = usesProxyProtocol ? ["proxy_protocol"] : ["x-real-ip", "x-forwarded-for"]
+        // Apus always skips trusted addresses in X-Forwarded-For, and also reads it if X-Real-IP is missing.
+        let header: String = usesProxyProtocol ? "proxy_protocol" : "x-forwarded-for"
         let hasSameHeader: Bool =
-            scope.realIPHeader == defaultServer.realIPHeader && headers.contains(scope.realIPHeader)
+            scope.realIPHeader == header && defaultServer.realIPHeader == header
+            && (usesProxyProtocol || scope.isOn("real_ip_recursive"))
         return (networks.isEmpty ? !usesProxyProtocol : hasSameHeader)
             && (block.block ?? []).filter { $0.name == "location" }.allSatisfy {
                 keepsClientIP(
@@ -43,7 +45,7 @@ extension NginxImporter {
         for (variable, map) in scope.mapsByVariable { maps[NginxMapTranslator.mapName(of: variable)] = map }
         let advice: String =
             "address rules would see another client IP: give all servers on this address the same set_real_ip_from networks "
-            + "and real_ip_header (X-Real-IP, X-Forwarded-For, or proxy_protocol if 'listen' has it), and import again"
+            + "and real_ip_header (X-Forwarded-For with real_ip_recursive on, or proxy_protocol if 'listen' has it), and import again"
         return steps.map {
             $0.closingAddressRules(maps: maps) { diagnostics.add(.denied, server.text, at: server.position, advice) }
         }
@@ -59,6 +61,11 @@ extension NginxImporter {
     ) -> [String] {
         let directives: [NginxDirective] = block.block ?? []
         let scope: NginxScope = outer.entering(directives)
+        // A repetition of a value that the listener already has takes effect too.
+        for directive in directives where directive.isListenerOrNodeSetting {
+            guard let used = defaultServer.peek(directive.name).last, used.receipt.isConsumed else { continue }
+            if used.arguments == directive.arguments { directive.receipt.consume() }
+        }
         let comments: [String] = Self.listenerWideDirectives.compactMap { name, effect in
             guard block.name == "server" || directives.contains(where: { $0.name == name }),
                 Set(scope.allDirectives(name).map(\.text)) != Set(defaultServer.allDirectives(name).map(\.text))

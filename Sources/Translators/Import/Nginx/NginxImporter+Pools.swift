@@ -12,13 +12,14 @@ extension NginxImporter {
         let table: (String) -> DirectiveImportRule? = { NginxDirectiveTable.upstreamRules[$0] }
         var pool = importedConfig.pools[index]
         pool.comments = reportUnsupportedDirectives(block, ruleForDirective: table)
+        let own: NginxScope = NginxScope(enclosingBlocks: [block])
         pool.settings = directlyMappedSettings(
             for: .pool,
-            in: NginxScope(enclosingBlocks: [block]),
+            in: own,
             ruleForDirective: table
         )
-        if let hash = block.last(where: { $0.name == "hash" }) { readHashBalancing(hash, enclosingScope, &pool) }
-        if let sticky = block.last(where: { $0.name == "sticky" }) { readStickySessions(sticky, &pool) }
+        if let hash = own.lastDirective("hash") { readHashBalancing(hash, enclosingScope, &pool) }
+        if let sticky = own.lastDirective("sticky") { readStickySessions(sticky, &pool) }
         if let time = block.last(where: { $0.text.contains("least_time") && $0.text.contains("last_byte") }) {
             reportBehaviorDifference(
                 time,
@@ -157,9 +158,15 @@ extension NginxImporter {
     func findOrCreatePool(for target: NginxProxyPassTarget, in scope: NginxScope) -> String? {
         let kind = (target.usesTLS ? "s" : "") + (target.isGRPC ? "c" : "")
         let source: Setting? = sourceAddress(scope.lastDirective(target.isGRPC ? "grpc_bind" : "proxy_bind"), in: scope)
-        let key: String = kind + "|" + (source?.text ?? "")
-        if let name = poolNamesByTarget[target.authority]?[key] { return name }
+        let tls: Setting? = target.usesTLS ? .mapping(backendTLSSettings(in: scope, target: target)) : nil
+        let key: String = ([kind, source?.text ?? ""] + (tls?.allStrings ?? [])).joined(separator: "|")
         let upstream = poolNamesByUpstream[target.authority]
+        if let name = poolNamesByTarget[target.authority]?[key] {
+            reportConflicts(inPool: upstream ?? name, with: scope)
+            let index: Int = importedConfig.findOrAddPool(named: name)
+            readHealthCheck(in: scope, &importedConfig.pools[index])
+            return name
+        }
         let isTaken: Bool = poolNamesByTarget[target.authority] != nil
         var pool = ImportedConfig.Pool(name: upstream ?? poolName(for: target))
         if let upstream, let own = importedConfig.pool(named: upstream) { pool = own }
@@ -188,12 +195,31 @@ extension NginxImporter {
             pool.settings["passive_health.statuses"] = reasons.isEmpty ? "off" : .list(reasons)
         }
         pool.settings["protocol"] = target.isGRPC ? "h2" : nil
-        pool.settings["tls"] = target.usesTLS ? .mapping(backendTLSSettings(in: scope, target: target)) : nil
+        pool.settings["tls"] = tls
         pool.settings["source_addresses"] = source
         readHealthCheck(in: scope, &pool)
         importedConfig.pools[importedConfig.findOrAddPool(named: pool.name)] = pool
         poolNamesByTarget[target.authority, default: [:]][key] = pool.name
+        reportConflicts(inPool: upstream ?? pool.name, with: scope)
         return pool.name
+    }
+
+    /// Reports the pool-wide directives that differ between a block and the first block that used the pool.
+    private func reportConflicts(inPool pool: String, with scope: NginxScope) {
+        guard let first = firstScopesByPool[pool] else { return firstScopesByPool[pool] = scope }
+        let defaults: [String: String] = [
+            "timeouts.connect": "60s", "request_buffering": "on", "abort_on_close": "off",
+        ]
+        for name in Set(first.directiveNames + scope.directiveNames).sorted() {
+            guard case .mappedKey(.pool, let key, let converter)? = NginxDirectiveTable.rulesByDirective[name] else {
+                continue
+            }
+            let both: [NginxDirective?] = [scope.lastDirective(name), first.lastDirective(name)]
+            let values: [Setting?] = both.map { converter.convert($0?.arguments ?? [defaults[key] ?? ""]) }
+            guard values[0] != values[1], let directive = both[0] ?? both[1] else { continue }
+            let advice: String = "all routes to pool \(pool) share one value of \(key): add a pool for each value"
+            diagnostics.add(both[0] == nil ? .changed : .notImported, directive.text, at: directive.position, advice)
+        }
     }
 
     /// Translates `proxy_bind` or `grpc_bind`.
@@ -256,7 +282,12 @@ extension NginxImporter {
 
     /// Imports the `health_check` directive of NGINX Plus.
     private func readHealthCheck(in scope: NginxScope, _ pool: inout ImportedConfig.Pool) {
-        guard let check = scope.lastDirective("health_check"), pool.settings["health_check"] == nil else { return }
+        let checks: [NginxDirective] = scope.allDirectives("health_check")
+        guard let check = healthChecksByPool[pool.name] ?? checks.last else { return }
+        for other in checks where other.arguments != check.arguments {
+            pool.loseSelectionRule(other.text, at: other.position, "a pool has one health_check: combine the checks")
+        }
+        guard healthChecksByPool.updateValue(check, forKey: pool.name) == nil else { return }
         var settings = Settings(entries: [.init(key: "path", value: "/")])
         let keys = ["fails": "unhealthy_threshold", "passes": "healthy_threshold", "port": "port", "uri": "path"]
         for option in check.arguments {

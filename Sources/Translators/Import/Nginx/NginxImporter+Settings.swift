@@ -99,7 +99,7 @@ extension NginxImporter {
         }
         guard let pass = location?.block?.last(where: { $0.name == "proxy_pass" }),
             let target = NginxProxyPassTarget(pass.firstArgument, isGRPC: false),
-            let pool = findOrCreatePool(for: target, in: scope)
+            let pool = findOrCreatePool(for: target, in: scope.serverScope.entering(location?.block ?? []))
         else {
             diagnostics.add(
                 .notImported,
@@ -109,6 +109,7 @@ extension NginxImporter {
             )
             return nil
         }
+        pass.receipt.consume()
         return ["pool": .text(pool)]
     }
 

@@ -33,7 +33,7 @@ extension NginxImporter {
 
     /// Returns the routing steps for requests that match no location.
     func fallbackSteps(ofServer block: [NginxDirective], in scope: NginxScope) -> [RoutingTreeNode] {
-        let hasFiles: Bool = ["root", "index", "try_files"].contains { scope.lastDirective($0) != nil }
+        let hasFiles: Bool = ["root", "index", "try_files"].contains { !scope.peek($0).isEmpty }
         return hasFiles ? contentSteps(of: block, in: scope, location: nil) : [notFoundStep(in: scope)]
     }
 

@@ -58,6 +58,7 @@ extension NginxImporter {
         var steps = denySteps(in: scope)
         if scope.isOn("ssl_verify_client") { steps = [.route(.constant(true), .responding(withStatus: 403))] }
         for directive in scope.enclosingBlocks.last ?? [] where directive.name == "proxy_pass" {
+            directive.receipt.consume()
             steps += scope.possibleExpansions(of: directive.firstArgument).map { possible in
                 var target = NginxProxyPassTarget("tcp://" + possible.text, isGRPC: false)
                 target?.usesTLS = scope.isOn("proxy_ssl")

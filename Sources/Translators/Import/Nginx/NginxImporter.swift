@@ -10,8 +10,11 @@ final class NginxImporter {
     var poolNamesByUpstream: [String: String] = [:]
     /// The Apus `maps` entries that are generated for nginx variables and conditions.
     let generatedMaps = GeneratedVariableMaps()
-    /// Pool names, keyed by the host of a `proxy_pass` or `grpc_pass` target, then by protocol and source address.
+    /// Pool names, keyed by the host of a `proxy_pass` or `grpc_pass` target, then by how they connect.
     var poolNamesByTarget: [String: [String: String]] = [:]
+    /// The scope that supplied each pool's settings.
+    var firstScopesByPool: [String: NginxScope] = [:]
+    var healthChecksByPool: [String: NginxDirective] = [:]
     /// The number of nested nginx internal redirects that the importer is currently following.
     var internalRedirectDepth = 0
     /// The longest chain of internal redirects to follow before assuming a loop.
@@ -69,6 +72,8 @@ final class NginxImporter {
                 )
             )
         }
+        let blocks: [[NginxDirective]] = [http] + main.filter { $0.name == "stream" }.compactMap(\.block)
+        diagnostics.reportUnconsumed(blocks.flatMap(\.unconsumed).map(\.origin))
         return importedConfig
     }
 
@@ -247,6 +252,7 @@ final class NginxImporter {
                     arguments: directive.arguments,
                     at: directive.position
                 )
+                if diagnostic != nil { directive.receipt.consume() }
                 // Do not warn about an unsupported directive that is set to `off`, since the feature is off in Apus
                 // too. A `byArguments` rule has already taken `off` into account, so keep its diagnostic.
                 if case .byArguments? = ruleForDirective(directive.name) { return diagnostic }

@@ -120,7 +120,15 @@ struct NginxScope {
     }
 
     /// All directives with this name in the innermost block that has any.
+    ///
+    /// Consumes them and those that they override.
     func allDirectives(_ name: String) -> [NginxDirective] {
+        for directive in definitions(name) { directive.receipt.consume() }
+        return peek(name)
+    }
+
+    /// The effective directives with this name, for callers that do not translate them.
+    func peek(_ name: String) -> [NginxDirective] {
         for index in blockIndexes.reversed() {
             if let directives = index.directivesByName[name] { return directives }
         }
@@ -140,7 +148,12 @@ struct NginxScope {
     func definitions(_ name: String) -> [NginxDirective] { blockIndexes.flatMap { $0.directivesByName[name] ?? [] } }
 
     /// The effective nginx directive with this name: its last occurrence in the innermost block that has one.
-    func lastDirective(_ name: String) -> NginxDirective? { allDirectives(name).last }
+    ///
+    /// Consumes it and those that it overrides in enclosing blocks.
+    func lastDirective(_ name: String) -> NginxDirective? {
+        for index in blockIndexes { index.directivesByName[name]?.last?.receipt.consume() }
+        return peek(name).last
+    }
 
     /// The `try_files` of the innermost block: inner blocks do not inherit it.
     var tryFilesDirective: NginxDirective? { blockIndexes.last?.directivesByName["try_files"]?.last }

@@ -77,6 +77,11 @@ enum EnvoyFieldTable {
         ],
     ]
 
+    /// Lists of which the importer consumes only the first entry.
+    static let singleEntryFields: Set<String> = [
+        "hash_policy", "request_mirror_policies", "from_cookies", "from_params",
+    ]
+
     /// Fields whose behavior is built into Apus or does not apply.
     static let unneededFields: Set<String> = [
         "node", "stat_prefix", "stats_config", "stats_flush_interval", "alt_stat_name", "flags_path", "watchdog",

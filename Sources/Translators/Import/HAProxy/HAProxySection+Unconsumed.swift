@@ -1,0 +1,40 @@
+// Finds the lines that have an effect in HAProxy but that no translation consumed.
+
+extension HAProxySection {
+    /// The prefixes of keywords that apply to the whole file, or have no effect until another line uses them.
+    private static let dependentPrefixes: [String] = [
+        "acl", "mode", "no", "log", "option httplog", "option tcplog", "option forwardfor", "ca-base", "crt-base",
+        "hash-", "compression type", "stick store-request", "tcp-request inspect-delay", "stats ", "default-server",
+    ]
+    /// The prefixes of actions that only store values for other rules.
+    private static let storingActions: [String] = ["set-var", "unset-var", "track-sc", "sc-"]
+
+    /// The lines to report, for the kinds of section that use the keyword table.
+    var unconsumed: [ImportedRoute.SourceDirective] {
+        guard ["global", "frontend", "backend", "listen", ""].contains(kind) else { return [] }
+        return lines.filter { !$0.receipt.isConsumed && needsConsumer($0) }.map { line in
+            // The payload of a check may contain a password.
+            ImportedRoute.SourceDirective(
+                directive: line.keyword.contains("-check send") ? line.keyword : line.text,
+                position: line.position
+            )
+        }
+    }
+
+    /// Whether ignoring a line may change the behavior of this section.
+    private func needsConsumer(_ line: HAProxyLine) -> Bool {
+        let keyword: String = line.keyword
+        let storesValue: Bool = line.words.prefix(3).contains { Self.storingActions.contains(where: $0.hasPrefix) }
+        if storesValue || Self.dependentPrefixes.contains(where: keyword.hasPrefix) { return false }
+        let isOwn: Bool = nonInheritedLines?.contains(line) ?? true
+        if keyword.contains("check") || keyword.hasSuffix("chk") {
+            return isOwn && lines.contains { $0.keyword.contains("server") && $0.words.contains("check") }
+        }
+        if ["errorfile", "compression", "timeout http-"].contains(where: keyword.hasPrefix) {
+            return listenerKind == .http && (isOwn || keyword == "compression algo" && !line.words.contains("gzip"))
+        }
+        if case .mappedKey(.pool, _, _)? = HAProxyKeywordTable.rule(for: keyword) { return hasServers }
+        // HAProxy applies a default only to the sections that can use it.
+        return isOwn && (hasServers || !["balance", "cookie"].contains(keyword))
+    }
+}

@@ -1,0 +1,54 @@
+// Finds the directives that have an effect in nginx but that no translation consumed.
+
+extension [NginxDirective] {
+    /// The directives to report in this block and its nested blocks.
+    var unconsumed: Self {
+        let used: Set<String> = Set((self + flatMap(\.descendants)).filter(\.receipt.isConsumed).map(\.name))
+        return flatMap { directive -> Self in
+            if ["server", "location", "if", "limit_except", "upstream"].contains(directive.name) {
+                return directive.block?.unconsumed ?? []
+            }
+            return !directive.receipt.isConsumed && directive.needsConsumer(inBlockThatUses: used) ? [directive] : []
+        }
+    }
+}
+
+extension NginxDirective {
+    /// Directives that the importer reads by walking every block, rather than by looking them up in a scope.
+    private static let walkedNames: Set<String> = NginxImporter.contentHandlerDirectives.union([
+        "listen", "server_name", "set", "rewrite", "return", "break", "allow", "deny", "try_files", "access_log",
+        "resolver",
+    ])
+    /// The prefixes of definitions and options that have no effect until another directive uses them.
+    private static let dependentPrefixes: [String] = [
+        "map", "geo", "split_clients", "match", "log_format", "valid_referers", "internal", "satisfy", "real_ip_",
+        "auth_basic_", "auth_jwt_", "auth_request_", "limit_req_", "limit_conn_", "gzip_", "ssl", "proxy_ssl_",
+        "grpc_ssl_",
+        "root", "alias", "index", "autoindex", "types", "default_type", "etag", "zstd_static", "charset_",
+    ]
+
+    /// Whether the directive sets a value that routes cannot override in Apus.
+    var isListenerOrNodeSetting: Bool {
+        switch NginxDirectiveTable.rulesByDirective[name] {
+        case .mappedKey(.listener, _, _), .mappedKey(.topLevel, _, _): true
+        default: name == "ssl_protocols" && arguments == ["TLSv1.3"]
+        }
+    }
+
+    /// Whether ignoring the directive may change behavior, given the names that were consumed in its block.
+    fileprivate func needsConsumer(inBlockThatUses used: Set<String>) -> Bool {
+        if name == "error_log", arguments.count == 1 { return false }
+        if isListenerOrNodeSetting { return name != "ssl_protocols" || used.contains("ssl_certificate") }
+        if Self.walkedNames.contains(name) || Self.dependentPrefixes.contains(where: name.hasPrefix) { return false }
+        if case .unneeded? = NginxDirectiveTable.rule(for: name)?.resolved(forArguments: arguments) { return false }
+        guard arguments != ["off"] else { return false }
+        // A block without a handler is closed, unreachable or has a fixed response. Static files consume their
+        // location or root.
+        return switch name.prefix(while: { $0 != "_" }) {
+        case "proxy": used.contains("proxy_pass")
+        case "grpc": used.contains("grpc_pass")
+        case "client": !used.isDisjoint(with: ["proxy_pass", "grpc_pass"])
+        default: !used.isDisjoint(with: ["proxy_pass", "grpc_pass", "location", "root"])
+        }
+    }
+}
