@@ -60,6 +60,11 @@ package struct ActiveGate: Equatable, Sendable {
     /// The name of the chosen backend, or nil before the first choice.
     package var backend: String?
     package var phase: Phase = .draining
+    /// When the other members may have stopped waiting for this node, or nil if there are none.
+    var expiresAt: Duration?
 
     package init() {}
+
+    /// Whether the node was paused for long enough to have missed a switch, so that new clients must wait.
+    package func isExpired(now: Duration) -> Bool { expiresAt.map { $0 < now } ?? false }
 }

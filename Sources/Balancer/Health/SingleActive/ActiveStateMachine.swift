@@ -28,8 +28,8 @@ package struct ActiveStateMachine: Sendable {
         /// Why members may not be using the chosen backend, by member name.
         package var disagreements: [String: String] = [:]
         fileprivate var closesAt: Duration?
-        /// The sequence number of the first report that listed the pool.
-        fileprivate let firstSequence: UInt64
+        /// The sequence number of the first report that listed the pool or followed a pause.
+        fileprivate var firstSequence: UInt64
 
         fileprivate mutating func adopt(_ new: ActiveChoice, drainTime: Duration, now: Duration) {
             if let choice, new <= choice { return }
@@ -41,6 +41,9 @@ package struct ActiveStateMachine: Sendable {
             (gate.backend, gate.phase) = (new.backend, .draining)
         }
     }
+
+    /// How long a gate stays valid, which is less than members wait for a silent node.
+    private static let gateLifetime: Duration = .milliseconds(1_500)
 
     package private(set) var pools: [String: Status] = [:]
     /// The report to send in requests and responses.
@@ -85,6 +88,7 @@ package struct ActiveStateMachine: Sendable {
     package mutating func step(_ inputs: [Input], now: Duration, unixMilliseconds: UInt64) -> [ActiveReport.Member] {
         let names: Set<String> = Set(inputs.map(\.pool))
         pools = pools.filter { names.contains($0.key) }
+        if pools.values.contains(where: { $0.gate.isExpired(now: now) }) { rejoin(now: now) }
         let entries: [ActiveReport.Entry] = inputs.map { advance($0, now: now, unixMilliseconds: unixMilliseconds) }
         if entries != report.entries { (report.entries, report.sequence) = (entries, report.sequence + 1) }
         let sequence: UInt64 = report.sequence
@@ -93,6 +97,16 @@ package struct ActiveStateMachine: Sendable {
         }.keys.sorted()
         for member in due { peers[member]?.sending = sequence }
         return due
+    }
+
+    /// Closes all gates until every member has responded to a new report.
+    private mutating func rejoin(now: Duration) {
+        report.sequence += 1
+        for (member, peer) in peers where !peer.isFailing { peers[member]?.failingSince = nil }
+        for (pool, var status) in pools {
+            (status.gate.phase, status.closesAt, status.firstSequence) = (.closing, now, report.sequence)
+            pools[pool] = status
+        }
     }
 
     private mutating func advance(_ input: Input, now: Duration, unixMilliseconds: UInt64) -> ActiveReport.Entry {
@@ -126,7 +140,13 @@ package struct ActiveStateMachine: Sendable {
         } else if let deadline = status.closesAt, deadline <= now {
             status.gate.phase = .closing
         }
+        if peers.isEmpty {
+            status.gate.expiresAt = nil
+        } else if status.gate.expiresAt ?? now <= now + Self.gateLifetime * 2 / 3 {
+            status.gate.expiresAt = now + Self.gateLifetime
+        }
         status.disagreements = [:]
+
         if status.gate.phase == .open, let backend = status.gate.backend {
             for member in peers.keys where reachable[member] == nil {
                 status.disagreements[member.name] = "unreachable"

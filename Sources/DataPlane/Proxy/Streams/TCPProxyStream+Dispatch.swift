@@ -3,6 +3,7 @@ import Backends
 import Balancing
 import EventLoops
 import HTTPWire
+import Health
 import NIOCore
 import NIOSSL
 import Routing
@@ -63,7 +64,9 @@ extension TCPProxyStream {
     }
 
     private func pickBackend(in pool: PerLoopPoolState, now: UInt64) -> BackendPickResult {
-        guard pool.snapshot.hold == nil else { return .full }
+        guard pool.snapshot.hold == nil, pool.snapshot.activeGate?.isExpired(now: .nanoseconds(now)) != true else {
+            return .full
+        }
         return pool.acquireBackend(hashKey: self.hashKey, tried: self.triedBackends, now: now)
     }
 
