@@ -9,16 +9,16 @@ extension ErrorMessageTests {
             Sample.pool("algorithm: round-robin"),
             "8:16",
             """
-            pools.api.algorithm: must be round_robin, least_connections, random, ip_hash, consistent_hash or \
-            maglev, got round-robin; did you mean "round_robin"?
+            pools.api.algorithm: must be round_robin, least_connections, least_time, random, ip_hash, \
+            consistent_hash or maglev, got round-robin; did you mean "round_robin"?
             """
         ),
         ErrorCase(
             Sample.pool("algorithm: p2c"),
             "8:16",
             """
-            pools.api.algorithm: must be round_robin, least_connections, random, ip_hash, consistent_hash or \
-            maglev, got p2c
+            pools.api.algorithm: must be round_robin, least_connections, least_time, random, ip_hash, \
+            consistent_hash or maglev, got p2c
             """
         ),
         ErrorCase(
