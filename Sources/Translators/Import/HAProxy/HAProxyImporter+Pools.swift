@@ -229,6 +229,14 @@ extension HAProxyImporter {
         {
             readStickyCookie(cookie, cookieName: name, into: &pool)
         }
+        readStickRule(section, &pool)
+        // HAProxy ignores `hash-balance-factor` with `hash-type map-based`.
+        if isConsistent {
+            pool.setHashBalanceFactor(section.lastLine(withKeyword: "hash-balance-factor")?.arguments.first)
+        }
+    }
+
+    private func readStickRule(_ section: HAProxySection, _ pool: inout ImportedConfig.Pool) {
         if let stick = section.lines.last(where: { ["stick on", "stick match"].contains($0.keyword) }),
             pool.settings["sticky"] == nil, section.singleWriterLine == nil
         {
@@ -245,10 +253,6 @@ extension HAProxyImporter {
                     diagnostics.add(.notImported, stick.text, at: stick.position, "set 'sticky' or 'hash_key'")
                 )
             }
-        }
-        // HAProxy ignores `hash-balance-factor` with `hash-type map-based`.
-        if isConsistent {
-            pool.setHashBalanceFactor(section.lastLine(withKeyword: "hash-balance-factor")?.arguments.first)
         }
     }
 

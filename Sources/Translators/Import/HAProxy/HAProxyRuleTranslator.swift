@@ -76,11 +76,8 @@ struct HAProxyRuleTranslator {
             } else if let change = translateHeaderOrPathRule(line, when: when) {
                 changes += change.map { change in
                     var change = change
-                    change.when =
-                        ConditionExpression.all([
-                            change.when, rewritten?.undoingRewrite(in: change.pathCondition) ?? change.pathCondition,
-                        ])
-                        .simplified
+                    let path: ConditionExpression? = rewritten?.undoingRewrite(in: change.pathCondition)
+                    change.when = ConditionExpression.all([change.when, path ?? change.pathCondition]).simplified
                     // If there are too many conditional path rewrites to import, replace each with a 501 response now.
                     // Translating later conditions for them would double those conditions' size per rewrite.
                     if hasTooManyRewrites, change.pathRewrite != nil, change.when != .constant(true) {
