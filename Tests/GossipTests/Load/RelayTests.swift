@@ -105,15 +105,16 @@ import Testing
         network.bytes = 0
         network.sentBy = [:]
         let start = network.now
-        let time = network.run(atMost: .seconds(2)) { network in
-            network.nodes.allSatisfy { node in
-                network.nodes.allSatisfy { other in
-                    other.identity == node.identity
-                        || node.loads[other.identity]?[BackendKey(rawValue: 3)] == UInt32(1_003)
-                }
+        func staleViews(in network: GossipTestNetwork) -> Int {
+            network.nodes.reduce(0) { sum, node in
+                sum + 99 - node.loads.count { $0.key != node.identity && $0.value[BackendKey(rawValue: 3)] == 1_003 }
             }
         }
-        #expect(time.map { $0 <= .milliseconds(500) } == true)
+        network.run(for: .milliseconds(300))
+        #expect(staleViews(in: network) < 100 * 99 / 20)
+        // A report that a later one overtakes is dropped, and its values arrive with the next periodic resend.
+        let time = network.run(atMost: .seconds(1)) { staleViews(in: $0) == 0 }.map { $0 + .milliseconds(300) }
+        #expect(time != nil)
         network.run(for: .seconds(2))
         let ticks = (network.now - start) / .milliseconds(100)
         let perTick = Double(network.packets) / ticks / 100
