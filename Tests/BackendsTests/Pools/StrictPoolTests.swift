@@ -4,11 +4,13 @@ import Testing
 
 @testable import Backends
 
-@Suite("Pools with and without strict_health")
+@Suite("Pools with and without strict_health", .sockets)
 struct StrictPoolTests {
     private func supervisor(isStrict: Bool) throws -> PoolSupervisor {
         let backends = "backends: ['127.0.0.1:1', {address: '127.0.0.1:2', backup: true}]"
-        return try Sample.supervisor("\(backends), health_check: {path: /}, strict_health: \(isStrict)")
+        let supervisor = try Sample.supervisor("\(backends), health_check: {path: /}, strict_health: \(isStrict)")
+        supervisor.healthCheckingMembers = ["own"]
+        return supervisor
     }
 
     private func check(_ backend: Int, passes: Bool, in supervisor: PoolSupervisor) {
@@ -21,6 +23,8 @@ struct StrictPoolTests {
 
     @Test(arguments: [false, true]) func clients_wait_for_the_first_check_of_a_primary(isStrict: Bool) throws {
         let supervisor = try self.supervisor(isStrict: isStrict)
+        supervisor.start()
+        defer { supervisor.stop() }
         let hold: PoolSnapshot.Hold = isStrict ? .all : .tcp
         check(1, passes: true, in: supervisor)
         #expect(supervisor.snapshot.hold == hold)
@@ -31,6 +35,8 @@ struct StrictPoolTests {
 
     @Test(arguments: [false, true]) func sessions_leave_the_last_backend_of_a_strict_pool(isStrict: Bool) throws {
         let supervisor = try self.supervisor(isStrict: isStrict)
+        supervisor.start()
+        defer { supervisor.stop() }
         for backend in 0...1 { check(backend, passes: false, in: supervisor) }
         #expect(supervisor.snapshot.shouldFailOver(fromBackend: 0) == isStrict)
         #expect(supervisor.snapshot.shouldEndUDPSession(onBackend: 0, isBackendSilent: false) == isStrict)
