@@ -136,7 +136,7 @@ import Testing
         // This node gets four of the eight slots at each backend that the peer does not use, and half of the free slots
         // elsewhere.
         #expect(node.inFlight[1] == 4 && node.inFlight[3] == 4)
-        while case .backend = node.acquire() {}
+        node.fill()
         #expect(node.inFlight == [1, 4, 2, 4])
         #expect(node.acquire(tried: [0, 1, 2, 3]) == .none)
     }
@@ -196,29 +196,29 @@ import Testing
     func a_shared_limit_holds_for_every_algorithm(algorithm: BalancingAlgorithm) {
         let nodes = SimulatedNode.cluster(2, algorithm, backends([1, 3, 2], maxConnections: 10))
         nodes.exchangeReports(at: 0)
-        while case .backend = nodes[0].acquire() {}
+        nodes[0].fill()
         #expect(nodes[0].inFlight == [5, 5, 5])
         nodes.exchangeReports(at: 100)
         nodes.exchangeReports(at: 200)
         // Half of what is left.
-        while case .backend = nodes[1].acquire() {}
+        nodes[1].fill()
         #expect(nodes[1].inFlight == [3, 3, 3])
         nodes.exchangeReports(at: 300)
         nodes.exchangeReports(at: 400)
-        while case .backend = nodes[0].acquire() {}
-        while case .backend = nodes[1].acquire() {}
+        nodes[0].fill()
+        nodes[1].fill()
         #expect(nodes.inFlight == [10, 10, 10])
         // Once alone, the second node takes over the first one's share.
         nodes[1].setMembers(["node-1"])
         nodes[1].refresh(at: 500)
-        while case .backend = nodes[1].acquire() {}
+        nodes[1].fill()
         #expect(nodes[1].inFlight == [10, 10, 10])
     }
 
     @Test func node_without_reports_uses_an_equal_share_of_the_limit() {
         let node = node(backends([1, 2], maxConnections: 10), nodes: 3)
         node.refresh(at: 0)
-        while case .backend = node.acquire() {}
+        node.fill()
         #expect(node.inFlight == [4, 4])
     }
 }

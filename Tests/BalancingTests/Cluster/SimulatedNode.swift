@@ -57,6 +57,11 @@ final class SimulatedNode {
         return table.acquire(key: random.next(), random: &random, tried: set)
     }
 
+    /// Takes all free slots, with enough keys to reach every backend of a hash algorithm.
+    func fill() {
+        for _ in 0..<500 { _ = acquire() }
+    }
+
     /// The next pick, whose request stays in flight.
     @discardableResult
     func pick() -> Int? {

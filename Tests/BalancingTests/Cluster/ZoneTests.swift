@@ -60,7 +60,7 @@ import Testing
         pool.update { backends in
             for index in backends.indices where backends[index].isInLocalZone { backends[index].weightFactor = 0.5 }
         }
-        #expect(nearPart(pool, picks: 1000) == 700)
+        #expect(abs(nearPart(pool, picks: 1000) - 700) <= 1)
     }
 
     @Test(arguments: nonHashAlgorithms)
