@@ -1,5 +1,6 @@
 import Health
 import TestSupport
+import TestTraits
 import Testing
 
 @testable import Backends
