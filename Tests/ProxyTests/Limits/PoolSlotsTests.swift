@@ -77,17 +77,16 @@ import Testing
     }
 
     @Test func backend_state_is_created_lazily_without_losing_counts() throws {
+        func install(_ supervisor: PoolSupervisor) -> PerLoopPoolState {
+            let snapshots = [ObjectIdentifier(supervisor.sharedPool): supervisor.snapshot]
+            self.worker.applyPoolChanges(ListPatch(all: [supervisor.sharedPool]), snapshots: snapshots)
+            return self.worker.pools[0]
+        }
         let before = try self.supervisor("max_connections: 3")
-        let pool = self.loopPool(before)
+        let pool = install(before)
         pool.applySnapshot(before.snapshot)
-        #expect(pool.backendsIfCreated.isEmpty)
-        let after = try self.supervisor("max_connections: 4", previous: before)
-        let next = PerLoopPoolState(
-            worker: self.worker,
-            shared: after.sharedPool,
-            snapshot: after.snapshot,
-            previous: pool
-        )
+        let next = install(try self.supervisor("max_connections: 4", previous: before))
+        #expect(pool.backendsIfCreated.isEmpty && next.backendsIfCreated.isEmpty)
         // A request that began before the reload.
         pool.backends[1].counts.requests += 1
         #expect(next.backendsIfCreated.map(\.counts.requests) == [0, 1])
@@ -136,9 +135,10 @@ import Testing
         #expect(free() == 2)
         self.report(supervisor, 10, from: "b")
         #expect(free() == 0)
-        #expect(offers.count == 0)
-        supervisor.removeMemberReports("b")
+        // Requests that waited for a larger share learn that the pool is full.
         #expect(offers.count == 1)
+        supervisor.removeMemberReports("b")
+        #expect(offers.count == 2)
         // A member that has not reported is assumed to use its share.
         #expect(free() == 5)
         supervisor.healthCheckingMembers = ["own"]

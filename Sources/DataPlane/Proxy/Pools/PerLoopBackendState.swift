@@ -121,6 +121,14 @@ struct PerLoopBackendList {
         for backend in known.values { backend.mergeAndRedirectCounts(to: former) }
     }
 
+    /// Makes these unused backends count in a newer list.
+    func shareCounters(of current: PerLoopBackendList) {
+        let known: [ObjectIdentifier: PerLoopBackendState] = current.backendsBySharedBackendID
+        for backend in self.backends {
+            backend.countsBox = known[ObjectIdentifier(backend.shared)]?.countsBox ?? current.removedBackendCountsBox
+        }
+    }
+
     var removedBackendCounts: BackendTrafficCounts { self.removedBackendCountsBox.counts }
 
     /// Switches to a new backend list.

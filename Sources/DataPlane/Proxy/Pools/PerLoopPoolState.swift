@@ -92,6 +92,10 @@ final class PerLoopPoolState: @unchecked Sendable {
     @inline(never)
     private func makePerLoopBackendList() -> PerLoopBackendList {
         let loopBackends = PerLoopBackendList(self.snapshot.backendList)
+        // A request that began before a reload counts in the metrics of the current pool.
+        if self.isReplacedByReload, let current = self.replacementPool, !current.isReplacedByReload {
+            loopBackends.shareCounters(of: current.perLoopBackendList ?? current.makePerLoopBackendList())
+        }
         for (index, backend) in loopBackends.backends.enumerated() {
             (backend.didFailOverRequests, backend.didCloseTCPStreams) = (
                 self.snapshot.shouldFailOver(fromBackend: index), self.snapshot.shouldCloseTCPStreamsByBackend[index]
