@@ -61,7 +61,8 @@ struct BackendHealthTests {
         try await serve(switchable.backend, other.backend) { node in
             let client = try node.client()
             for round in 0..<50 {
-                switchable.status.update { $0 = round % 5 == 4 ? 200 : 503 }
+                // Both fail alike, so that neither loses weight.
+                for backend in [switchable, other] { backend.status.update { $0 = round % 5 == 4 ? 200 : 503 } }
                 for _ in 0..<2 { _ = try client.get("/\(round)") }
             }
             #expect(switchable.traffic == 50 && other.traffic == 50)

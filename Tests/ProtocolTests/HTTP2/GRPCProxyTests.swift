@@ -228,7 +228,7 @@ struct GRPCProxyTests {
             #expect(try node.exchange("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n").status == 408)
             try client.sendData(Self.message("b"), on: stream)
             let response = try client.response(on: stream)
-            #expect(response.text == Self.message("a") && response.trailers?.first(name: "grpc-status") == "4")
+            #expect(response.text == Self.message("a") && response.trailers?.first(name: "grpc-status") == "14")
             #expect(response.trailers?.first(name: "grpc-message") == "response_stalled")
         }
     }

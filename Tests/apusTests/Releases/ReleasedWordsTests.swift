@@ -15,6 +15,11 @@ struct ReleasedWordsTests {
     /// Lines such as `GET /livez: 200, live true or false`, as a map from the subject to its items.
     private typealias Words = [String: Set<String>]
 
+    /// The metrics that need a fault or setting that the recorded cluster does not have.
+    private static let conditionalMetrics: Set = [
+        "apus_backend_degraded", "apus_zone_spilling", "apus_pool_active_backend", "apus_pool_active_disagreements",
+    ]
+
     @Test("every released interface still exists, and apus(1) lists every metric")
     func words() throws {
         guard let directory = PrivateTemporaryDirectory() else {
@@ -42,7 +47,7 @@ struct ReleasedWordsTests {
                 // Example queries use a histogram's `_bucket` series.
                 let manual = try Manual.text(of: "apus.1").matches(of: /apus_[a-z0-9_]+/)
                     .map { $0.0.hasSuffix("_bucket") ? String($0.0.dropLast(7)) : String($0.0) }
-                #expect(Set(manual) == Set(today.keys))
+                #expect(Set(manual) == Self.conditionalMetrics.union(today.keys))
             }
         }
     }
