@@ -129,7 +129,8 @@ extension ErrorMessageTests {
             "8:19",
             """
             pools.api.health_check: must be a mapping with the keys type, method, path, host, headers, \
-            expected_statuses, service, send, expect, port, interval, timeout, healthy_threshold, unhealthy_threshold, got off
+            expected_statuses, service, send, expect, port, interval, timeout, healthy_threshold, unhealthy_threshold, \
+            steps, user, tls, got off
             """
         ),
         ErrorCase(
