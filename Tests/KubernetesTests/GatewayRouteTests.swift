@@ -230,7 +230,10 @@ struct GatewayRouteTests {
     @Test("CORS origins lose their default port, and a wildcard host gets no credentials")
     mutating func origins() throws {
         let origins = #"["https://a.test:443", "http://a.test:443", "https://*"]"#
-        let route = try filtered(#"{"type": "CORS", "cors": {"allowOrigins": \#(origins), "allowCredentials": true}}"#, more: "")
+        let route = try filtered(
+            #"{"type": "CORS", "cors": {"allowOrigins": \#(origins), "allowCredentials": true}}"#,
+            more: ""
+        )
         #expect(route.cors?.allowedOrigins == ["https://a.test", "http://a.test:443", "https://*"])
         #expect(route.cors?.allowsCredentials == false)
     }

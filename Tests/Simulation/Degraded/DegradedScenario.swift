@@ -6,13 +6,17 @@ struct DegradedScenario {
     /// The request rate during the fault.
     var peak: Double?
     var backends = 5
-    /// The number of requests that a backend serves at once. It queues the rest, unless it sheds them with an error.
+    /// The number of requests that a backend serves at once.
+    ///
+    /// It queues the rest, unless it sheds them with an error.
     var slots = 4
     var sheds = false
     var work = 0.1
     /// The share of requests that take longer, and by what factor.
     var costly = (share: 0.0, factor: 1.0)
-    /// The time after which a client cancels. The backend still does the work.
+    /// The time after which a client cancels.
+    ///
+    /// The backend still does the work.
     var patience = 10.0
     /// The share of clients that cancel at a random moment instead.
     var cancelling = 0.0

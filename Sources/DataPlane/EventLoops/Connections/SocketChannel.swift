@@ -66,6 +66,7 @@ final class SocketChannel: @unchecked Sendable {
     ///
     /// - Parameters:
     ///   - address: The remote address.
+    ///   - source: The local address, or nil to let the kernel choose.
     ///   - loop: The caller's event loop.
     ///   - timeout: The connect timeout in nanoseconds, or nil if the caller enforces one.
     ///   - allowsHalfClosure: Whether the channel stays writable after the peer half-closes.
