@@ -126,7 +126,10 @@ final class DatagramListener: SocketEventSource, @unchecked Sendable {
         case .counted(let connection): clientSlot = connection
         case .rejected: return nil
         }
+        // Count the session first, so that another event loop cannot take the place that an eviction frees.
+        self.listener.counters.udpSessions.forceAcquire()
         guard self.makeRoomForSession(now: now) else {
+            self.listener.counters.udpSessions.release()
             clientSlot?.release()
             self.countDroppedDatagrams(sizes.datagramCount, .sessionLimit)
             self.worker.unloggedFailures.add(.sessionLimit(listener: self.listener.name))
@@ -135,7 +138,6 @@ final class DatagramListener: SocketEventSource, @unchecked Sendable {
         let session = DatagramSession(addressPair, pool: pool, listener: self, now: now)
         session.clientLimitSlot = clientSlot
         self.sessionsByAddressPair[addressPair] = session
-        self.listener.counters.udpSessions.forceAcquire()
         self.unverifiedSessions.append(session)
         self.worker.inFlightCount += 1
         self.listener.metrics.openConnections += 1
@@ -145,9 +147,9 @@ final class DatagramListener: SocketEventSource, @unchecked Sendable {
 
     /// At the session limit, evicts the oldest UDP session whose source address may be spoofed.
     ///
-    /// Returns whether a new session fits.
+    /// Returns whether the new session, which is already counted, fits.
     private func makeRoomForSession(now: UInt64) -> Bool {
-        guard self.listener.counters.udpSessions.count >= self.settings.maxSessions else {
+        guard self.listener.counters.udpSessions.count > self.settings.maxSessions else {
             return true
         }
         guard let oldest = self.unverifiedSessions.oldest else { return false }
