@@ -2,7 +2,7 @@ import Synchronization
 
 /// What the event loops know about each other's connections to one backend.
 ///
-/// It changes when a connection opens, closes or moves, and never when a loop reuses one of its own.
+/// It changes when a connection opens, closes or moves, and never when a loop reuses a local one.
 package final class BackendConnections: Sendable {
     private let open: Atomic<Int> = Atomic(0)
     /// The loops that have had an idle connection since they were last asked for one, most recent last.

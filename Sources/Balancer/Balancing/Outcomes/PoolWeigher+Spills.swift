@@ -83,7 +83,7 @@ extension PoolWeigher {
         baseline.mean = min(baseline.mean, times.mean + 1.5 * error)
         let (usual, current): (Double, Double) = (Math.exp(baseline.mean), Math.exp(times.mean - error) - Self.minGain)
         guard current > usual * Self.overloadRatio else { return [] }
-        // A tier that only ever gets the excess of another cannot measure a baseline of its own.
+        // A tier that only ever gets the excess of another cannot measure its baseline.
         for other in others {
             let inherited: Baseline = Baseline(
                 mean: Math.log(usual + max(0, other.distance - tier.distance)),
