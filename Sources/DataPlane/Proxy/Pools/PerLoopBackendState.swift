@@ -20,8 +20,8 @@ final class PerLoopBackendState: @unchecked Sendable {
     var idleConnections: [UpstreamConnection] = []
     /// Whether ``BackendConnections`` lists this loop as a lender.
     var isLender: Bool = false
-    /// How many connections this loop has borrowed since it last opened one.
-    var borrowCount: Int = 0
+    /// The value of `counts.requests` when this loop last opened a connection.
+    var requestsAtConnect: UInt64 = 0
     /// Idle connections for mirrored requests.
     var idleMirrorConnections: [MirrorConnection] = []
     /// The HTTP/2 connections that accept new streams.

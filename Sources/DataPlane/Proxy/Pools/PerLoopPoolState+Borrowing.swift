@@ -35,8 +35,10 @@ extension PerLoopPoolState {
         func finish(_ loan: Loan?) { self.borrower.eventLoop.execute { self.completion(loan) } }
     }
 
-    /// The number of loans after which a loop opens a connection, since a busy loop is better off with its own.
-    private static let maxBorrowCount: Int = 24
+    /// The number of requests to a backend after which a loop opens a connection instead of borrowing one.
+    ///
+    /// A busy loop thus soon has all the connections that it needs, and at least 15 in 16 requests still reuse one.
+    private static let requestsPerConnect: UInt64 = 16
     /// The number of loops to ask when opening a connection is also an option.
     private static let maxHops: Int = 4
 
@@ -58,10 +60,10 @@ extension PerLoopPoolState {
         let canReuse: Bool =
             !self.settings.limitsReuseToSameClientOrHost && !exchange.needsNewUpstreamConnection
             && (self.http2Pool == nil || !Tunnel.isUpgradeRequested(by: exchange))
-        guard isAtLimit || canReuse && backend.borrowCount < Self.maxBorrowCount,
+        let isBusy: Bool = backend.counts.requests &- backend.requestsAtConnect >= Self.requestsPerConnect
+        guard isAtLimit || canReuse && !isBusy,
             let lender = backend.shared.connections.lender(for: self.worker.index)
         else { return false }
-        backend.borrowCount += 1
         let upstream: UpstreamConnection = UpstreamConnection(pool: self, backend: backend)
         upstream.exchange = exchange
         exchange.upstream = upstream

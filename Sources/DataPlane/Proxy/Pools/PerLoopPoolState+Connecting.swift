@@ -17,7 +17,7 @@ extension PerLoopPoolState {
         if let connectionPool = self.http2ConnectionPool(to: backend, for: exchange) {
             return self.openStream(connectionPool, backend: backend, for: exchange)
         }
-        backend.borrowCount = 0
+        backend.requestsAtConnect = backend.counts.requests
         let failover = BackendAddressFailover(
             backend.shared,
             timeout: self.settings.connectTimeout,
