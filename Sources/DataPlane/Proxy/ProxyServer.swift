@@ -216,6 +216,7 @@ package final class ProxyServer: Sendable {
 
     /// Connects the workers to each other, and passes the pools to the workers and the cluster.
     private func installInitialPools(_ supervisors: [PoolSupervisor]) {
+        let snapshots: [ObjectIdentifier: PoolSnapshot] = supervisors.snapshotsByPoolID
         for worker in workers {
             worker.spanBuffer.exporter = self.spanExporter
             worker.observations.deliver = { [controlLoop, clusterBridge] batch in
@@ -224,7 +225,7 @@ package final class ProxyServer: Sendable {
             worker.setPeerWorkers(workers)
             worker.applyPoolChanges(
                 ListPatch(all: supervisors.map(\.sharedPool)),
-                snapshots: supervisors.snapshotsByPoolID
+                snapshots: snapshots
             )
         }
         // Register the pools with the cluster now, so that persisted backend overrides apply as soon as they are

@@ -7,8 +7,8 @@ package import Routing
 
 /// A pool's configuration, precomputed for the event loops.
 ///
-/// Timeouts are in nanoseconds.
-package struct PoolSettings: Sendable {
+/// It is a class so that the event loops share one copy. Timeouts are in nanoseconds.
+package final class PoolSettings: Sendable {
     package let name: String
     /// The pool name as used in the `CDN-Loop` request header, which detects forwarding loops.
     package let loopDetectionToken: StableStringBuffer

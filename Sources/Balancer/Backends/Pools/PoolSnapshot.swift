@@ -2,7 +2,9 @@ package import Balancing
 package import Health
 
 /// An immutable view of a pool that the control plane publishes to the event loops.
-package struct PoolSnapshot: Sendable {
+///
+/// It is a class so that the event loops share one copy.
+package final class PoolSnapshot: Sendable {
     /// The clients that wait in the queue for a first health check or a switch of the active backend.
     package enum Hold: Sendable {
         case tcp
@@ -28,14 +30,44 @@ package struct PoolSnapshot: Sendable {
     /// Whether each backend's TCP streams must be closed.
     package let shouldCloseTCPStreamsByBackend: [Bool]
     /// Whether the queue is adaptive and overloaded.
-    package var servesNewestFirst: Bool = false
+    package let servesNewestFirst: Bool
     /// Whether the pool routes by zone, so that event loops measure round-trip times.
-    package var hasZones: Bool = false
+    package let hasZones: Bool
     /// Whether traffic leaves a backend that is down even if no other is usable.
-    var isStrict: Bool = false
-    package var hold: Hold?
+    let isStrict: Bool
+    package let hold: Hold?
     /// The gate of a `single_active` pool, which the other properties already reflect.
-    package var activeGate: ActiveGate?
+    package let activeGate: ActiveGate?
+
+    init(
+        backendList: PoolBackendList,
+        selectionTable: BackendSelectionTable,
+        isUsableByBackend: [Bool],
+        acceptsNewTrafficByBackend: [Bool],
+        isDownByBackend: [Bool],
+        keepsIdleConnectionsByBackend: [Bool],
+        isDrainingByBackend: [Bool],
+        shouldCloseTCPStreamsByBackend: [Bool],
+        servesNewestFirst: Bool = false,
+        hasZones: Bool = false,
+        isStrict: Bool = false,
+        hold: Hold? = nil,
+        activeGate: ActiveGate? = nil
+    ) {
+        self.backendList = backendList
+        self.selectionTable = selectionTable
+        self.isUsableByBackend = isUsableByBackend
+        self.acceptsNewTrafficByBackend = acceptsNewTrafficByBackend
+        self.isDownByBackend = isDownByBackend
+        self.keepsIdleConnectionsByBackend = keepsIdleConnectionsByBackend
+        self.isDrainingByBackend = isDrainingByBackend
+        self.shouldCloseTCPStreamsByBackend = shouldCloseTCPStreamsByBackend
+        self.servesNewestFirst = servesNewestFirst
+        self.hasZones = hasZones
+        self.isStrict = isStrict
+        self.hold = hold
+        self.activeGate = activeGate
+    }
 
     /// Whether every backend is in service, so no in-flight request needs to fail over and no TCP stream needs closing.
     package var areAllBackendsInService: Bool {
