@@ -13,7 +13,7 @@ package struct BufferRing {
     /// The buffers in the ring.
     ///
     /// An element is nil while its buffer is taken out to be filled.
-    private var buffers: [ByteBuffer?] = [nil]
+    private var buffers: [ByteBuffer?] = []
     /// The index of the buffer that was filled last.
     private var lastFilledIndex = 0
 
@@ -21,6 +21,11 @@ package struct BufferRing {
 
     /// Returns an empty buffer, which must be recycled once it is filled.
     package mutating func take() -> ByteBuffer {
+        if self.buffers.isEmpty {
+            // A small array could reuse memory that another thread allocated, and share a cache line with that thread.
+            self.buffers.reserveCapacity(Self.maxBuffers)
+            self.buffers.append(nil)
+        }
         if let buffer = self.takeIfUnreferenced(self.lastFilledIndex) { return buffer }
         // Try the next buffer in the ring, which was filled longest ago and is the most likely to be free.
         let next = (self.lastFilledIndex + 1) % self.buffers.count

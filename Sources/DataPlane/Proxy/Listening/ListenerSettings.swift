@@ -24,7 +24,7 @@ struct ListenerSettings: Sendable {
     let limitsAndTimeouts: ListenerLimits
     let hostForRequestsWithoutHost: [UInt8]
     /// The prefix of the `CDN-Loop` header entry, which names this node and listener in order to detect forwarding loops.
-    let cdnLoopToken: StableStringBuffer
+    var cdnLoopToken: StableStringBuffer
     /// The `Via` header added to requests, if any.
     let viaHeader: ViaHeader?
     /// The protocols that clients may upgrade to.

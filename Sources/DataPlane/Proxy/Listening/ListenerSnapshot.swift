@@ -1,4 +1,5 @@
 import Backends
+import EventLoops
 import HTTPWire
 import Routing
 
@@ -20,7 +21,10 @@ final class ListenerSnapshot {
     /// Creates a snapshot; `budget` limits the work of evaluating maps, which are unavailable without it.
     init(_ settings: ListenerSettings, pools: [PerLoopPoolState] = [], budget: RuleMatchingCPUBudget? = nil) {
         var settings: ListenerSettings = settings
+        // Every request retains these objects, so each loop gets copies.
+        settings.cdnLoopToken = StableStringBuffer(String(decoding: settings.cdnLoopToken.bytes, as: UTF8.self))
         settings.filterChains.preRoutingChain = settings.filterChains.preRoutingChain?.copy()
+        settings.router = Router(copying: settings.router)
         self.settings = settings
         self.pools = pools
         self.mapEvaluator = budget.flatMap { budget in

@@ -15,9 +15,6 @@ struct BackendLease: ~Copyable {
         self.pool = pool
         self.backend = backend
         self.acquiredAt = now
-        pool.inFlightCounter.leaseCount += 1
-        pool.idleFlag.markActive()
-        pool.inFlightChangeSignal.raise()
     }
 
     deinit { self.pool.leaseEnded(at: self.backend, acquiredAt: self.acquiredAt) }

@@ -48,6 +48,9 @@ extension PerLoopPoolState {
             let backend: PerLoopBackendState = self.backends[index]
             if !self.shared.isClustered || self.acquireClusterQuota(at: backend, now: now) {
                 if !self.awaitedBackends.indices.isEmpty { self.awaitedBackends.remove(index) }
+                self.inFlightCounter.leaseCount += 1
+                self.idleFlag.markActive()
+                self.inFlightChangeSignal.raise()
                 return .backend(BackendLease(backend, of: self, now: now))
             }
             backend.load.decrementInFlight()

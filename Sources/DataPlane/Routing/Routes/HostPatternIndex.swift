@@ -4,7 +4,7 @@ import ApusConfiguration
 ///
 /// A request can match routes for its exact host, for a wildcard that covers it, or for any host. To avoid copying
 /// routes, each pattern lists only the routes that name it and links to the next less specific pattern.
-struct HostPatternIndex: Sendable {
+final class HostPatternIndex: Sendable {
     /// The pattern index of routes that have no host condition.
     static let anyHostPatternIndex = 0
     /// The maximum length of the host name in a route's host pattern, in bytes.

@@ -33,6 +33,17 @@ package final class Router: Sendable {
         self.catchAllTarget = self.dependsOnPath ? nil : groups[0].catchAllTarget
     }
 
+    /// Creates a router with the same tables, so that an event loop does not share the reference count with others.
+    package init(copying other: Router) {
+        self.catchAllTarget = other.catchAllTarget
+        self.groups = other.groups
+        self.groupIndicesByHostBucket = other.groupIndicesByHostBucket
+        self.modifiesResponses = other.modifiesResponses
+        self.dependsOnPath = other.dependsOnPath
+        self.hasPathKeyedLimit = other.hasPathKeyedLimit
+        self.maxInspectedBodySize = other.maxInspectedBodySize
+    }
+
     /// Creates a router from a plain list of routes, with the default response settings instead of a listener's.
     package convenience init(_ routes: [Route], hasPathKeyedLimit: Bool = false) throws {
         var prepared = RouteSettingsCache(responses: .defaults, pageCache: ErrorPageCache())

@@ -27,7 +27,7 @@ enum UpstreamRequestBuilder {
         switch ForwardingLoopGuard.checkLoopAndMaxForwards(
             exchange.parser,
             rawHead,
-            ForwardingLoopGuard.loopToken(of: exchange, pool)
+            ForwardingLoopGuard.loopToken(of: exchange.snapshot, pool)
         ) {
         case .forwarded(let left): maxForwards = left
         case .loopDetected: return .rejection(RequestRejection(.proxyLoopDetected))

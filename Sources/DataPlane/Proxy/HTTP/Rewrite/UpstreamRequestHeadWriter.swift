@@ -94,8 +94,9 @@ enum UpstreamRequestHeadWriter {
                 closesBackendConnection: closeUpstream
             )
             rewrite.maxForwards = maxForwards
-            rewrite.loopToken = ForwardingLoopGuard.loopToken(of: exchange, pool)
-            if let via = exchange.snapshot.settings.viaHeader {
+            let snapshot: ListenerSnapshot = exchange.snapshot
+            rewrite.loopToken = ForwardingLoopGuard.loopToken(of: snapshot, pool)
+            if let via = snapshot.settings.viaHeader {
                 rewrite.viaHeaderValue = via[exchange.version].bytes
             }
             if let route = exchange.routeSettings { rewrite.changes = route.requestChanges }

@@ -6,9 +6,9 @@ import Routing
 /// Detects forwarding loops and enforces `Max-Forwards`.
 enum ForwardingLoopGuard {
     /// Returns the loop detection token added to requests for this pool.
-    static func loopToken(of exchange: Exchange, _ pool: PerLoopPoolState) -> CDNLoopToken {
+    static func loopToken(of snapshot: ListenerSnapshot, _ pool: PerLoopPoolState) -> CDNLoopToken {
         CDNLoopToken(
-            prefix: exchange.snapshot.settings.cdnLoopToken.bytes,
+            prefix: snapshot.settings.cdnLoopToken.bytes,
             pool: pool.settings.loopDetectionToken.bytes
         )
     }
