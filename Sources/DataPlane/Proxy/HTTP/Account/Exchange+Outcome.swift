@@ -1,3 +1,4 @@
+import ApusConfiguration
 import Backends
 
 /// What the end of an exchange says about its backend.
@@ -24,9 +25,10 @@ extension Exchange {
         if grpcStatus != 0, GRPCStatus.serverErrorName(grpcStatus) != nil {
             return pool.observe(.grpcStatus(grpcStatus), at: backend, isAimed: self.isAimed)
         }
+        let usesTimes: Bool = pool.settings.algorithm == .leastTime || pool.snapshot.hasZones
         // Client errors are usually fast too, and a response that precedes the end of the request has no response time.
         let isTimed: Bool =
-            isComplete && self.stats.backendStatus < 400 && grpcStatus == 0
+            usesTimes && isComplete && self.stats.backendStatus < 400 && grpcStatus == 0
             && self.stats.responseStartedAt >= self.stats.requestSentAt
         pool.observeSuccess(
             at: backend,
