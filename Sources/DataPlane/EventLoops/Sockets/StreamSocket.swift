@@ -20,7 +20,8 @@ package enum StreamSocket {
         let socket = DescriptorBudget.open(for: use) { Glibc.socket(CInt(address.protocol.rawValue), type, 0) }
         guard socket >= 0 else { throw IOError(errnoCode: errno, reason: "socket") }
         self.enableNoDelay(socket)
-        self.enableKeepAlive(socket)
+        // A health check ends long before the first keepalive probe.
+        if use != .background { self.enableKeepAlive(socket) }
         if isProbe {
             self.setDelayedACKs(on: socket, true)
             self.resetOnClose(socket)
