@@ -97,7 +97,7 @@ struct FailureWarningTests {
         let backend = try DatagramBackend("silent") { _ in [] }
         try await serveDatagrams(backend, listener: "sessions: {responses: 1}, timeouts: {idle: 1s}") { node in
             try node.datagramClient().send("a")
-            try self.waitForWarning(of: node, with: "backend failed", "silent", "response timeout")
+            try self.waitForWarning(of: node, with: "backend failed", "silent", "response timeout", "timeouts.idle")
         }
     }
 
@@ -145,5 +145,28 @@ struct FailureWarningTests {
                 try await node.untilReady()
             }
         }
+    }
+
+    @Test(
+        "a timeout names its setting in both logs",
+        arguments: [
+            ("response", ""), ("request", ""), ("attempt", ""),
+            ("idle", "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nx"),
+        ]
+    )
+    func timeout(key: String, response: String) async throws {
+        let directory = try PrivateDirectory()
+        defer { directory.remove() }
+        let backend = try Backend { connection in
+            _ = try connection.request()
+            if !response.isEmpty { try connection.send(response) }
+            connection.waitForEnd()
+        }
+        let (route, log) = ("{pool: main, timeouts: {\(key): 200ms}}", "log: {access: \(directory.path)/log}")
+        try await serve(routes: [route], pools: ["main": backend], rest: log) { node in
+            _ = try? node.get()
+            try self.waitForWarning(of: node, with: "exceeded timeouts.\(key)")
+        }
+        #expect(try directory.text(of: "log").contains(#""cause":"exceeded timeouts.\#(key)""#))
     }
 }

@@ -114,6 +114,11 @@ extension Exchange {
         if self.stateMachine.closeAfterResponse { self.connection.enqueue(bytes) } else { self.connection.send(bytes) }
     }
 
+    /// Records the timeout that ends the exchange, where the reason alone would suggest another setting.
+    func recordTimeout(_ setting: String) {
+        self.ensureExtras().errorDetail = InvalidResponseError("exceeded \(setting)")
+    }
+
     func ensureExtras() -> ExchangeExtras {
         if let extras = self.extras { return extras }
         let extras = ExchangeExtras()

@@ -26,7 +26,10 @@ enum ExchangeTimeoutHandler {
 
     /// Returns the action for an expired timeout.
     static func handleExpiry(of exchange: Exchange, now: UInt64) -> BackendFailover.Step {
-        if exchange.extras?.isWaitingForFilter == true { return .fail(.responseTimeout) }
+        if exchange.extras?.isWaitingForFilter == true {
+            exchange.recordTimeout("timeouts.idle")
+            return .fail(.responseTimeout)
+        }
         if let waiter = exchange.extras?.queuedRequest, waiter.isQueued {
             waiter.observeWastedWait(now: now)
             return .fail(waiter.queueTimeoutReason)
@@ -47,9 +50,11 @@ enum ExchangeTimeoutHandler {
         }
         if exchange.stateMachine.request == .receivingBody, exchange.upstream?.isWritable != false {
             exchange.ensureExtras().hasIdleTimedOut = true
+            if exchange.connection.stream?.isGRPC == true { exchange.recordTimeout("timeouts.idle") }
             return .fail(.bodyTimeout)
         }
-        return RetryHandler.attemptTimedOut(exchange, now: now)
-            ?? BackendFailover.backendFailed(exchange, .responseTimeout)
+        if let step = RetryHandler.attemptTimedOut(exchange, now: now) { return step }
+        if exchange.stateMachine.request != .complete { exchange.recordTimeout("timeouts.idle") }
+        return BackendFailover.backendFailed(exchange, .responseTimeout)
     }
 }

@@ -34,6 +34,7 @@ final class RequestTimer: TimerWheelEntry {
             // Ignore the per-attempt timeout if no attempt is in flight. The next attempt restarts the timer.
             guard case .attached = state.upstream else { return }
         }
+        exchange.recordTimeout(self === exchange.extras?.attemptTimer ? "timeouts.attempt" : "timeouts.request")
         // Count the timeout against the backend only if it has the whole request and has not responded. Otherwise a
         // slow client may be the cause.
         if state.request == .complete, state.response == .pending {

@@ -40,7 +40,7 @@ struct AccessLogResultFields {
         case .backend: self.backend?.name
         case .error: self.failureReason.map { "\($0.proxyStatusErrorType)" }
         case .reason: self.failureReason.map { "\($0.name)" } ?? self.udpEndReason.map { "\($0.name)" }
-        case .cause: self.errorDetail?.message
+        case .cause: self.errorDetail?.message ?? self.failureReason?.timeoutCause
         case .failedAttempts: self.failedAttemptsLogValue.isEmpty ? nil : self.failedAttemptsLogValue
         case .retries: "\(self.retries)"
         case .traceID: self.trace?.traceIDHex

@@ -70,11 +70,13 @@ package final class FailureLogger: Sendable {
         switch kind {
         case .backend(let pool, let name, let address, let failure):
             message = "backend failed"
-            fields = ["pool": pool, "backend": name, "reason": failure.message, "cause": entry.violatedRule]
+            fields = ["pool": pool, "backend": name, "reason": failure.message]
+            fields.updateValue(entry.violatedRule ?? failure.timeoutCause, forKey: "cause")
             if address.text != name { fields["address"] = address.text }
         case .unserved(let listener, let pool, let reason):
             message = "cannot serve clients"
             fields = ["listener": listener, "pool": pool, "reason": "\(reason.name)", "remedy": reason.remedy]
+            fields.updateValue(entry.violatedRule ?? reason.timeoutCause, forKey: "cause")
         case .sessionLimit(let listener):
             message = "UDP session limit reached; dropping datagrams of new clients"
             fields = ["listener": listener, "remedy": "raise the listener's sessions.limit"]
@@ -101,5 +103,16 @@ package final class FailureLogger: Sendable {
         }
         fields["count"] = "\(entry.count)"
         self.logger.warning(message, metadata: fields.compactMapValues { $0.map(Logger.MetadataValue.string) })
+    }
+}
+
+extension BackendFailure {
+    /// The `cause` of a timeout that ended only an attempt or a mirrored request, so that none was recorded.
+    fileprivate var timeoutCause: String? {
+        switch self {
+        case .connection(let reason): reason.timeoutCause
+        case .timeout: "exceeded retries.per_try_timeout or timeouts.response"
+        default: nil
+        }
     }
 }

@@ -194,12 +194,7 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
             writer.write(",\"grpc_status\":")
             writer.write(UInt64(clamping: status))
         }
-        self.writeUpstreamFields(pool: pool, backend: backend, reason: reason, to: &line)
-        if let errorDetail {
-            line.writeStaticString(",\"cause\":\"")
-            line.writeJSONEscaped(errorDetail.message)
-            line.writeStaticString("\"")
-        }
+        self.writeUpstreamFields(pool: pool, backend: backend, reason: reason, cause: errorDetail?.message, to: &line)
         self.write(failedAttempts: failedAttempts, to: &line)
         if let trace { line.writeTraceLogFields(trace) }
         Self.writeNumericFields(record, requestBytes: requestBytes, totalDuration: total, to: &line)
@@ -245,6 +240,7 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
         pool: PerLoopPoolState?,
         backend: SharedBackendState?,
         reason: LocalResponseReason?,
+        cause: String? = nil,
         to line: inout ByteBuffer
     ) {
         if let pool {
@@ -261,6 +257,11 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
             line.writeStaticString(reason.proxyStatusErrorType)
             line.writeStaticString("\",\"reason\":\"")
             line.writeStaticString(reason.name)
+            line.writeStaticString("\"")
+        }
+        if let cause = cause ?? reason?.timeoutCause {
+            line.writeStaticString(",\"cause\":\"")
+            line.writeJSONEscaped(cause)
             line.writeStaticString("\"")
         }
     }

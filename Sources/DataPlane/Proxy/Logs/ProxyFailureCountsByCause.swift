@@ -30,7 +30,7 @@ struct ProxyFailureCountsByCause: Sendable {
 
     struct Entry: Sendable, Equatable {
         var count = 0
-        /// The HTTP protocol rule that the backend's response violated, if it was invalid.
+        /// The HTTP protocol rule that the backend's response violated, or the timeout that it exceeded.
         var violatedRule: String?
     }
 
@@ -51,9 +51,9 @@ struct ProxyFailureCountsByCause: Sendable {
     }
 
     /// Counts a failed attempt, unless the backend sent a valid response.
-    mutating func add(_ failure: BackendFailure, of backend: SharedBackendState, pool: String) {
+    mutating func add(_ failure: BackendFailure, of backend: SharedBackendState, pool: String, cause: String? = nil) {
         if case .status = failure { return }
-        self.add(.backend(pool: pool, name: backend.name, address: backend.endpoint, failure))
+        self.add(.backend(pool: pool, name: backend.name, address: backend.endpoint, failure), violatedRule: cause)
     }
 
     /// Counts an error that prevented serving a client, unless the client caused it or it is routine.
@@ -66,11 +66,15 @@ struct ProxyFailureCountsByCause: Sendable {
         let (listener, pool) = (exchange.connection.listener.name, exchange.pool?.settings.name)
         guard reason.isBackendFailure else { return self.add(reason, listener: listener, pool: pool) }
         guard let pool, let backend = exchange.backend?.shared else {
-            return self.add(.unserved(listener: listener, pool: pool, reason))
+            return self.add(.unserved(listener: listener, pool: pool, reason), violatedRule: detail?.violatedRule)
         }
         // The failed backend attempt has usually been counted already, so count it here only if this kind of failure has no entry yet.
         let kind = Kind.backend(pool: pool, name: backend.name, address: backend.endpoint, BackendFailure(reason))
-        self.add(kind, count: self.entries[kind] == nil ? 1 : 0, violatedRule: detail.map { "\($0.violatedRule)" })
+        self.add(
+            kind,
+            count: self.entries[kind] == nil ? 1 : 0,
+            violatedRule: detail?.violatedRule ?? reason.timeoutCause
+        )
     }
 
     /// Counts the end of a UDP session, unless the reason is routine.
@@ -79,7 +83,9 @@ struct ProxyFailureCountsByCause: Sendable {
         var pool: String { session.pool.settings.name }
         switch endReason {
         case .answered, .idle, .shutdown, .denied: break
-        case .unanswered: if let backend = session.backend { self.add(.timeout, of: backend.shared, pool: pool) }
+        case .unanswered:
+            guard let backend = session.backend else { break }
+            self.add(.timeout, of: backend.shared, pool: pool, cause: LocalResponseReason.idleTimeout.timeoutCause)
         case .evicted: self.add(.sessionEvicted(listener: listener))
         case .backendsFull: self.add(.backendsFull(listener: listener, pool: pool))
         case .noBackend: self.add(.noBackend, listener: listener, pool: pool)

@@ -189,6 +189,21 @@ package enum LocalResponseReason: UInt8, CaseIterable, Sendable {
         }
     }
 
+    /// The `cause` that logs give for a timeout, unless a more specific one is known; nil for other reasons.
+    package var timeoutCause: String? {
+        switch self {
+        case .headTimeout: "exceeded timeouts.head"
+        case .bodyTimeout: "exceeded timeouts.body, or fell below limits.min_rate"
+        case .clientStalled: "exceeded timeouts.idle, or fell below limits.min_rate"
+        case .idleTimeout, .responseStalled: "exceeded timeouts.idle"
+        case .queueTimeout: "exceeded queue.timeout"
+        case .connectTimeout: "exceeded timeouts.connect"
+        case .responseTimeout: "exceeded timeouts.response"
+        case .tunnelIdle: "exceeded timeouts.tunnel"
+        default: nil
+        }
+    }
+
     /// The gRPC status code.
     ///
     /// Follows Envoy unless another code is clearly better.

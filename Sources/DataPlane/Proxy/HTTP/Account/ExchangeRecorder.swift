@@ -108,7 +108,9 @@ enum ExchangeRecorder {
         // If a reload replaced the pool, count the request in the new one, since only current pools appear in metrics.
         let pool = own.replacementOrSelf
         if let reason { pool.metrics.errorsByReason.increment(Int(reason.rawValue)) }
-        if let errorDetail { pool.metrics.invalidResponsesByViolation[errorDetail.violatedRule, default: 0] &+= 1 }
+        if let errorDetail, reason?.timeoutCause == nil {
+            pool.metrics.invalidResponsesByViolation[errorDetail.violatedRule, default: 0] &+= 1
+        }
         if exchange.stateMachine.isTunnel {
             listener.metrics.openTunnels -= 1
         } else {
