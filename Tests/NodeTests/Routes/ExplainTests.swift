@@ -16,7 +16,7 @@ struct ExplainTests {
             address: "127.0.0.1:0"
             trusted_proxies: [127.0.0.1]
             routes:
-              - {match: {path_prefix: /api}, rewrite: {path_prefix: /v1, host: api.internal}, pool: main}
+              - {match: {path_prefix: /api}, rewrite: {path_prefix: /v1, host: api.internal}, pool: main, timeouts: {response: 2m}}
               - {match: {client: 192.0.2.0/24}, request_headers: {set: {x-zone: "${map:zone}"}}, pool: main}
               - {match: {body: {json_pointer: /plan, equals: gold}}, rewrite: {query: "gold=1"}, pool: main}
               - {match: {path: /old}, redirect: {path: /new}}
@@ -126,6 +126,17 @@ struct ExplainTests {
             #expect(
                 try admin.exchange("POST /v1/explain HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n").status == 403
             )
+        }
+    }
+
+    @Test("the timeouts of the route replace those of the pool")
+    func timeouts() async throws {
+        try await withNode { _, admin, _, _ in
+            for (path, line) in [("/api", "timeouts.response: 2m"), ("/", "timeouts.response: 30s")] {
+                let explanation = try admin.explain(RequestDryRunQuery(url: "http://a.example\(path)"))
+                #expect(ReportFormatter.lines(of: explanation).contains { $0.hasSuffix(line) })
+                #expect(explanation.timeouts?["timeouts.request"] == nil)
+            }
         }
     }
 }

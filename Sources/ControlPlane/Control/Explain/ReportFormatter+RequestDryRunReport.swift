@@ -1,3 +1,4 @@
+import ApusConfiguration
 import Base
 package import Statistics
 
@@ -7,6 +8,9 @@ extension ReportFormatter {
         var skipped = explanation.skippedRoutes.map { "\(title(of: $0)): \($0.reason ?? "")" }
         let omitted = explanation.skippedRouteCount - skipped.count
         if omitted > 0 { skipped.append("\(omitted) not shown") }
+        let timeouts: [String] = (explanation.timeouts ?? [:]).sorted { $0.key < $1.key }.map { key, seconds in
+            "\(key): \(Duration.milliseconds(UInt64(clamping: (seconds * 1_000).rounded())).configurationText)"
+        }
         let sections: [(label: String, lines: [String])] = [
             ("listener", [explanation.listener]),
             ("client", [explanation.client]),
@@ -15,6 +19,7 @@ extension ReportFormatter {
             ("filters", explanation.filters.map { "\($0.name): \($0.result)" }),
             ("outcome", [outcomeDescription(of: explanation) + (explanation.reason.map { " (\($0))" } ?? "")]),
             ("location", explanation.location.map { [$0] } ?? []),
+            ("timeouts", timeouts),
             ("request", explanation.request ?? []),
             ("notes", explanation.notes),
         ]

@@ -75,6 +75,8 @@ package struct RequestDryRunReport: Codable, Sendable {
     package var pool: String?
     /// The request line and headers that a backend would receive.
     package var request: [String]?
+    /// The timeouts of a forwarded request or connection in seconds, by configuration key.
+    package var timeouts: [String: Double]?
     /// The status code, if Apus would generate the response itself.
     package var status: Int?
     /// The `Location` header of a local response.
@@ -83,7 +85,7 @@ package struct RequestDryRunReport: Codable, Sendable {
     package var notes: [String] = []
 
     private enum CodingKeys: String, CodingKey {
-        case listener, client, route, filters, outcome, pool, request, status, location, reason, notes
+        case listener, client, route, filters, outcome, pool, request, timeouts, status, location, reason, notes
         case skippedRoutes = "skipped_routes"
         case skippedRouteCount = "skipped_route_count"
     }

@@ -135,5 +135,14 @@ struct ConnectionHandlingDryRun {
         // origin.
         if self.explanation.route?.source == nil { self.explanation.route?.source = pool.shared.configuration.origin }
         (self.explanation.outcome, self.explanation.pool) = (.forward, pool.settings.name)
+        let settings: ListenerSettings = self.listener.current.settings
+        if let sessions = settings.udpSessionSettings {
+            return self.explanation.setTimeouts(["timeouts.idle": sessions.idleTimeout])
+        }
+        self.explanation.setTimeouts([
+            "queue.timeout": pool.settings.queueTimeout,
+            "timeouts.connect": pool.settings.connectTimeout,
+            "timeouts.idle": settings.limitsAndTimeouts.idleTimeout,
+        ])
     }
 }

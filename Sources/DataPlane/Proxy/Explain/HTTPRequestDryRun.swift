@@ -120,6 +120,7 @@ final class HTTPRequestDryRun {
         case .pool where exchange.declaresTooLargeBody: self.reject(.bodyTooLarge, exchange)
         case .pool:
             (self.explanation.outcome, self.explanation.pool) = (.forward, exchange.pool?.settings.name)
+            if let pool = exchange.pool { self.explanation.setTimeouts(of: exchange, in: pool) }
             self.explanation.request = exchange.requestHead.map(self.redactedLines(of:))
         case .response(let response, _):
             self.explanation.reason = self.explanation.reason ?? exchange.extras?.errorDetail?.violatedRule

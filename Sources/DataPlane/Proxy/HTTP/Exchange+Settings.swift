@@ -44,11 +44,19 @@ extension Exchange {
         self.requestBodyReader.remainingContentLength.map { $0 > self.maxBodySize } ?? false
     }
 
+    func idleTimeout(in pool: PerLoopPoolState) -> UInt64 {
+        self.routeSettings?.idleTimeout ?? pool.settings.idleTimeout
+    }
+
+    func tunnelTimeout(in pool: PerLoopPoolState) -> UInt64 {
+        self.routeSettings?.tunnelTimeout ?? pool.settings.tunnelTimeout
+    }
+
     /// The timeout between request body reads, in nanoseconds.
     var bodyReadTimeout: UInt64 {
         // gRPC streams may be idle for a long time in either direction.
         if self.connection.stream?.isGRPC == true, let pool = self.pool {
-            return self.routeSettings?.idleTimeout ?? pool.settings.idleTimeout
+            return self.idleTimeout(in: pool)
         }
         return self.routeSettings?.bodyTimeout ?? self.snapshot.settings.limitsAndTimeouts.bodyReadTimeout
     }

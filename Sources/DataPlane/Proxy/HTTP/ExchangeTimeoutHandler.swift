@@ -12,8 +12,8 @@ enum ExchangeTimeoutHandler {
         // Tunnels use the tunnel timeout, unless the HTTP/2 client has half-closed its connection. Such a client sends
         // no window updates, so it gets the idle timeout below.
         case (.tunnel, _) where exchange.connection.stream?.isConnectionHalfClosed != true:
-            exchange.routeSettings?.tunnelTimeout ?? pool.settings.tunnelTimeout
-        default: exchange.routeSettings?.idleTimeout ?? pool.settings.idleTimeout
+            exchange.tunnelTimeout(in: pool)
+        default: exchange.idleTimeout(in: pool)
         }
     }
 
