@@ -153,4 +153,16 @@ struct ConfigurationFileArgumentsTests {
             try ConfigurationFileArguments.load(path: path) { _ in }
         }
     }
+
+    @Test("a missing PEM file is one error, although it should hold a certificate and a key")
+    func missingPEM() throws {
+        let directory = try Self.directory()
+        let listener = "{address: '127.0.0.1:0', pool: a, tls: {certificates: [\(directory.path)/none.pem]}}"
+        do {
+            _ = try load(["apus.yaml": "listeners: {web: \(listener)}\n" + Self.pool("a")], in: directory)
+            Issue.record("the configuration was accepted")
+        } catch let error as InvalidConfigurationError {
+            #expect(error.messages.count == 1)
+        }
+    }
 }

@@ -208,6 +208,8 @@ final class ValidationReport {
             let (one, other) = (errors[left].location, errors[right].location)
             return (one.fileIndex, one.line, one.column, left) < (other.fileIndex, other.line, other.column, right)
         }
-        return ConfigurationErrors(errors: order.map { errors[$0] })
+        // One value can fail several checks alike, such as a file that should hold both a certificate and its key.
+        var reported: Set<String> = []
+        return ConfigurationErrors(errors: order.map { errors[$0] }.filter { reported.insert($0.description).inserted })
     }
 }
