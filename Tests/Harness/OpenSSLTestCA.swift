@@ -8,7 +8,7 @@ struct OpenSSLTestCA {
     private let key: String
 
     /// Creates a root CA, or an intermediate signed by `parent`.
-    init(_ name: String = "Test Authority", under parent: OpenSSLTestCA? = nil) throws {
+    init(_ name: String = "Test Authority", under parent: OpenSSLTestCA? = nil, days: Int = 10) throws {
         self.directory = try PrivateDirectory()
         self.certificate = "\(self.directory.path)/ca.pem"
         self.key = "\(self.directory.path)/ca.key"
@@ -22,7 +22,7 @@ struct OpenSSLTestCA {
             "ec_paramgen_curve:prime256v1",
             "-nodes",
             "-days",
-            "10",
+            "\(days)",
             "-subj",
             "/CN=\(name)",
             "-keyout",

@@ -21,7 +21,7 @@ package enum TLSFileValidator {
                 return try self.validityProblems(of: path, now: now, isStrict: isStrict)
                     + self.chainOrderProblems(of: path, isStrict: isStrict)
             case .caFile(let path):
-                return try self.validityProblems(of: path, now: now, isStrict: false)
+                return try self.validityProblems(of: path, now: now, isStrict: false, isCAFile: true)
             case .crlFile(let path, let caPath):
                 return try CRLStore.problems(ofCRLFile: path, caFile: caPath, now: now, isStrict: isStrict)
             case .suppliedCertificate(let supplied):
@@ -57,12 +57,16 @@ package enum TLSFileValidator {
     }
 
     /// Checks the validity period of each certificate in a file.
-    private static func validityProblems(of path: String, now: Int, isStrict: Bool) throws(TLSFileError)
+    private static func validityProblems(of path: String, now: Int, isStrict: Bool, isCAFile: Bool = false)
+        throws(TLSFileError)
         -> [ReferencedFileDiagnostic]
     {
         let chain = try TLSIdentity.readChain(of: path)
         var problems: [ReferencedFileDiagnostic] = []
-        for (index, certificate) in chain.enumerated() {
+        func isRoot(_ certificate: NIOSSLCertificate) -> Bool { certificate.issuerName == certificate.subjectName }
+        // Bundles of public CAs usually contain some expired roots, which the user cannot renew.
+        let ignoresRoots: Bool = isCAFile && chain.contains { isRoot($0) && $0.isValid(at: now) }
+        for (index, certificate) in chain.enumerated() where !ignoresRoots || !isRoot(certificate) {
             guard let text = certificate.validityError(forFile: path, at: now)?.message else { continue }
             problems.append(
                 ReferencedFileDiagnostic("\(chain.name(of: index, in: path)): \(text)", isWarning: !isStrict)

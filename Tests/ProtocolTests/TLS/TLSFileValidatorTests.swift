@@ -94,6 +94,15 @@ struct TLSFileValidatorTests {
         }
     }
 
+    @Test("beside a valid root, an expired intermediate is reported, but no expired root")
+    func bundle() throws {
+        let valid = try OpenSSLTestCA(days: 100)
+        let all = [try OpenSSLTestCA("Old"), valid, try OpenSSLTestCA("Intermediate", under: valid)]
+        defer { for authority in all { authority.remove() } }
+        let bundle = try valid.directory.write("bundle", all.map { try $0.directory.text(of: "ca.pem") }.joined())
+        #expect(problems(.caFile(bundle), days: 11).map { $0.message.contains("Intermediate") } == [true])
+    }
+
     @Test("an unreadable or invalid file is reported with a remedy")
     func unusable() throws {
         try issued { testCA, issued in
