@@ -112,7 +112,7 @@ struct ConfigurationFileArgumentsTests {
             """
         try text.write(toFile: file, atomically: false, encoding: .utf8)
         var (host, warnings) = (LocalMachineInfo(), [String]())
-        host.checkPathWritable = { HostConfigurationEnvironment.writeAccessError(forFile: $0) }
+        host.checkPathWritable = { HostConfigurationEnvironment.writeAccessError(forFile: $0, isForService: true) }
         _ = try ConfigurationFileArguments.load(path: file, hostContext: host) { warnings.append($0) }
         #expect(warnings.map { $0.contains("\(path): \(problem ?? "")") } == (problem == nil ? [] : [true, true]))
     }

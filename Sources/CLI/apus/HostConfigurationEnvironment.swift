@@ -27,11 +27,15 @@ struct HostConfigurationEnvironment: ConfigurationEnvironment {
     }
 
     /// Returns why this process cannot write to a file or create it, or nil if it can.
-    static func writeAccessError(forFile path: String) -> String? {
+    ///
+    /// `isForService` means that systemd will start the node, and create its directories first.
+    static func writeAccessError(forFile path: String, isForService: Bool) -> String? {
         if faccessat(AT_FDCWD, path + "/", F_OK, AT_EACCESS) == 0 { return String(cString: strerror(EISDIR)) }
         let directory = String(path[..<(path.lastIndex(of: "/") ?? path.startIndex)])
-        // systemd creates the first two when the service starts, and /dev/stdout is a different file for the node.
-        if ["/run/apus", "/var/log/apus", "/dev"].contains(directory) { return nil }
+        // The first two belong to the service's user, and /dev/stdout is a different file for the node.
+        if ["/run/apus", "/var/log/apus", "/dev"].contains(directory), isForService || access(directory, F_OK) == 0 {
+            return nil
+        }
         if faccessat(AT_FDCWD, path, W_OK, AT_EACCESS) == 0 { return nil }
         return errno == ENOENT ? Self.writeAccessError(forDirectory: directory) : String(cString: strerror(errno))
     }

@@ -19,9 +19,14 @@ struct CheckCommand: AsyncParsableCommand {
 
     func run() async throws {
         var host = hostValidationContext
-        host.checkPathWritable = { HostConfigurationEnvironment.writeAccessError(forFile: $0) }
         // Check as the systemd service's user, who may lack access to files and ports that root can use.
         let service = file.isDefaultPath ? SystemdServiceUser() : nil
+        let isForService: Bool = service != nil
+        host.checkPathWritable = {
+            HostConfigurationEnvironment.writeAccessError(forFile: $0, isForService: isForService).map {
+                $0 + ", so a start or reload would fail"
+            }
+        }
         host.inaccessibleDirectories = service?.directoriesHiddenBySandbox ?? []
         let user = service.flatMap { $0.trySwitchEffectiveUser() ? $0 : nil }
         let configuration: Configuration
