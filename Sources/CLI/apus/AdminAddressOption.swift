@@ -31,6 +31,10 @@ struct AdminAddressOption: ParsableArguments {
 
     /// Returns the `--admin` address, or else the default admin address, which is that of `apus@N` if `instance` is N.
     func endpoint(instance: Int?) -> Endpoint {
+        // Another user could listen on a second address of `localhost`, and must not get the node's token.
+        if case .host("localhost", let port) = self.given, OwnerToken.read(for: .ip("127.0.0.1", port: port)) != nil {
+            return .ip("127.0.0.1", port: port)
+        }
         if let given = self.given { return given }
         if let instance { return Endpoint.unix(Self.firstInstanceAdminSocketPath).forInstance(instance) }
         // Prefer the systemd service's admin socket whenever it exists, even if this user lacks permission to connect to it.

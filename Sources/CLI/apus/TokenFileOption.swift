@@ -28,6 +28,7 @@ struct TokenFileOption: ParsableArguments {
     func token(for endpoint: Endpoint) throws(TokenFile.LoadError) -> String? {
         let variable = getenv(Self.environmentVariable).map { String(cString: $0) } ?? ""
         if let named = self.path ?? (variable.isEmpty ? nil : variable) { return try TokenFile.read(at: named).first }
+        if let token = OwnerToken.read(for: endpoint) { return token }
         guard endpoint.isLocalOnly, access(Self.defaultPath, R_OK) == 0 else { return nil }
         return try? TokenFile.read(at: Self.defaultPath).first
     }

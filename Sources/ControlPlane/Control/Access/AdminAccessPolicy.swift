@@ -17,6 +17,8 @@ struct AdminAccessPolicy: Sendable {
     ///
     /// Nil if rollouts are not accepted over TCP.
     private let rolloutTokens: AdminTokens?
+    /// The content of the ``OwnerToken`` file, or nil if the address or the configuration decides about access.
+    let ownerToken: String?
 
     /// Creates the policy for one address.
     ///
@@ -31,6 +33,8 @@ struct AdminAccessPolicy: Sendable {
         isUnixSocket = if case .unix = endpoint { true } else { false }
         self.accessSettings = accessSettings
         self.tokens = isUnixSocket ? nil : tokens
+        self.ownerToken =
+            isUnixSocket || tokens != nil || accessSettings.commandPolicy == .socket ? nil : AdminTokens.randomToken()
     }
 
     /// Why this admin address rejects commands that change state, such as draining a backend; nil if it accepts them.
@@ -39,8 +43,14 @@ struct AdminAccessPolicy: Sendable {
         return "commands are only accepted on a Unix socket, see admin.commands"
     }
 
-    /// Whether callers may see client IP addresses and request paths, which requires a Unix socket or a token.
-    var mayRevealClientData: Bool { isUnixSocket || tokens != nil }
+    /// Whether the caller may see client IP addresses and request paths, which requires a Unix socket or a token.
+    func mayRevealClientData(to request: ControlRequest) -> Bool {
+        isUnixSocket || tokens != nil || isFromOwner(request)
+    }
+
+    private func isFromOwner(_ request: ControlRequest) -> Bool {
+        ownerToken.map { AdminTokens.matches(request.headers["Authorization"], anyOf: [Array($0.utf8)]) } ?? false
+    }
 
     /// Throws if the caller may not use a route with the given access level.
     func authorize(_ request: ControlRequest, for accessLevel: ControlServerRouter.AccessLevel)
@@ -59,17 +69,20 @@ struct AdminAccessPolicy: Sendable {
                 let message = "a token from this node's admin.token_file is required; pass it with --token-file"
                 throw Rejection(.unauthorized, message, headers: ["WWW-Authenticate": "Bearer realm=\"apus\""])
             }
-        } else if accessLevel == .command || accessLevel == .clientData {
+        } else if accessLevel == .command || accessLevel == .clientData, !isFromOwner(request) {
             throw Rejection(
                 .forbidden,
-                "this \(isCommand ? "command" : "report") requires a Unix socket or a token: add a socket such as unix:/run/apus/admin.sock to "
-                    + "admin.address, or set admin.token_file"
+                "this \(isCommand ? "command" : "report") requires a Unix socket or a token: run it as the user "
+                    + "who started the node (whose token is in \(OwnerToken.defaultDirectory)), "
+                    + "add a socket such as unix:/run/apus/admin.sock to admin.address, "
+                    + "or set admin.token_file"
             )
         }
     }
 
     private func authorizeRollout(_ request: ControlRequest) throws(ControlServerRouter.Rejection) {
         guard let rolloutTokens else {
+            if isFromOwner(request) { return }
             throw Rejection(
                 .forbidden,
                 "rollouts require a Unix socket or a rollout token: set rollout.token_file"

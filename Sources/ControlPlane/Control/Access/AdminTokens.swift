@@ -25,14 +25,27 @@ package final class AdminTokens: Sendable {
 
     /// Whether the `Authorization` header contains a valid token (RFC 6750, section 2.1).
     func accepts(authorizationHeaders: [String]) -> Bool {
+        Self.matches(authorizationHeaders, anyOf: tokens.withLock { $0 })
+    }
+
+    static func matches(_ authorizationHeaders: [String], anyOf tokens: [[UInt8]]) -> Bool {
         guard authorizationHeaders.count == 1 else { return false }
         let parts = authorizationHeaders[0].split(separator: " ", maxSplits: 1)
         guard parts.count == 2, parts[0].lowercased() == "bearer" else { return false }
         let presented = Array(parts[1].drop { $0 == " " }.utf8)
         // Compare all tokens even after a match, so timing does not reveal which one matched.
-        return tokens.withLock { $0 }.reduce(false) { found, expected in
+        return tokens.reduce(false) { found, expected in
             Self.constantTimeEquals(expected, presented) || found
         }
+    }
+
+    /// Generates a token from 128 random bits.
+    static func randomToken() -> String {
+        var random = SystemRandomNumberGenerator()
+        return (0..<2).map { _ in
+            let digits = String(random.next() as UInt64, radix: 16)
+            return String(repeating: "0", count: 16 - digits.count) + digits
+        }.joined()
     }
 
     /// Compares in a time that depends only on the length of `presented`, so timing does not leak where the values differ.

@@ -32,8 +32,12 @@ struct DashboardSession: Sendable {
 
     /// Creates a dashboard session with random secrets, and returns it with the path of its single-use login link.
     static func makeWithOneTimeLoginLink() -> (session: DashboardSession, link: String) {
-        let (pathPrefix, key) = (randomToken(), randomToken())
-        let session = DashboardSession(pathPrefix: pathPrefix, singleUseLinkToken: key, cookieSecret: randomToken())
+        let (pathPrefix, key) = (AdminTokens.randomToken(), AdminTokens.randomToken())
+        let session = DashboardSession(
+            pathPrefix: pathPrefix,
+            singleUseLinkToken: key,
+            cookieSecret: AdminTokens.randomToken()
+        )
         return (session, "\(session.pathPrefix)?key=\(key)")
     }
 
@@ -80,14 +84,5 @@ struct DashboardSession: Sendable {
 
     private func constantTimeEquals(_ expected: String, _ presented: Substring) -> Bool {
         AdminTokens.constantTimeEquals(Array(expected.utf8), Array(presented.utf8))
-    }
-
-    /// Generates a token from 128 random bits.
-    private static func randomToken() -> String {
-        var random = SystemRandomNumberGenerator()
-        return (0..<2).map { _ in
-            let digits = String(random.next() as UInt64, radix: 16)
-            return String(repeating: "0", count: 16 - digits.count) + digits
-        }.joined()
     }
 }

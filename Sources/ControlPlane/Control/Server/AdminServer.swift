@@ -10,6 +10,9 @@ import ServiceLifecycle
 package final class AdminServer: Service {
     /// One HTTP server for each admin listen address.
     private let servers: [ControlServer]
+    /// The content of each server's ``OwnerToken`` file, if it has one.
+    private let ownerTokens: [String?]
+    private let logger: Logger
 
     /// Creates a server, which does not listen until ``run()``.
     ///
@@ -31,21 +34,15 @@ package final class AdminServer: Service {
         logger: Logger
     ) {
         let routes = ControlRoutes.adminRoutes(sources)
-        servers = ([endpoint] + access.additionalListenAddresses).map { endpoint in
-            ControlServer(
-                name: "admin",
-                endpoint: endpoint,
-                routes: routes,
-                accessPolicy: AdminAccessPolicy(
-                    at: endpoint,
-                    accessSettings: access,
-                    tokens: tokens,
-                    rolloutTokens: rolloutTokens
-                ),
-                group: group,
-                logger: logger
-            )
+        let endpoints: [Endpoint] = [endpoint] + access.additionalListenAddresses
+        let policies: [AdminAccessPolicy] = endpoints.map {
+            AdminAccessPolicy(at: $0, accessSettings: access, tokens: tokens, rolloutTokens: rolloutTokens)
         }
+        servers = zip(endpoints, policies).map {
+            ControlServer(name: "admin", endpoint: $0, routes: routes, accessPolicy: $1, group: group, logger: logger)
+        }
+        ownerTokens = policies.map(\.ownerToken)
+        self.logger = logger
     }
 
     /// The bound primary address, available once the server listens on all addresses.
@@ -75,9 +72,27 @@ package final class AdminServer: Service {
     package func run() async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             for server in servers { group.addTask { try await server.run() } }
+            let files: [OwnerToken] = await writeOwnerTokens()
+            defer { withExtendedLifetime(files) {} }
             // The first failure cancels the other servers.
             for try await _ in group {}
         }
+    }
+
+    private func writeOwnerTokens() async -> [OwnerToken] {
+        var files: [OwnerToken] = []
+        for (server, token) in zip(servers, ownerTokens) {
+            guard let token, let address = try? await server.boundAddress else { continue }
+            if let file = OwnerToken(token, for: address) {
+                files.append(file)
+            } else {
+                logger.notice(
+                    "cannot write a private token file; some commands need a Unix socket or admin.token_file",
+                    metadata: ["directory": "\(OwnerToken.defaultDirectory)"]
+                )
+            }
+        }
+        return files
     }
 
     /// Stops the server after in-flight responses complete.

@@ -95,7 +95,7 @@ struct ControlServerRouter: Sendable {
             try accessPolicy?.authorize(request, for: route.accessLevel)
             var request = request
             request.commandRejectionReason = accessPolicy?.commandRejectionReason
-            request.mayRevealClientData = accessPolicy?.mayRevealClientData ?? true
+            request.mayRevealClientData = accessPolicy?.mayRevealClientData(to: request) ?? true
             return try await route.handler(request)
         } catch let rejection as Rejection {
             var response = ControlResponse.error(rejection.status, rejection.message)
