@@ -20,8 +20,10 @@ final class NodeReadiness: Sendable {
         var isStartupNotified = false
         var isDraining = false
         var isDrainedByOperator = false
-        /// The result of the last reload, as shown in the `configuration` check of the readiness report.
-        var configurationDetail = "applied"
+        var lastReload: ReloadOutcome = .applied
+        var configurationDetail: String {
+            self.lastReload == .applied ? "applied" : "the last reload \(self.lastReload.summary); see the node's log"
+        }
         /// Whether this node has pulled the cluster state from another member.
         var isJoined = false
         /// Whether the cluster's state cannot be pulled because no member responds.
@@ -153,9 +155,10 @@ final class NodeReadiness: Sendable {
 
     /// Records the result of a reload, which is reported but does not affect readiness.
     func recordReload(_ outcome: ReloadOutcome) {
-        let detail = outcome == .applied ? "applied" : "the last reload \(outcome.summary); see the node's log"
-        self.state.withLockedValue { $0.configurationDetail = detail }
+        self.state.withLockedValue { $0.lastReload = outcome }
     }
+
+    var lastReload: ReloadOutcome { self.state.withLockedValue { $0.lastReload } }
 
     /// Whether the node is shutting down or drained by an operator.
     var isDraining: Bool { self.state.withLockedValue { $0.isDraining || $0.isDrainedByOperator } }

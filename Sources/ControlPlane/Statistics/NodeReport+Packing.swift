@@ -12,6 +12,7 @@ extension NodeReport: BinaryPackable {
         packer.packList(&certificates)
         packer.packList(&recentLogMessages)
         packer.packList(&sourceDiagnostics)
+        packer.packList(&reloadFailures)
     }
 }
 

@@ -48,6 +48,15 @@ package struct AdminClient: Sendable {
         try decode(ClusterOverview.self, from: get("/v1/cluster"))
     }
 
+    /// Fetches what needs attention in the cluster; an older release reports nothing.
+    package func problems() throws(AdminClientError) -> [ClusterProblem] {
+        do {
+            return try read(ClusterOverview.self, at: "/v1/cluster?pool=").problems ?? []
+        } catch .rejected(status: 404, _) {
+            return []
+        }
+    }
+
     /// Sets or clears a backend's weight or drain override.
     ///
     /// - Parameter command: The change. The node validates the names.

@@ -10,6 +10,16 @@ package enum ReloadOutcome: Sendable, Equatable {
     /// The node cannot reload now, and nothing changed (503).
     case unavailable(String)
 
+    /// The phrase that follows a node's name in the list of problems, or nil if the reload succeeded.
+    package var problem: String? {
+        switch self {
+        case .applied: nil
+        case .incomplete(let reasons): "applied the last reload only in part: \(reasons.first ?? "")"
+        case .rejected(let reasons): "rejected the last reload and keeps its configuration: \(reasons.first ?? "")"
+        case .unavailable(let reason): "rejected the last reload: \(reason)"
+        }
+    }
+
     /// The phrase that completes "the last reload ..." in the systemd status and the readiness report.
     package var summary: String {
         switch self {

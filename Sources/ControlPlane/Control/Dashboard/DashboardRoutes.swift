@@ -60,6 +60,7 @@ enum DashboardRoutes {
         guard var overview = await handlers.clusterOverview(parameters) else {
             throw Rejection(.notFound, "no member is named \"\(parameters.member?.prefix(64) ?? "")\"")
         }
+        overview.problems = overview.findProblems()
         overview.commandRejectionReason = request.commandRejectionReason
         if request.mayRevealClientData, handlers.requestInspector != nil { overview.mayRevealClientData = true }
         return try .json(overview)

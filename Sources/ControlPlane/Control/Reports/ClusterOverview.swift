@@ -50,6 +50,8 @@ package struct ClusterOverview: Sendable, JSONFieldCodable, TrafficStatsDocument
     /// Live members whose release is too old to report statistics.
     package var outdatedMembers: [String] = []
     package var report = NodeReport()
+    /// What needs attention, or nil if the release of the responding node does not report it.
+    package internal(set) var problems: [ClusterProblem]?
     /// The state of configuration rollouts, or nil before the first rollout.
     package var rollouts: RolloutsDocument?
     /// Why the admin API client may not send commands, such as draining a backend; nil if it may.
@@ -70,6 +72,7 @@ package struct ClusterOverview: Sendable, JSONFieldCodable, TrafficStatsDocument
         try json.optionalField("commands_refused", &commandRejectionReason)
         try json.optionalField("rollouts", &rollouts)
         try json.optionalField("shows_clients", &mayRevealClientData)
+        try json.optionalField("problems", &problems)
         try json.field("traffic", &report.traffic)
         try json.field("pools", &report.pools)
         try json.field("listeners", &report.listeners)

@@ -40,16 +40,11 @@ extension PoolReport {
         private enum CodingKeys: String, CodingKey { case backend, state, reason }
     }
 
-    /// The maximum number of down backends to list.
-    private static var maxListedDownBackends: Int { 3 }
-
     /// The backends to highlight when a report omits the pool's full backend list: the first few that are down, then
     /// the one with the highest failure rate.
     private var failingBackends: [FailingBackend]? {
-        let down = backends.lazy.filter { $0.state == .down }.prefix(Self.maxListedDownBackends)
-        let worst = backends.lazy.filter { $0.state != .down && $0.traffic.failuresPerSecond > 0 }
-            .max { $0.traffic.failuresPerSecond < $1.traffic.failuresPerSecond }
-        let all = Array(down) + [worst].compactMap(\.self)
+        let down = backends.lazy.filter { $0.state == .down }.prefix(Self.maxListedBackends)
+        let all = Array(down) + [worstBackend].compactMap(\.self)
         return all.isEmpty ? nil : all.map { FailingBackend(backend: $0.name, state: $0.state, reason: $0.downReason) }
     }
 }

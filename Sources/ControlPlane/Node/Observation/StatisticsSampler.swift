@@ -1,5 +1,6 @@
 import Base
 import Cluster
+import Control
 import Logging
 import Logs
 import NIOConcurrencyHelpers
@@ -48,6 +49,7 @@ final class StatisticsSampler: Service {
     }
 
     private let proxy: ProxyServer
+    private let lastReload: @Sendable () -> ReloadOutcome
     private let activity: ActivityFilter = ActivityFilter()
     private let state = NIOLockedValueBox(State())
     /// The errors of configuration sources other than the main file.
@@ -58,7 +60,10 @@ final class StatisticsSampler: Service {
     static var now: Duration { .nanoseconds(Int64(clamping: NIODeadline.now().uptimeNanoseconds)) }
 
     /// Creates a sampler, which starts with ``run()`` or the first query.
-    init(of proxy: ProxyServer) { self.proxy = proxy }
+    init(of proxy: ProxyServer, lastReload: @escaping @Sendable () -> ReloadOutcome = { .applied }) {
+        self.lastReload = lastReload
+        self.proxy = proxy
+    }
 
     /// Records the traffic history at the end of each five-second interval.
     ///
@@ -151,6 +156,8 @@ final class StatisticsSampler: Service {
         let (whole, packed, rateMeter) = self.state.withLockedValue { ($0.report, $0.packedReport, $0.rateMeter) }
         var report = whole ?? Self.unpack(packed, withRatesOf: rateMeter)
         report.sourceDiagnostics = self.dynamicSourceErrors.withLockedValue { $0 }
+        report.reloadFailures =
+            self.lastReload().problem.map { [.init(sourceName: "", level: "warning", text: $0)] } ?? []
         report.recentLogMessages = NodeLog.shared.recentMessages.retainedMessages.map { message in
             LoggedMessage(unixSeconds: message.time, level: message.level.rawValue, text: message.text)
         }

@@ -1,0 +1,14 @@
+import Base
+
+extension ReportFormatter {
+    private static let maxProblems: Int = 20
+
+    /// Formats the lines that precede the output of `apus status`.
+    package static func problems(_ problems: [ClusterProblem]) -> [String] {
+        var lines: [String] = problems.prefix(maxProblems).map {
+            "\($0.level.rawValue): \(TextSanitizer.sanitize($0.text))"
+        }
+        if problems.count > maxProblems { lines.append("... and \(problems.count - maxProblems) more") }
+        return lines.isEmpty ? [] : lines + [""]
+    }
+}
