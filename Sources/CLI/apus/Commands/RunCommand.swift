@@ -2,17 +2,34 @@ import ApusConfiguration
 import ArgumentParser
 import Logging
 import Node
+import Terminal
 
 /// `apus run`: runs one node until it is signaled to stop.
 struct RunCommand: AsyncParsableCommand {
-    static let configuration = CommandConfiguration(commandName: "run", abstract: "Run one node.")
+    static let configuration = CommandConfiguration(
+        commandName: "run",
+        abstract: "Run one node.",
+        discussion: """
+            Without a file, the node balances HTTP requests by least connections, and checks that its backends accept \
+            connections:
+
+              apus run --listen :8080 --to 127.0.0.1:8001 --to 127.0.0.1:8002
+            """
+    )
 
     @OptionGroup var file: ConfigurationFileArguments
+
+    @OptionGroup(title: "Without a file") var inline: InlineConfigurationOptions
 
     @Option(help: "The node's instance number on this host, from 1.")
     var instance: Int?
 
-    func validate() throws { try Self.validateInstanceNumber(instance) }
+    func validate() throws {
+        try Self.validateInstanceNumber(instance)
+        if inline.isGiven, let path = file.file ?? file.option {
+            throw ValidationError("cannot combine the file '\(path)' with --listen; repeat --to for each backend")
+        }
+    }
 
     /// Throws if the instance number is out of range.
     static func validateInstanceNumber(_ instance: Int?) throws {
@@ -22,6 +39,7 @@ struct RunCommand: AsyncParsableCommand {
     }
 
     func run() async throws {
+        if inline.printConfig { return Console.write(inline.yaml) }
         let backlogRejector = ListenBacklogRejector()
         do {
             try await startNode(backlogRejector)
@@ -32,7 +50,7 @@ struct RunCommand: AsyncParsableCommand {
     }
 
     private func startNode(_ backlogRejector: ListenBacklogRejector) async throws {
-        let configuration = try file.load()
+        let configuration = try inline.isGiven ? inline.load() : file.load()
         if let instance, let max = configuration.maxInstanceNumberWithValidPorts, instance > max {
             throw ValidationError("--instance \(instance) would move the admin or metrics port beyond 65535")
         }
@@ -42,7 +60,7 @@ struct RunCommand: AsyncParsableCommand {
         try await Self.runNode(
             configuration,
             instance: instance,
-            file: file,
+            path: inline.isGiven ? nil : file.path,
             onStarted: { backlogRejector.releaseSockets() }
         )
     }
@@ -51,11 +69,12 @@ struct RunCommand: AsyncParsableCommand {
     ///
     /// On failure, prints the error and exits with 1.
     ///
-    /// `onPrepared` is called just before the node runs, and `onStarted` once startup completes.
+    /// A reload reads the file at `path`, if there is one. `onPrepared` is called just before the node runs, and
+    /// `onStarted` once startup completes.
     static func runNode(
         _ configuration: Configuration,
         instance: Int?,
-        file: ConfigurationFileArguments,
+        path: String?,
         onPrepared: (Node) -> Void = { _ in },
         onStarted: @escaping @Sendable () -> Void = {}
     ) async throws {
@@ -63,8 +82,12 @@ struct RunCommand: AsyncParsableCommand {
         Node.applyLogSettings(of: configuration)
         let logger = Logger(label: "apus")
         let shared = RolloutConfigurationLoader(configuration, instance: instance) {
-            [path = file.path, logger] part, host throws(InvalidConfigurationError) in
-            try ConfigurationFileArguments.load(path: path, hostContext: host, adding: part) { logger.warning("\($0)") }
+            part,
+            host throws(InvalidConfigurationError) in
+            guard let path else { return configuration }
+            return try ConfigurationFileArguments.load(path: path, hostContext: host, adding: part) {
+                logger.warning("\($0)")
+            }
         }
         for error in shared.restoreErrors { logger.error("\(error)") }
         let containers = await Node.initialContainers(for: shared.initialConfiguration, of: Node.containerUpdates)

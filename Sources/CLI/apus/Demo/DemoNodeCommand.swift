@@ -13,7 +13,7 @@ struct DemoNodeCommand: AsyncParsableCommand {
 
     func run() async throws {
         ParentProcessMonitor.start(onEOF: { kill(getpid(), SIGTERM) })
-        try await RunCommand.runNode(try file.load(), instance: nil, file: file) { node in
+        try await RunCommand.runNode(try file.load(), instance: nil, path: file.path) { node in
             // Print the admin port from a separate task, since the wait for the address never ends if the node fails to start.
             Task {
                 if case .ip(_, let port)? = try await node.adminAddress { Console.print("\(port)") }
