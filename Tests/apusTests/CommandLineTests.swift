@@ -118,4 +118,23 @@ struct CommandLineTests {
             #expect(Apus.exitCode(for: error).rawValue == 64)
         }
     }
+
+    @Test(
+        "commands of other proxies get a hint",
+        arguments: [
+            ("validate a.yaml", "apus check"), ("-t -q", "apus check"), ("-c a.yaml -s reload", "apus reload"),
+            ("check validate", nil), ("ban 192.0.2.1 --reason -v", nil), ("--help", nil),
+        ]
+    )
+    func hints(line: String, command: String?) {
+        let hint = CommandHint.hint(for: line.split(separator: " ").map(String.init))
+        #expect(command.map { hint?.contains($0) == true } ?? (hint == nil))
+    }
+
+    @Test("the help groups commands, hides internal ones and mentions completions")
+    func help() {
+        let help = Apus.helpMessage(columns: 80)
+        #expect(help.contains("MONITORING SUBCOMMANDS") && help.contains("--generate-completion-script"))
+        #expect(!help.contains("prepare-pod") && !help.contains("demo-node"))
+    }
 }

@@ -53,7 +53,7 @@ def of_options(program):
 
     def look(command, above):
         path = f"{above} {command['commandName']}".strip()
-        if not command["shouldDisplay"] or path == "apus help":
+        if path.startswith("apus demo-") or path == "apus help":
             return
         options = [one for one in command.get("arguments", []) if one["kind"] != "positional"]
         shape[f"options of {path}"] = {

@@ -8,13 +8,12 @@ struct KnownCommands: Decodable {
     struct Command: Decodable {
         var commandName: String
         var aliases: [String]?
-        var shouldDisplay: Bool
         var subcommands: [Command]?
         var arguments: [Argument]?
 
-        /// The long options of this command and its visible subcommands, keyed by the command path after `apus`.
+        /// The long options of this command and its documented subcommands, keyed by the command path after `apus`.
         func options(below above: [String]) -> [String: [String]] {
-            guard shouldDisplay, commandName != "help" else { return [:] }
+            guard !commandName.hasPrefix("demo-"), commandName != "help" else { return [:] }
             let names = (arguments ?? []).filter(\.shouldDisplay).flatMap { $0.names ?? [] }
             // Every command has help and version.
             let own = names.filter { $0.kind == "long" && $0.name != "help" && $0.name != "version" }.map(\.name)
@@ -59,7 +58,7 @@ struct KnownCommands: Decodable {
         get throws { try root.primaryPaths.filter { $0.key != $0.value } }
     }
 
-    /// The long options of every visible command, keyed by a path such as `node drain`.
+    /// The long options of every documented command, keyed by a path such as `node drain`.
     static var options: [String: [String]] {
         get throws {
             var options = try root.options(below: [])

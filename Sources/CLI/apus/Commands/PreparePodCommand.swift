@@ -13,7 +13,8 @@ struct PreparePodCommand: AsyncParsableCommand {
         discussion: """
             It runs in an init container, and writes cluster.key and pod.yaml, which the configuration includes. \
             If the Secret has no key, one is generated.
-            """
+            """,
+        shouldDisplay: false
     )
 
     @Option(help: "The Secret, in the pod's namespace, that stores the cluster key.")

@@ -1,0 +1,28 @@
+/// Suggests the Apus command for one that users know from nginx, HAProxy, Envoy or Caddy.
+enum CommandHint {
+    private static let hints: [(spellings: [String], hint: String)] = [
+        (
+            ["validate", "test", "configtest", "--mode validate", "-t", "-T", "run -t"],
+            "to validate a configuration, run 'apus check FILE'"
+        ),
+        (["-s reload", "-s reopen"], "to reload the configuration and reopen the access log, run 'apus reload'"),
+        (["-s stop", "-s quit", "stop"], "to stop a node, send it SIGTERM, or run 'systemctl stop apus@1'"),
+        (
+            ["start", "serve", "reverse-proxy"],
+            "to start a node, run 'apus run FILE' or 'apus run --listen :8080 --to HOST:PORT'"
+        ),
+        (["-v", "-V", "-vv"], "to print the version, run 'apus version'"),
+        (["completion", "completions"], "to print shell completions, run 'apus --generate-completion-script SHELL'"),
+    ]
+
+    /// Returns nil unless the arguments are another proxy's command.
+    static func hint(for arguments: [String]) -> String? {
+        // Without a subcommand, options come in any order, as in `-c FILE -s reload`.
+        let hasOnlyOptions: Bool = arguments.first.map { $0.hasPrefix("-") && $0 != "---completion" } ?? false
+        func matches(_ spelling: String) -> Bool {
+            let words: [String] = spelling.split(separator: " ").map(String.init)
+            return hasOnlyOptions && spelling.hasPrefix("-") ? arguments.contains(words) : arguments.starts(with: words)
+        }
+        return hints.first { $0.spellings.contains(where: matches) }?.hint
+    }
+}
