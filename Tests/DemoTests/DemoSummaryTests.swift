@@ -64,9 +64,9 @@ struct DemoSummaryTests {
     func sides() {
         #expect(
             Self.comparison.lines == [
-                "400 REQUESTS A SECOND  SECONDS  RESPONSES  MAX/MEAN IN FLIGHT      P50       P99",
-                "clustered nodes            5.0      2,000                1.05  45.0 ms  180.4 ms",
-                "standalone nodes           5.0      1,990                   -  50.0 ms  412.0 ms",
+                "400 REQUESTS/S    SECONDS  RESPONSES  MAX/MEAN LOAD      P50       P99",
+                "clustered nodes       5.0      2,000           1.05  45.0 ms  180.4 ms",
+                "standalone nodes      5.0      1,990              -  50.0 ms  412.0 ms",
             ]
         )
         #expect(lines().suffix(3) == Self.comparison.lines[...])

@@ -82,7 +82,7 @@ struct DemoViewTests {
     @Test("backends are shown with each node's count and the cluster's")
     func backends() throws {
         let lines = lines(moment(after: .seconds(2), requests: 300), before: moment(after: .zero, requests: 100))
-        #expect(words(try line(lines, "steady")).suffix(7) == ["up", "2", "7", "-", "2", "9", "100"])
+        #expect(words(try line(lines, "steady")).suffix(5) == ["up", "2", "7+-+2", "9", "100"])
         #expect(try line(lines, "steady").style == .plain)
         #expect(try line(lines, "flaky").style == .alarm)
         #expect(words(try line(lines, "BACKEND")).contains("CLUSTER"))
@@ -108,15 +108,17 @@ struct DemoViewTests {
         #expect(try line(lines(moment(after: .zero, requests: 1, failures: 1)), "failures").style == .alarm)
     }
 
-    @Test("the latest events are shown, and the view fits 24 rows and 100 columns")
+    @Test("the latest events are shown, and the view fits 24 rows and 80 columns")
     func story() {
-        let lines = lines(moment(after: .zero, requests: 300), story: (1...40).map { "line \($0)" })
-        #expect(lines.last?.text == "line 40")
+        let long = (1...60).map { "word\($0)" }
+        var snapshot = moment(after: .zero, requests: 3_000_000_000)
+        snapshot.backends = DemoBackendKind.allCases.map { ($0, DemoBackendReport()) }
+        snapshot.backendReportsByNode = (1...3).map { _ in [report(.weak, .unchecked, local: 130, cluster: 390)] }
+        let lines = lines(snapshot, story: (1...40).map { "line \($0)" } + [long.joined(separator: " ")])
+        #expect(lines.flatMap(words).suffix(60) == long[...])
         #expect(lines[1].text.hasSuffix(" http://127.0.0.1:3/"))
-        #expect(!lines.contains { $0.text == "line 1" })
-        #expect(lines.allSatisfy { $0.text.count <= 100 })
-        // Two backends here; the demo has four.
-        #expect(lines.count + 2 <= 24)
+        #expect(lines.allSatisfy { $0.text.count < 80 })
+        #expect(lines.count == 24)
     }
 
     @Test("a split is shown as a percentage, or as counts for few requests")

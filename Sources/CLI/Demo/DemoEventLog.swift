@@ -18,9 +18,14 @@ final class DemoEventLog {
     func log(_ text: String) {
         let tenths = Int(((ContinuousClock.now - startTime).inSeconds * 10).rounded())
         let time = "\(tenths / 10).\(tenths % 10)"
-        let line = String(repeating: " ", count: max(0, 6 - time.count)) + "\(time) s  \(text)"
-        lines.append(line)
-        if lines.count > Self.maxLines { lines.removeFirst() }
-        if printsImmediately { Console.print(line) }
+        append([String(repeating: " ", count: max(0, 6 - time.count)) + "\(time) s  \(text)"])
+    }
+
+    /// Logs a table without timestamps, which would make it wider than 80 columns.
+    func log(table: [String]) { append(table.map { " " + $0 }) }
+
+    private func append(_ new: [String]) {
+        lines = (lines + new).suffix(Self.maxLines)
+        if printsImmediately { for line in new { Console.print(line) } }
     }
 }

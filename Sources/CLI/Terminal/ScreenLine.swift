@@ -23,6 +23,16 @@ package struct ScreenLine: Equatable {
         style == .plain ? text : style.rawValue + text + "\u{1B}[0m"
     }
 
+    /// Breaks the line at spaces, and indents each continuation by `indent` columns.
+    package func wrapped(to width: Int, indent: Int) -> [ScreenLine] {
+        guard text.count > width, let space = text.prefix(width + 1).dropFirst(indent + 1).lastIndex(of: " ") else {
+            return [self]
+        }
+        let rest: String = String(repeating: " ", count: indent) + text[space...].drop { $0 == " " }
+        return [ScreenLine(text: String(text[..<space]), style: style)]
+            + ScreenLine(text: rest, style: style).wrapped(to: width, indent: indent)
+    }
+
     /// Truncates lines to the screen size, ending with a count of the omitted lines.
     package static func truncatedToScreen(_ lines: [ScreenLine], rows: Int, columns: Int) -> [ScreenLine] {
         let rows = max(2, rows)

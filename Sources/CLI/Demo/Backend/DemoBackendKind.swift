@@ -7,10 +7,10 @@ package enum DemoBackendKind: String, CaseIterable, Sendable {
     /// A short description of the demo backend's behavior, for display.
     var behaviorDescription: String {
         switch self {
-        case .steady: "40 ms latency, 8 workers"
-        case .slow: "80 ms latency, 8 workers"
-        case .weak: "slow if busy, max 3 conns"
-        case .flaky: "40 ms, down 2 s every 5 s"
+        case .steady: "40 ms, 8 workers"
+        case .slow: "80 ms, 8 workers"
+        case .weak: "slow if busy, max 3"
+        case .flaky: "down 2 s every 5 s"
         }
     }
 

@@ -26,7 +26,7 @@ extension Demo {
             standalone: without
         )
         balancingComparison = result
-        for line in result.lines { eventLog.log("  \(line)") }
+        eventLog.log(table: result.lines)
         if script.repeats { try switchTrafficBackToCluster() }
     }
 

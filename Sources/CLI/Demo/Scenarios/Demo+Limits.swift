@@ -33,7 +33,7 @@ extension Demo {
             standalone: try measureConnectionLimit(batch, lasting: window)
         )
         connectionLimitComparison = result
-        for line in result.lines { eventLog.log("  \(line)") }
+        eventLog.log(table: result.lines)
         for node in nodes { try node.reload(for: .normal) }
         try switchTrafficBackToCluster()
     }

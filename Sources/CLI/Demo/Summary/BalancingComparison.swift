@@ -20,8 +20,8 @@ struct BalancingComparison: Equatable {
 
     var lines: [String] {
         var table = TextTable([
-            ("\(requestsPerSecond) REQUESTS A SECOND", .left), ("SECONDS", .right), ("RESPONSES", .right),
-            ("MAX/MEAN IN FLIGHT", .right), ("P50", .right), ("P99", .right),
+            ("\(requestsPerSecond) REQUESTS/S", .left), ("SECONDS", .right), ("RESPONSES", .right),
+            ("MAX/MEAN LOAD", .right), ("P50", .right), ("P99", .right),
         ])
         for (name, side) in [("clustered nodes", clustered), ("standalone nodes", standalone)] {
             table.add([

@@ -72,7 +72,7 @@ struct DemoSummary {
 
     private var backendShareLines: [String] {
         var table = TextTable([
-            ("BACKEND", .left), ("BEHAVIOUR", .left), ("REQUESTS", .right), ("SHARE", .right), ("FAILED", .right),
+            ("BACKEND", .left), ("BEHAVIOR", .left), ("REQUESTS", .right), ("SHARE", .right), ("FAILED", .right),
         ])
         let total = backends.reduce(0) { $0 + $1.line.requestCount }
         for backend in backends {

@@ -18,10 +18,11 @@ final class DemoScreen {
 
     /// Redraws the screen with a new snapshot.
     func draw(_ snapshot: DemoView.Snapshot, elapsed: Duration, events: [String]) {
-        TerminalScreen.draw { _ in
+        TerminalScreen.draw { columns in
             DemoView(currentSnapshot: snapshot, previousSnapshot: previousSnapshot).lines(
                 elapsed: elapsed,
-                events: events
+                events: events,
+                width: columns - 1
             )
         }
         // Compute rates over a full second, so that they are steady enough to read.

@@ -19,23 +19,26 @@ struct DemoView {
         var backendMode = DemoBackendMode.normal
     }
 
-    /// The number of event log lines shown.
-    private static let maxEventLines = 8
+    /// The number of rows that the view fills.
+    private static let height: Int = 24
 
     let currentSnapshot: Snapshot
     let previousSnapshot: Snapshot?
 
-    func lines(elapsed: Duration, events: [String]) -> [ScreenLine] {
+    func lines(elapsed: Duration, events: [String], width: Int = 79) -> [ScreenLine] {
         let title =
             "apus demo: \(currentSnapshot.nodes.count) nodes, \(currentSnapshot.backends.count) backends, \(Int(elapsed.inSeconds)) s "
             + "(Ctrl-C to quit)"
         var lines = [
             ScreenLine(text: title, style: .heading), ScreenLine(text: "dashboard: \(currentSnapshot.dashboardURL)"),
         ]
-        lines += nodeLines + [ScreenLine(text: "")] + backendLines + [ScreenLine(text: "")] + clientTrafficLines
+        lines += nodeLines + [ScreenLine(text: "")] + backendLines + [ScreenLine(text: "")]
+        lines += clientTrafficLines.flatMap { $0.wrapped(to: width, indent: 2) }
         lines.append(ScreenLine(text: ""))
-        lines += events.suffix(Self.maxEventLines).map { ScreenLine(text: $0) }
-        return lines
+        let log: [ScreenLine] = events.suffix(Self.height).flatMap {
+            ScreenLine(text: $0).wrapped(to: width, indent: 12)
+        }
+        return lines + log.suffix(max(1, Self.height - lines.count))
     }
 
     private var nodeLines: [ScreenLine] {
@@ -59,12 +62,10 @@ struct DemoView {
     }
 
     private var backendLines: [ScreenLine] {
-        var columns: [(title: String, alignment: TextTable.Alignment)] = [
-            ("BACKEND", .left), ("BEHAVIOUR", .left), ("STATE", .left), ("WEIGHT", .right),
-        ]
-        columns += currentSnapshot.nodes.map { (title: $0, alignment: .right) }
-        columns += [("CLUSTER", .right), ("REQUESTS/S", .right)]
-        var table = TextTable(columns)
+        var table = TextTable([
+            ("BACKEND", .left), ("BEHAVIOR", .left), ("STATE", .left), ("WEIGHT", .right), ("IN FLIGHT", .right),
+            ("CLUSTER", .right), ("REQ/S", .right),
+        ])
         var styles = [ScreenLine.Style.heading]
         for (index, backend) in currentSnapshot.backends.enumerated() {
             let reports = currentSnapshot.backendReportsByNode.map { $0?.first { $0.name == backend.kind.rawValue } }
@@ -73,7 +74,7 @@ struct DemoView {
             let behavior = currentSnapshot.backendMode.behaviorDescription(of: backend.kind)
             var cells = [backend.kind.rawValue, behavior, first?.state.rawValue ?? "-"]
             cells.append(first.map { "\($0.weight)" } ?? "-")
-            for report in reports { cells.append(report.map { "\($0.inFlight.local)" } ?? "-") }
+            cells.append(reports.map { $0.map { "\($0.inFlight.local)" } ?? "-" }.joined(separator: "+"))
             cells.append(first.map { "\($0.inFlight.cluster)" } ?? "-")
             cells.append(formatRatePerSecond(backend.line.requestCount, previousCount: earlier))
             table.add(cells)
