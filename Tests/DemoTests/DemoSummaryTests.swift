@@ -87,6 +87,15 @@ struct DemoSummaryTests {
         )
     }
 
+    @Test("a run that fell behind is not compared", arguments: [0, 1_200])
+    func behind(responses: Int) {
+        for run in [\BalancingComparison.clustered, \.standalone] {
+            var comparison = Self.comparison
+            comparison[keyPath: run].responses = responses
+            #expect(comparison.lines == ["could not compare: this machine is too busy for 400 requests a second"])
+        }
+    }
+
     @Test("omitted scenarios are listed")
     func omitted() {
         let lines = lines(comparison: nil, omitted: [.kill, .comparison])

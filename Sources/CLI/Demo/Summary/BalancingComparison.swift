@@ -18,7 +18,14 @@ struct BalancingComparison: Equatable {
     var clustered: RunResult
     var standalone: RunResult
 
+    /// The share of the requests that each run must complete; below it, the results describe only the machine.
+    private static let minCompletedShare: Double = 0.75
+
     var lines: [String] {
+        let minRate: Double = Double(requestsPerSecond) * Self.minCompletedShare
+        guard [clustered, standalone].allSatisfy({ Double($0.responses) > minRate * $0.durationSeconds }) else {
+            return ["could not compare: this machine is too busy for \(requestsPerSecond) requests a second"]
+        }
         var table = TextTable([
             ("\(requestsPerSecond) REQUESTS/S", .left), ("SECONDS", .right), ("RESPONSES", .right),
             ("MAX/MEAN LOAD", .right), ("P50", .right), ("P99", .right),

@@ -17,6 +17,9 @@ struct ConnectionLimitComparison {
     var standalone: RunResult
 
     var lines: [String] {
+        guard clustered.p99 > 0, standalone.p99 > 0 else {
+            return ["could not compare connection limits: a run got no responses"]
+        }
         var table = TextTable([
             ("MAX_CONNECTIONS \(DemoBackendMode.connectionLimit)", .left), ("BACKENDS RECEIVED", .right),
             ("OVER THE LIMIT", .right), ("CLIENT MEAN", .right), ("CLIENT P99", .right),
