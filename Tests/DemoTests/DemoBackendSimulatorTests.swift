@@ -89,4 +89,14 @@ struct DemoBackendSimulatorTests {
             #expect(behaviour.healthCheckResponse(now: time(second * 1_000)) == .respond(status: 200, after: .zero))
         }
     }
+
+    @Test("a sick backend fails every third request, but no health check")
+    func sick() {
+        let simulator = DemoBackendSimulator(.flaky, startTime: .uptimeNanoseconds(0))
+        simulator.mode = .sick
+        let now = NIODeadline.uptimeNanoseconds(1_500_000_000)
+        let responses = (1...9).map { _ in simulator.beginRequest(now: now, relativeCost: 0) }
+        #expect(responses.count { $0 == .respond(status: 503, after: .zero) } == 3)
+        #expect(simulator.healthCheckResponse(now: now) == .respond(status: 200, after: .zero))
+    }
 }

@@ -33,7 +33,7 @@ struct DemoScriptTests {
         arguments: [
             (1, []), (3, [.comparison]), (4, [.drain, .comparison]), (5, [.weight, .drain, .comparison]),
             (14, [.weight, .drain, .kill, .comparison]), (19, [.weight, .drain, .kill, .limits, .comparison]),
-            (60, [.weight, .drain, .kill, .limits, .comparison]),
+            (60, [.sick, .weight, .drain, .kill, .limits, .comparison]),
         ] as [(Int, [DemoScenario])]
     )
     func fewerActs(seconds: Int, acts: [DemoScenario]) {

@@ -149,6 +149,7 @@ package final class Demo {
             for slot in script.steps {
                 due += slot.length
                 switch slot.scenario {
+                case .sick: try runSickScenario(until: due)
                 case .weight: try runWeightScenario(until: due)
                 case .drain: try runDrainScenario(until: due)
                 case .kill: try runNodeKillScenario(until: due)

@@ -4,6 +4,8 @@ enum DemoBackendMode: String {
     case normal
     /// As ``normal``, but the flaky backend does not fail.
     case reliable
+    /// As ``reliable``, but the flaky backend responds to every third request with 503.
+    case sick
     /// For the `max_connections` scenario: all demo backends have the same few workers and a fixed service time.
     case limited
 
@@ -15,7 +17,11 @@ enum DemoBackendMode: String {
 
     /// A backend's short description for display.
     func behaviorDescription(of kind: DemoBackendKind) -> String {
-        self == .limited
-            ? "\(Self.limitScenarioServiceMilliseconds) ms, \(Self.connectionLimit) worker" : kind.behaviorDescription
+        switch (self, kind) {
+        case (.limited, _): "\(Self.limitScenarioServiceMilliseconds) ms, \(Self.connectionLimit) worker"
+        case (.sick, .flaky): "fails 1 in 3"
+        case (.reliable, .flaky): DemoBackendKind.steady.behaviorDescription
+        default: kind.behaviorDescription
+        }
     }
 }

@@ -17,7 +17,7 @@ final class DemoBackendSimulator {
     private var connectionLimitedQueue = SimulatedWorkQueue(workers: DemoBackendMode.connectionLimit)
     private(set) var inFlightRequestCount = 0
     private(set) var requestCount = 0
-    /// The number of requests dropped without a response.
+    /// The number of requests dropped, with status 503 or without a response.
     private(set) var droppedRequestCount = 0
     /// The number of requests that arrived while all workers were busy, during the `max_connections` scenario.
     private(set) var requestsOverConnectionLimit = 0
@@ -43,6 +43,10 @@ final class DemoBackendSimulator {
         if isFailing(now) {
             droppedRequestCount += 1
             return .hangUp
+        }
+        if mode == .sick, kind == .flaky, requestCount.isMultiple(of: 3) {
+            droppedRequestCount += 1
+            return .respond(status: 503, after: .zero)
         }
         if mode == .limited {
             if inFlightRequestCount > DemoBackendMode.connectionLimit { requestsOverConnectionLimit += 1 }

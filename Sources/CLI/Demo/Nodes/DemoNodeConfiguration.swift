@@ -36,6 +36,7 @@ struct DemoNodeConfiguration {
         }
         text += """
                 queue: {timeout: 10s}
+                retries: {on: [connect_failure, reset, 503]}
                 health_check:
                   path: /health
                   interval: 200ms

@@ -38,7 +38,7 @@ extension Demo {
         standaloneNodes = []
     }
 
-    private func setBackendMode(_ mode: DemoBackendMode) {
+    func setBackendMode(_ mode: DemoBackendMode) {
         backendMode = mode
         for backend in backends { _ = backend.process.writeLine(mode.rawValue) }
     }

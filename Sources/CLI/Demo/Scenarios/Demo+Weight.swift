@@ -9,9 +9,7 @@ extension Demo {
         guard let node = nodes.last else { return }
         let began = ContinuousClock.now
         let length = max(.zero, deadline - began)
-        let first = requestCountsByNodeAndBackend()
-        try keepRunning(until: began + length * 0.35)
-        let before = RequestCountsByNodeAndBackend(from: first, to: requestCountsByNodeAndBackend())
+        let before: String = try measureShare(of: kind, until: began + length * 0.35)
         let target = "\(DemoNodeConfiguration.poolName)/\(kind.rawValue)"
         try sendBackendCommand(.weight(weight), kind, at: node)
         let took = try waitForAllNodes { $0.weight == weight && $0.name == kind.rawValue }
@@ -19,19 +17,22 @@ extension Demo {
             "weight of \(target) \(kind.weight) -> \(weight) requested via \(node.name): "
                 + DemoNumberFormat.describeOutcome(elapsed: took, "applied on all nodes")
         )
-        let second = requestCountsByNodeAndBackend()
-        try keepRunning(until: deadline - length * 0.1)
-        let after = RequestCountsByNodeAndBackend(from: second, to: requestCountsByNodeAndBackend())
-        eventLog.log(
-            "  \(kind.rawValue) now gets \(after.formatRequestShare(of: kind, nodeNames: nodes.map(\.name))); "
-                + "before \(before.formatRequestShare(of: kind, nodeNames: nodes.map(\.name)))"
-        )
+        let after: String = try measureShare(of: kind, until: deadline - length * 0.1)
+        eventLog.log("  \(kind.rawValue) now gets \(after); before \(before)")
         try sendBackendCommand(.weight(nil), kind, at: node)
         let undone = try waitForAllNodes { $0.weight == kind.weight && $0.name == kind.rawValue }
         eventLog.log(
             "  weight reset to \(kind.weight): \(DemoNumberFormat.describeOutcome(elapsed: undone, "applied on all nodes"))"
         )
         try keepRunning(until: deadline)
+    }
+
+    /// Describes a backend's share of the requests that each node sends from now until a deadline.
+    func measureShare(of kind: DemoBackendKind, until deadline: ContinuousClock.Instant) throws -> String {
+        let first: [[String: Int]] = requestCountsByNodeAndBackend()
+        try keepRunning(until: deadline)
+        return RequestCountsByNodeAndBackend(from: first, to: requestCountsByNodeAndBackend())
+            .formatRequestShare(of: kind, nodeNames: nodes.map(\.name))
     }
 
     /// The number of requests that each node has sent to each backend so far.

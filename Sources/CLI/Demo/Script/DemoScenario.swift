@@ -1,5 +1,7 @@
 /// A scenario that the demo plays.
 enum DemoScenario: String, CaseIterable {
+    /// A backend fails some requests while it passes its health checks.
+    case sick
     /// A backend's weight is changed through one node.
     case weight
     /// A backend is drained through one node.
@@ -13,6 +15,7 @@ enum DemoScenario: String, CaseIterable {
 
     var title: String {
         switch self {
+        case .sick: "a sick backend"
         case .weight: "a weight change"
         case .drain: "a drain"
         case .kill: "kill -9 of a node"
@@ -24,6 +27,7 @@ enum DemoScenario: String, CaseIterable {
     /// The minimum time that the scenario needs.
     var minDuration: Duration {
         switch self {
+        case .sick: .seconds(6)
         case .weight: .milliseconds(1_000)
         case .drain: .milliseconds(1_000)
         // A member is suspected within a second, and declared dead 1.5 to 6 seconds later.
@@ -36,6 +40,7 @@ enum DemoScenario: String, CaseIterable {
     /// The scenario's preferred duration, long enough for a viewer to follow it.
     var preferredDuration: Duration {
         switch self {
+        case .sick: .seconds(9)
         case .weight: .seconds(6)
         case .drain: .seconds(6)
         case .kill: .seconds(13)

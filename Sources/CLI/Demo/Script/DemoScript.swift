@@ -7,7 +7,7 @@ struct DemoScript: Equatable {
     }
 
     /// The demo scenarios, most important first; a short demo selects those that fit in this order.
-    private static let scenariosByPriority: [DemoScenario] = [.comparison, .drain, .weight, .kill, .limits]
+    private static let scenariosByPriority: [DemoScenario] = [.comparison, .drain, .weight, .kill, .limits, .sick]
     /// The scenarios that repeat if there is spare time.
     private static let repeatingScenarios: [DemoScenario] = [.weight, .drain, .kill]
     private static let minWarmUpDuration = Duration.milliseconds(500)
