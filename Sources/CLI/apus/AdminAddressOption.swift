@@ -37,8 +37,9 @@ struct AdminAddressOption: ParsableArguments {
         }
         if let given = self.given { return given }
         if let instance { return Endpoint.unix(Self.firstInstanceAdminSocketPath).forInstance(instance) }
-        // Prefer the systemd service's admin socket whenever it exists, even if this user lacks permission to connect to it.
-        return access(Self.firstInstanceAdminSocketPath, F_OK) == 0
+        // Prefer the systemd service's admin socket. A user who may not use it gets that error, unless they run a node.
+        let mode: CInt = OwnerToken.read(for: Configuration.defaultAdminAddress) == nil ? F_OK : W_OK
+        return access(Self.firstInstanceAdminSocketPath, mode) == 0
             ? .unix(Self.firstInstanceAdminSocketPath) : Configuration.defaultAdminAddress
     }
 
