@@ -1,5 +1,5 @@
 # Three Apus hosts behind a layer 4 (L4) load balancer, six backends, a scalable service and a client. ../compose.sh builds the images
-# and runs the suite; `docker-compose up` in this directory starts the same environment for manual testing (docs/containers.md).
+# and runs the suite; `docker-compose up` in this directory starts the same environment for manual testing (../README.md).
 #
 # Each kind of traffic has a separate network, so that it can be disconnected independently:
 #   public    client, L4 balancers, CA  10.231.70.0/24
