@@ -1,0 +1,51 @@
+"""Runs the `sh` blocks of a page in one shell, and compares their output with the `text` block that follows: follow.py PAGE"""
+
+import re
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+MARKER = "exit status of the block:"
+# These commands show a state that the page tells the reader to wait for.
+WAITS = re.compile(r"(sudo )?apus (pools|status|members)")
+
+
+def run(shell, commands):
+    """Returns the output, and whether a command failed. `wait` reports the signal that ended a process, which is no failure."""
+    shell.stdin.write("failed=0; trap '[[ $BASH_COMMAND == wait* ]] || failed=1' ERR\n")
+    shell.stdin.write(f"{{\n{commands}}} </dev/null\necho {MARKER}$failed\n")
+    shell.stdin.flush()
+    output = ""
+    for line in shell.stdout:
+        text, marker, status = line.partition(MARKER)
+        output += text
+        if marker:
+            return output, status.strip() != "0"
+    sys.exit(f"the shell exited during:\n{commands}{output}")
+
+
+def matches(expected, output):
+    """Ignores column widths. `...` stands for any text in a line, or on a line by itself for any lines."""
+    lines = [" ".join(line.split()) for line in expected.splitlines()]
+    pattern = "".join(r"(.*\n)*" if line == "..." else ".*".join(map(re.escape, line.split("..."))) + "\n" for line in lines)
+    return re.fullmatch(pattern, "".join(" ".join(line.split()) + "\n" for line in output.splitlines()))
+
+
+def main():
+    blocks = re.findall(r"^```sh\n(.*?)^```\n(?:\n```text\n(.*?)^```\n)?", Path(sys.argv[1]).read_text(), re.S | re.M)
+    assert blocks[0][0] == "./Packaging/build-deb.sh\n", "the first block must be the build, which the caller has run"
+    shell = subprocess.Popen(["bash"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    for commands, expected in blocks[1:]:
+        deadline = time.monotonic() + (60 if WAITS.match(commands) else 0)
+        while True:
+            output, failed = run(shell, commands)
+            if not failed and (not expected or matches(expected, output)):
+                break
+            if time.monotonic() >= deadline:
+                sys.exit(f"FAILED\n{commands}expected:\n{expected}got:\n{output}")
+            time.sleep(0.5)
+        print("ok", commands.splitlines()[-1], flush=True)
+
+
+main()
