@@ -49,8 +49,48 @@ check_first_configuration() {
     expect "the README's node starts" wait_until 20 apus pools
     expect_status "the node serves the default pool" 200 http://127.0.0.1:8080/tiny
     expect_status "the node serves the api pool" 200 http://127.0.0.1:8080/api/tiny
+    check_owner_access
+    check_problems
     terminate "$node" 30
     expect "the node exits cleanly (status $EXIT_STATUS)" test "$EXIT_STATUS" = 0
+    find_command README.md 'apus run --listen'
+    start one-line bash -c "exec $COMMAND"
+    expect "the README's command line serves" wait_until 20 curl --silent --fail http://127.0.0.1:8080/tiny
+    kill_group "$STARTED"
+}
+
+status_begins_with() {
+    [[ $(apus status) == $1* ]]
+}
+
+check_problems() {
+    echo 'unknown: key' >>apus.yaml
+    expect "a reload is rejected" not apus reload
+    expect "apus status leads with the rejected reload" status_begins_with 'warning: * rejected the last reload*unknown'
+    example README.md yaml | sed -e /health_check/d -e 's/:800\([12]\)/:900\1/g' >apus.yaml
+    expect "a reload is applied" apus reload
+    expect "apus status no longer lists the rejected one" status_begins_with Node
+    expect_status "a request to backends that refuse connections fails" 502 http://127.0.0.1:8080/tiny
+    expect "apus status leads with the failures" wait_until 20 status_begins_with 'error: *web*connection refused'
+}
+
+check_owner_access() {
+    local command
+    install "$APUS" /run/apus-for-all
+    for command in 'explain http://localhost:8080/' 'tail --seconds 1' 'backend add api 127.0.0.1:8002'; do
+        expect "the node's user can run apus $command" bash -c "apus $command"
+        setpriv --reuid 65534 bash -c "/run/apus-for-all $command" >"$WORK/output" 2>&1 || true
+        expect "another user cannot: $(<"$WORK/output")" output_has 'requires a Unix socket or a token'
+    done
+    rm /var/lib/apus/additions-*
+}
+
+check_log_directory() {
+    rmdir /var/log/apus
+    { example README.md yaml && echo 'log: {access: /var/log/apus/access.log}'; } >logged.yaml
+    apus check logged.yaml >"$WORK/output" 2>&1
+    expect "apus check warns of a missing log directory" output_has 'cannot write to /var/log/apus/access.log'
+    mkdir /var/log/apus
 }
 
 check_imports() {
@@ -212,15 +252,13 @@ is_run_elsewhere() {
     case $1 in
         # .ci/run
         *Integration/demo.sh* | *Integration/test.sh* | *Packaging/build-deb.sh* | 'swift build '* | *'swift test '*) ;;
-        # The same binary, at its build path.
-        .build/release/apus\ *) ;;
         # Packaging/check-repository.sh
         'sudo wget '*/apus.sources* | 'sudo apt update && sudo apt install apus'* | 'git tag '* | *Packaging/release.sh*) ;;
         # Packaging/check-first-day.sh
         'sudo /usr/libexec/apus/'* | 'apus import /etc/nginx/'* | 'ssh lb-1.example.com '* | *'apus members '*) ;;
         'sudo cp apus.yaml '* | 'sudo runuser '* | 'curl --silent --include '* | 'diff old new') ;;
         # Packaging/check-install.sh
-        'sudo apt install '* | 'sudo systemctl '* | 'sudoedit /etc/apus/apus.yaml'*) ;;
+        'sudo apt install '* | 'sudo systemctl '* ) ;;
         # Integration/check-certificates.sh
         'apus certificates renew '*) ;;
         # Integration/check-container.sh
@@ -244,6 +282,8 @@ is_run_elsewhere() {
 check_all_are_run() {
     local line
     for line in "${COMMANDS[@]}"; do
+        # Integration/checks/tutorial runs this whole page.
+        if [[ $line == docs/getting-started.md:* ]]; then continue; fi
         if [[ $'\n'$(printf '%s\n' "${RUN[@]}")$'\n' == *$'\n'"$line"$'\n'* ]] || is_run_elsewhere "${line#*: }"; then continue; fi
         fail "no check runs the command in $line"
     done
@@ -257,6 +297,7 @@ BACKEND_LINES='listen 127.0.0.1:8001; listen 127.0.0.1:8002; listen 127.0.0.1:80
 start_backend backends 8000
 cd "$WORK/user"
 check_first_configuration
+check_log_directory
 check_imports
 check_error
 check_tail
