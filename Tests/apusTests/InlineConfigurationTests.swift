@@ -26,6 +26,8 @@ struct InlineConfigurationTests {
             ("--listen :80", "both --listen and --to"), ("--print-config", "both --listen and --to"),
             ("--listen :99999 --to :1", "--listen: "), ("--listen :80 --to http://a:1/path", "--to: "),
             ("--listen :80 --to a:1\"\nlog:", "--to: "), ("--listen :80 --to :1 :2", "repeat --to"),
+            ("--listen :80 --listen :81 --to :1", "need a file"), ("--listen :80 --to https://a:1", "TLS"),
+            ("--listen :80 --to :1,:2", "repeat it"),
         ]
     )
     func errors(line: String, message: String) throws {

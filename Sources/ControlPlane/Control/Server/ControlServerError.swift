@@ -24,6 +24,9 @@ package struct ControlServerError: Error, Equatable, CustomStringConvertible {
     package var description: String {
         let what = "\(serverName): cannot listen on \(address.text)"
         switch reason {
+        case .cannotBind(EADDRINUSE) where serverName == "admin":
+            return
+                "\(what): \(String(cString: strerror(EADDRINUSE))); for another node, pass --instance or set admin.address"
         case .cannotBind(let code): return "\(what): \(String(cString: strerror(code)))"
         case .socketInUse: return "\(what): another process listens there"
         case .notASocket: return "\(what): the file exists and is not a socket"
