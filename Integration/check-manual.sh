@@ -56,7 +56,9 @@ check_first_configuration() {
     find_command README.md 'apus run --listen'
     start one-line bash -c "exec $COMMAND"
     expect "the README's command line serves" wait_until 20 curl --silent --fail http://127.0.0.1:8080/tiny
-    kill_group "$STARTED"
+    expect "it lacks the backend that was added to the previous node" not bash -c 'apus pools | grep :9003'
+    terminate "$STARTED" 30
+    rm /var/lib/apus/additions-*
 }
 
 status_begins_with() {
@@ -77,12 +79,11 @@ check_problems() {
 check_owner_access() {
     local command
     install "$APUS" /run/apus-for-all
-    for command in 'explain http://localhost:8080/' 'tail --seconds 1' 'backend add api 127.0.0.1:8002'; do
+    for command in 'explain http://localhost:8080/' 'tail --seconds 1' 'backend add web 127.0.0.1:9003'; do
         expect "the node's user can run apus $command" bash -c "apus $command"
         setpriv --reuid 65534 bash -c "/run/apus-for-all $command" >"$WORK/output" 2>&1 || true
         expect "another user cannot: $(<"$WORK/output")" output_has 'requires a Unix socket or a token'
     done
-    rm /var/lib/apus/additions-*
 }
 
 check_log_directory() {

@@ -1,5 +1,7 @@
 import ApusConfiguration
 import ArgumentParser
+import Base
+import Glibc
 import Logging
 import Node
 import Terminal
@@ -50,7 +52,20 @@ struct RunCommand: AsyncParsableCommand {
     }
 
     private func startNode(_ backlogRejector: ListenBacklogRejector) async throws {
-        let configuration = try inline.isGiven ? inline.load() : file.load()
+        guard inline.isGiven else { return try await startNode(with: file.load(), backlogRejector) }
+        var configuration: Configuration = try inline.load()
+        // In the default directory, unrelated command lines would inherit each other's drains and added backends.
+        guard let state = PrivateTemporaryDirectory() else {
+            // Nothing can be read or saved there, which suits a host without a writable temporary directory.
+            configuration.node.stateDirectory = "/nonexistent"
+            return try await startNode(with: configuration, backlogRejector)
+        }
+        configuration.node.stateDirectory = state.path
+        try await startNode(with: configuration, backlogRejector)
+        _ = consume state
+    }
+
+    private func startNode(with configuration: Configuration, _ backlogRejector: ListenBacklogRejector) async throws {
         if let instance, let max = configuration.maxInstanceNumberWithValidPorts, instance > max {
             throw ValidationError("--instance \(instance) would move the admin or metrics port beyond 65535")
         }
@@ -81,6 +96,12 @@ struct RunCommand: AsyncParsableCommand {
         LoggingSystem.bootstrap { Node.logHandler(label: $0) }
         Node.applyLogSettings(of: configuration)
         let logger = Logger(label: "apus")
+        if access(configuration.node.stateDirectory, X_OK) != 0, errno == EACCES {
+            logger.warning(
+                "cannot access the state directory",
+                metadata: ["remedy": "set node.state_directory to a directory of this user"]
+            )
+        }
         let shared = RolloutConfigurationLoader(configuration, instance: instance) {
             part,
             host throws(InvalidConfigurationError) in
