@@ -12,6 +12,7 @@ struct ClusterProblemTests {
         for (index, state) in states.enumerated() {
             var backend = BackendReport()
             (backend.name, backend.state, backend.downReason) = ("b\(index)", state, state == .down ? "refused" : nil)
+            backend.weight = 1
             if index == 0 { backend.traffic = pool.traffic }
             pool.backends.append(backend)
         }
@@ -63,6 +64,15 @@ struct ClusterProblemTests {
                 "warning: lb-1 is dead",
                 "warning: the certificate of listener web expires in 2d 0h",
             ]
+        )
+    }
+
+    @Test("a pool without a usable backend says why each is unused")
+    func unused() {
+        var overview = overview([.up, .draining])
+        overview.report.pools[0].backends[0].weight = 0
+        #expect(
+            lines(overview) == ["error: api has no backend that is up and has a weight: b0 (weight 0), b1 (draining)"]
         )
     }
 }

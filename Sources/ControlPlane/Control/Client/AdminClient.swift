@@ -48,13 +48,13 @@ package struct AdminClient: Sendable {
         try decode(ClusterOverview.self, from: get("/v1/cluster"))
     }
 
-    /// Fetches what needs attention in the cluster; an older release reports nothing.
+    /// Fetches what needs attention in the cluster.
     package func problems() throws(AdminClientError) -> [ClusterProblem] {
-        do {
-            return try read(ClusterOverview.self, at: "/v1/cluster?pool=").problems ?? []
-        } catch .rejected(status: 404, _) {
-            return []
+        // A node of version 0.1.0 reports no problems, but most of the facts that they follow from.
+        guard let problems = try read(ClusterOverview.self, at: "/v1/cluster?pool=").problems else {
+            return try clusterOverview().findProblems()
         }
+        return problems
     }
 
     /// Sets or clears a backend's weight or drain override.

@@ -9,7 +9,7 @@ extension PoolReport {
     /// The maximum number of backends that a summary of a pool names.
     static let maxListedBackends: Int = 3
 
-    var hasOnlyUnusableBackends: Bool { !backends.isEmpty && !backends.contains { $0.state == .up } }
+    var hasOnlyUnusableBackends: Bool { !backends.isEmpty && !backends.contains { $0.state == .up && $0.weight > 0 } }
 
     /// The backend with the highest failure rate, among those that are not down.
     var worstBackend: BackendReport? {
@@ -23,8 +23,9 @@ extension PoolReport {
     func healthProblem(isNoNodeReady: Bool) -> ClusterProblem? {
         let down: [BackendReport] = backends.filter { $0.state == .down }
         if hasOnlyUnusableBackends {
-            let text: Part = " has no backend that is up\(isNoNodeReady ? ", and no node is ready" : "")"
-            return ClusterProblem(.error, [pool, text] + list(down))
+            let condition: String = backends.contains { $0.state == .up } ? "is up and has a weight" : "is up"
+            let text: Part = " has no backend that \(condition)\(isNoNodeReady ? ", and no node is ready" : "")"
+            return ClusterProblem(.error, [pool, text] + list(backends))
         }
         let failing: [BackendReport] = backends.filter { $0.state == .up && $0.failing != nil }
         let failures: [Part] = failureRateClause(namesBackend: failing.isEmpty)
@@ -75,6 +76,7 @@ extension PoolReport {
     private func part(for backend: BackendReport) -> Part { Part(backend.name, subject: "pools", name, backend.name) }
 
     private func reason(of backend: BackendReport) -> String {
-        backend.downReason ?? backend.failing ?? "reason unknown"
+        guard backend.state == .up else { return backend.downReason ?? backend.state.rawValue }
+        return backend.failing ?? "weight \(backend.weight)"
     }
 }
