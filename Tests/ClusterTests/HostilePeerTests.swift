@@ -75,11 +75,16 @@ struct HostilePeerTests {
             let address = ClusterSettings.Seed(host: "127.0.0.1", port: try await two.service.boundAddress.port ?? 0)
             let refused = await self.replaysAndOwn(two)
             let before = await self.state(two)
-            for packet in packets { try await wire.send(packet, to: address) }
+            let replayer = try await RecordingUDPRelay.open()
+            for packet in packets { try await replayer.send(packet, to: address) }
             try await two.log.until("fault=replayed")
-            try await wire.send([0], to: address)
+            try await replayer.send([0], to: address)
             try await two.log.until("fault=foreign")
-            #expect(await self.replaysAndOwn(two) - refused == UInt64(packets.count))
+            // The relay also keeps returning the node's responses to live probes, which count as its own packets.
+            let rejected = await self.replaysAndOwn(two) - refused
+            #expect(rejected >= UInt64(packets.count))
+            #expect(replayer.received.value.isEmpty)
+            try await replayer.close()
             #expect(await self.state(two) == before)
         }
         try await wire.close()
