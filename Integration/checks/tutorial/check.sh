@@ -28,4 +28,4 @@ put /srv/page.md <"$APUS_ROOT/docs/getting-started.md"
 put /srv/follow.py <"$APUS_ROOT/Integration/checks/tutorial/follow.py"
 on_host tutorial timeout 600 runuser --login reader --command 'python3 /srv/follow.py /srv/page.md' ||
     die "the tutorial failed: $(on_host tutorial sh -c 'tail /srv/reader/apus-tutorial/node-*.log')"
-[[ -z $(on_host tutorial ss --no-header --listening --tcp 'sport = 80') ]] || die "port 80 is still open after the tutorial"
+wait_until 60 on_host tutorial sh -c '! ss --listening --tcp --numeric | grep ":80 "' || die "port 80 is still open after the tutorial"
