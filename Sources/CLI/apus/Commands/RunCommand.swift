@@ -56,7 +56,7 @@ struct RunCommand: AsyncParsableCommand {
         var configuration: Configuration = try inline.load()
         // In the default directory, unrelated command lines would inherit each other's drains and added backends.
         guard let state = PrivateTemporaryDirectory() else {
-            // Nothing can be read or saved there, which suits a host without a writable temporary directory.
+            // Without a writable temporary directory, run without saving state.
             configuration.node.stateDirectory = "/nonexistent"
             return try await startNode(with: configuration, backlogRejector)
         }

@@ -17,7 +17,7 @@ struct AdminAccessPolicy: Sendable {
     ///
     /// Nil if rollouts are not accepted over TCP.
     private let rolloutTokens: AdminTokens?
-    /// The content of the ``OwnerToken`` file, or nil if the address or the configuration decides about access.
+    /// The content of the ``OwnerToken`` file, or nil for a Unix socket, a read-only port or configured tokens.
     let ownerToken: String?
 
     /// Creates the policy for one address.

@@ -50,7 +50,7 @@ package struct AdminClient: Sendable {
 
     /// Fetches what needs attention in the cluster.
     package func problems() throws(AdminClientError) -> [ClusterProblem] {
-        // A node of version 0.1.0 reports no problems, but most of the facts that they follow from.
+        // A 0.1.0 node sends no list of problems, so derive it from that node's full report.
         guard let problems = try read(ClusterOverview.self, at: "/v1/cluster?pool=").problems else {
             return try clusterOverview().findProblems()
         }

@@ -107,7 +107,7 @@ package final class FailureLogger: Sendable {
 }
 
 extension BackendFailure {
-    /// The `cause` of a timeout that ended only an attempt or a mirrored request, so that none was recorded.
+    /// The fallback `cause` for timeouts of retried attempts and mirrored requests, which record none.
     fileprivate var timeoutCause: String? {
         switch self {
         case .connection(let reason): reason.timeoutCause
