@@ -52,7 +52,8 @@ extension ErrorMessageTests {
             """
             listeners.web.routes[0].weight: unknown key; known keys are match, pool, pools, split_key, redirect, \
             respond, files, rewrite, request_headers, response_headers, mirror, timeouts, limits, retries, \
-            rate_limit, client_limit, upgrades, traces, ban, error_pages, intercept_errors, compression, rewrite_back, \
+            rate_limit, client_limit, upgrades, traces, ban, access_log, \
+            error_pages, intercept_errors, compression, rewrite_back, \
             response_rules, basic_auth, forward_auth, openid, jwt, cors, request_id
             """
         ),
@@ -62,7 +63,8 @@ extension ErrorMessageTests {
             """
             listeners.web.routes[0]: must be a mapping with the keys match, pool, pools, split_key, redirect, \
             respond, files, rewrite, request_headers, response_headers, mirror, timeouts, limits, retries, \
-            rate_limit, client_limit, upgrades, traces, ban, error_pages, intercept_errors, compression, rewrite_back, \
+            rate_limit, client_limit, upgrades, traces, ban, access_log, \
+            error_pages, intercept_errors, compression, rewrite_back, \
             response_rules, basic_auth, forward_auth, openid, jwt, cors, request_id, got api
             """
         ),

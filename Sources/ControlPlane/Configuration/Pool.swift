@@ -111,6 +111,8 @@ package struct Pool: Sendable, Equatable {
         ///
         /// Nil, the default, waits indefinitely for them to close.
         package var drainDeadline: Duration?
+        /// Whether ``drainDeadline`` also ends WebSockets and other tunnels.
+        package var drainsTunnels: Bool = false
         /// Whether only health checks decide which backends get traffic; ``singleActive`` implies it.
         package var isStrict: Bool = false
         /// The settings for using one backend on all nodes; nil, the default, balances over the backends.

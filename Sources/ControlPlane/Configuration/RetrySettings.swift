@@ -23,6 +23,8 @@ package struct RetrySettings: Sendable, Equatable {
     ///
     /// Default 3 s, enough for most programs to restart.
     package var backendRecoveryTimeout = Duration.seconds(3)
+    /// Whether `wait` is set explicitly, which makes requests wait for drained backends too.
+    package var waitsForUndrain: Bool = false
     /// Whether requests whose method is not idempotent, such as POST, may reach a second backend.
     ///
     /// Default false: an order must not be placed twice.

@@ -54,6 +54,8 @@ package struct Route: Sendable, Equatable {
         package var allowedUpgradeProtocols: [String]?
         /// Whether requests are traced if the listener has tracing on; default true.
         package var isTraced = true
+        /// Whether requests appear in the access log; default true.
+        package var isLogged: Bool = true
         /// The route's own or inherited authentication; nil allows everyone.
         @Boxed package var authentication: AuthenticationMethod?
         /// Whether client-sent copies of this route's identity headers are stripped only for its hosts, not on the whole listener.

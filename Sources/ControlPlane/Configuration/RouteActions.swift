@@ -64,6 +64,9 @@ extension Route {
 
     /// The `rewrite` of a route: changes to the URL sent to the backend.
     package struct Rewrite: Sendable, Equatable {
+        /// The value of ``host`` that stands for the host of whichever backend receives the request.
+        package static let backendHost: String = "${backend_host}"
+
         package var path: PathChange?
         /// Changes to the query string sent to the backend; nil keeps the client's query.
         package var query: QueryChange?

@@ -52,6 +52,10 @@ extension Pool {
         pool.zoneRouting = section.choice("zone_routing") ?? pool.zoneRouting
         pool.readSourceAddresses(section)
         pool.drainDeadline = section.duration("drain_deadline")
+        pool.drainsTunnels = section.boolean("drain_tunnels") ?? false
+        if pool.drainsTunnels, section.field("drain_deadline") == nil {
+            section.field("drain_tunnels")?.reportError("needs 'drain_deadline', at which the tunnels are closed")
+        }
         return pool
     }
 

@@ -21,6 +21,7 @@ package enum PoolKeys {
         Key("retries", .either(.off, .section(retries)), .tenants),
         Key("max_connections", .integer(1...1_000_000), .tenants),
         Key("on_down", .cases(Pool.OnDown.self), .tenants), Key("drain_deadline", upToOneDay, .tenants),
+        Key("drain_tunnels", .boolean, .tenants),
         Key("abort_on_close", .boolean, .tenants), Key("request_buffering", .boolean, .tenants),
         Key("hash_balance_factor", .integer(100...100_000), .tenants),
         Key("zone_routing", .cases(Pool.ZoneRouting.self), .tenants),

@@ -27,6 +27,7 @@ extension RetrySettings {
             section.field("hedge")?.reportError("needs 'per_try_timeout', after which a second backend is tried")
         }
         retries.backendRecoveryTimeout = section.duration("wait") ?? retries.backendRecoveryTimeout
+        retries.waitsForUndrain = section.field("wait") != nil
         retries.retriesNonIdempotent = section.boolean("non_idempotent") ?? false
         if let budget = section.field("budget") { retries.budgetPercent = budget.parsePercentage() }
         retries.maxConcurrentRetries = section.integer("limit")

@@ -4,7 +4,7 @@ extension Route {
     /// The configuration keys of the route actions that run before a request is sent to the route's target.
     package static let actionKeys = [
         "rewrite", "request_headers", "response_headers", "mirror", "timeouts", "limits", "retries", "rate_limit",
-        "client_limit", "upgrades", "traces", "ban",
+        "client_limit", "upgrades", "traces", "ban", "access_log",
     ]
     /// The configuration keys of the route actions that also apply to static file routes.
     private static let staticFileActionKeys = ["rewrite", "timeouts", "rate_limit", "client_limit"]
@@ -29,8 +29,11 @@ extension Route {
         self.retries = section.readOptional("retries", RetrySettings.readForRoute)
         self.allowedUpgradeProtocols = section.readOptional("upgrades") { $0.readUpgradeProtocols() }
         self.isTraced = section.read("traces", default: true) { $0.boolean() }
+        self.isLogged = section.read("access_log", default: true) { $0.boolean() }
         guard let own = localResponseSettingName else { return }
-        let useful = ["response_headers", "traces", "ban"] + (self.staticFiles == nil ? [] : Self.staticFileActionKeys)
+        let useful =
+            ["response_headers", "traces", "ban", "access_log"]
+            + (self.staticFiles == nil ? [] : Self.staticFileActionKeys)
         for key in Self.actionKeys where !useful.contains(key) {
             section.field(key)?.reportError("has no effect with \(own), which uses no backend; remove it")
         }
@@ -47,7 +50,7 @@ extension Route.Rewrite {
         return Self(
             path: Route.PathChange.read(section, match: match),
             query: section.readOptional("query", Route.QueryChange.read),
-            host: section.readOptional("host") { $0.parseHostAndPort() }
+            host: section.readOptional("host") { $0.value.scalar == backendHost ? backendHost : $0.parseHostAndPort() }
         )
     }
 }

@@ -12,6 +12,7 @@ extension Route {
         for key in Self.templateSettingNames {
             for field in section.field(key)?.nestedScalars ?? [] {
                 guard let text = field.value.scalar else { continue }
+                if key == "rewrite", text == Rewrite.backendHost, field.keyPath.hasSuffix(".rewrite.host") { continue }
                 // In bodies and headers, `$1` may be a dollar amount rather than an nginx capture group.
                 let hasGroups = hasPathRegex || key == "redirect" || key == "rewrite"
                 for variable in NginxHAProxyVariableHints.findNginxOrHAProxyVariables(
@@ -29,6 +30,10 @@ extension Route {
 
     private static func check(_ template: Template, at field: ConfigurationValue, hasPathRegex: Bool) {
         for name in template.unknownVariableNames {
+            guard "${\(name)}" != Rewrite.backendHost else {
+                field.reportWarning("${\(name)} is taken literally here; use it as the whole value of rewrite.host")
+                continue
+            }
             let hint = field.report.spellingHint(
                 for: name,
                 among: Template.variablesWithoutArgument.map(\.name),

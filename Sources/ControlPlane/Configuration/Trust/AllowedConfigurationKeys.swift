@@ -93,6 +93,7 @@ package enum AllowedConfigurationKeys {
             listeners.response_rules.match.headers: exact prefix present regex
             listeners.response_rules.replace: regex with
             listeners.rewrite_back: cookie_domains cookie_paths locations
+            listeners.routes: access_log
             listeners.routes.ban: count counts except for max paths within
             listeners.routes.ban.key: cookie header
             listeners.routes.basic_auth: users_file
