@@ -47,7 +47,9 @@ struct RequestPipeline {
                 if let denial { pipeline.prepareRequest(for: .rejection(RequestRejection(denial))) } else {
                     pipeline.runFilters(chain, then: .findRoute)
                 }
-            if let log = exchange.worker.accessLog, exchange.connection.listener.writesAccessLog {
+            if let log = exchange.worker.accessLog, exchange.connection.listener.writesAccessLog,
+                exchange.routeSettings?.isLogged != false
+            {
                 exchange.accessLogLine = ExchangeRecorder.beginLogLine(
                     of: exchange,
                     pipeline.rawHead,
@@ -212,6 +214,10 @@ struct RequestPipeline {
         let route = MatchedRoute(actions: actions)
         self.exchange.matchedRoute = route
         self.exchange.routeSettings = actions.settings
+        // The log line has already begun if routing had to wait for the request body.
+        if !actions.settings.isLogged, let line = self.exchange.accessLogLine.take() {
+            self.exchange.worker.buffers.recycle(line)
+        }
         route.renderTemplates(for: self.exchange, self.rawHead)
         self.collectResponseHeaders(of: chain)
     }

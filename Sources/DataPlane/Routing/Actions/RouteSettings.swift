@@ -29,8 +29,17 @@ package final class RouteSettings: Sendable {
     package let allowedUpgrades: AllowedUpgradeProtocols?
     /// The response policy of the route, or else of its listener, if any.
     package let responseSettings: CompiledResponseSettings?
+    /// Whether requests appear in the access log.
+    package let isLogged: Bool
+    /// Whether each attempt carries its backend's host in the Host header.
+    package let usesBackendHost: Bool
+    /// The status of the route's `respond`, if it has one.
+    package let respondStatus: Int?
 
     init(_ route: Route, responsePolicy: CompiledResponseSettings?) {
+        self.isLogged = route.isLogged
+        self.usesBackendHost = route.rewrite.host == Route.Rewrite.backendHost
+        self.respondStatus = if case .respond(let response) = route.target { response.status } else { nil }
         self.responseSettings = responsePolicy
         let headers = HeaderEdits(route.requestHeaders)
         let path = route.rewrite.path.map { PathRewrite($0, match: route.match) }

@@ -12,7 +12,7 @@ extension NginxImporter {
         if isDenied != .constant(false), !allowsAddressOrCredentials(in: scope) {
             var route = ImportedRoute.responding(withStatus: 403)
             route.origin = scope.addressRules.last { $0.name == "deny" }?.origin
-            route.settings = responseHeaderSettings(in: scope, status: 403)
+            route.settings = commonRouteSettings(in: scope, status: 403)
             route.settings["error_pages"] = errorPageSettings(in: scope)["error_pages"]
             steps.append(.route(isDenied, route))
             if let limit = scope.limitExceptDirective, limit.descendants.contains(where: { $0.name == "allow" }) {
@@ -106,7 +106,7 @@ extension NginxImporter {
         let rules = (limit.block ?? []).filter { !$0.name.hasPrefix("auth_") }
         return denySteps(in: NginxScope(enclosingBlocks: [rules])).map { step in
             guard case .route(let when, var route) = step else { return step }
-            route.settings = responseHeaderSettings(in: scope, status: 403)
+            route.settings = commonRouteSettings(in: scope, status: 403)
             return .route(.all([others, when]), route)
         }
     }

@@ -67,7 +67,7 @@ extension NginxImporter {
 
     /// The route settings for a location that serves static files.
     private func staticFileRouteSettings(in scope: NginxScope) -> Settings {
-        var settings = responseHeaderSettings(in: scope, servesStaticFiles: true)
+        var settings = commonRouteSettings(in: scope, servesStaticFiles: true)
         let rules = mediaTypes(in: scope).rules + (settings["response_rules"]?.elements ?? [])
         settings["response_rules"] = rules.isEmpty ? nil : .list(rules)
         if !scope.isOn("etag", default: true) { settings.append(["etag"], to: ["response_headers", "remove"]) }
@@ -82,7 +82,7 @@ extension NginxImporter {
     /// Warns if static files would get the response headers of the `try_files` fallback instead of their own
     /// location's.
     private func reportHeaderDifferences(of route: ImportedRoute, in scope: NginxScope) {
-        let own = responseHeaderSettings(in: scope)
+        let own = commonRouteSettings(in: scope)
         let keys = ["response_headers", "response_rules"]
         guard keys.contains(where: { own[$0] != route.settings[$0] }), let tried = scope.tryFilesDirective else {
             return
@@ -176,7 +176,7 @@ extension NginxImporter {
             let candidate = scope.location(for: page), candidate.directive != location?.directive,
             candidate.directive.block?.contains(where: { ["add_header", "expires"].contains($0.name) }) ?? false
         else { return }
-        let own = responseHeaderSettings(
+        let own = commonRouteSettings(
             in: scope.serverScope.entering(candidate),
             servesStaticFiles: true
         )

@@ -15,7 +15,7 @@ extension NginxImporter {
         }
         let logs: [NginxDirective] = all.filter { $0.name == "access_log" && $0.firstArgument != "off" }
         guard let log = logs.first else { return }
-        for other in all where other.name == "access_log" && other.firstArgument != log.firstArgument {
+        for other in logs where other.firstArgument != log.firstArgument {
             diagnostics.add(.changed, other.text, at: other.position, "in Apus, all listeners share one access log")
         }
         let name = log.firstArgument.split(separator: "/").last.map(String.init) ?? "access.log"

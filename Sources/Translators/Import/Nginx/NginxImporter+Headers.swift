@@ -142,11 +142,16 @@ extension NginxImporter {
     /// The statuses to which `add_header` applies without `always`.
     private static let defaultAddHeaderStatusCodes = [200, 201, 204, 206, 301, 302, 303, 304, 307, 308]
 
-    /// The response header settings.
+    /// The settings that routes of every kind take from their scope: response headers and logging.
     ///
     /// `status`: The status of a local response; nil if proxied. `servesStaticFiles`: Whether the route serves static files.
-    func responseHeaderSettings(in scope: NginxScope, status: Int? = nil, servesStaticFiles: Bool = false) -> Settings {
+    func commonRouteSettings(in scope: NginxScope, status: Int? = nil, servesStaticFiles: Bool = false) -> Settings {
         var settings = Settings()
+        if importedConfig.settings["log.access.to"] != nil,
+            scope.peek("access_log").contains(where: { $0.firstArgument == "off" })
+        {
+            settings["access_log"] = "off"
+        }
         let isSuccess = status.map(Self.defaultAddHeaderStatusCodes.contains)
         var onSuccess = Settings()
         for header in scope.allDirectives("add_header")

@@ -37,7 +37,7 @@ extension NginxImporter {
                     keepsQuery: true
                 )
             else { return [.route(rewrite.condition, fallBackTo501("unsupported variable"))] }
-            (route.settings, route.origin) = (responseHeaderSettings(in: scope, status: status), directive.origin)
+            (route.settings, route.origin) = (commonRouteSettings(in: scope, status: status), directive.origin)
             route.pathCaptures.captureRegex = rewrite.pathRegex
             // If the redirect only replaces a path prefix, use `redirect.path_prefix` instead of a capture group.
             if rewrite.newPrefix != nil, let path = route.actionSettings["redirect.path"]?.text,

@@ -16,7 +16,7 @@ extension NginxImporter {
             if headers.contains("upgrade") { settings["timeouts.tunnel"] = time }
         }
         readRequestHeaders(&settings, in: scope, target: target)
-        settings.addMissingEntries(from: responseHeaderSettings(in: scope))
+        settings.addMissingEntries(from: commonRouteSettings(in: scope))
         settings.addMissingEntries(from: responseSettings(in: scope, rewritesHost: settings["rewrite.host"] != nil))
         let mayRetry = pool.flatMap { importedConfig.pool(named: $0) }.map(mayHaveMultipleBackends) ?? true
         settings["retries"] = retrySetting(in: scope, responseTimeout: mayRetry ? settings["timeouts.response"] : nil)

@@ -92,7 +92,7 @@ extension NginxImporter {
     /// A 404 response with the scope's headers and error pages.
     func notFoundRoute(in scope: NginxScope) -> ImportedRoute {
         var route = ImportedRoute.responding(withStatus: 404)
-        route.settings = responseHeaderSettings(in: scope, status: 404)
+        route.settings = commonRouteSettings(in: scope, status: 404)
         route.settings["error_pages"] = errorPageSettings(in: scope)["error_pages"]
         return route
     }
@@ -182,7 +182,7 @@ extension NginxImporter {
             let advice = "unsupported variable"
             return .notImplemented(diagnostics.add(.returns501, directive.text, at: directive.position, advice))
         }
-        route.settings = responseHeaderSettings(in: scope, status: status ?? 302)
+        route.settings = commonRouteSettings(in: scope, status: status ?? 302)
         if case .path(let expression)? = scope.captureGroups { route.pathCaptures.captureRegex = expression }
         if route.deniesRequests, route.actionSettings["respond.body"] == nil {
             route.settings["error_pages"] = errorPageSettings(in: scope)["error_pages"]

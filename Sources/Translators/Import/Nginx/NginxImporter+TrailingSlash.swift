@@ -16,7 +16,7 @@ extension NginxImporter {
             let match: NginxLocationMatch = NginxLocationMatch(path: path, in: serverScope.serverIndex)
             let scope: NginxScope = match.locations.reduce(serverScope) { self.scope(inside: $1, enclosedBy: $0) }
             if match.kind == .redirect, !scope.isOn("internal") {
-                let headers: Settings = responseHeaderSettings(in: scope, status: 301)
+                let headers: Settings = commonRouteSettings(in: scope, status: 301)
                 if let index = redirects.firstIndex(where: { $0.headers == headers }) {
                     redirects[index].paths.append(path)
                 } else {
