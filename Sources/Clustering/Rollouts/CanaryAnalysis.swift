@@ -104,7 +104,9 @@ struct CanaryAnalysis {
         let now = (own: canaryOutcomes, others: controlOutcomesByHost.values.reduce(RequestOutcomeCounts(), +))
         let allowsChange = flags.contains(.allowsResponseChange)
         let signals: [CanaryMetric] = [
-            CanaryMetric(label: "failed", toleratedIncrease: 0.005, needsControlGroup: false) { $0.failures },
+            CanaryMetric(label: "failed", toleratedIncrease: 0.005, needsControlGroup: false) {
+                allowsChange ? max(0, $0.failures - $0.configuredFailures) : $0.failures
+            },
             CanaryMetric(label: "were refused", toleratedIncrease: 0.02, needsControlGroup: true) {
                 allowsChange ? 0 : $0.clientErrors
             },
@@ -156,7 +158,8 @@ struct CanaryAnalysis {
     /// `baselines`.
     private func describeResponseCategorySpikes(over baselines: [RequestOutcomeCounts]) -> [String] {
         let kinds: [(label: String, count: (RequestOutcomeCounts) -> Int)] = [
-            ("were redirects", { $0.redirects }), ("did not come from a backend", { $0.localResponses }),
+            ("were redirects", { $0.redirects }),
+            ("did not come from a backend", { $0.localResponses + $0.configuredFailures }),
             ("went to banned clients", { $0.responsesToBannedClients }),
         ]
         return kinds.compactMap { label, count in

@@ -6,6 +6,8 @@ package struct RequestOutcomeCounts: BinaryPackable, Sendable, Equatable {
     package var requests = 0
     /// Requests that failed because of the node or a backend.
     package var failures = 0
+    /// The part of ``failures`` that a route's `respond` asked for, such as a maintenance page.
+    package var configuredFailures: Int = 0
     /// Requests with a 4xx status, and failed TLS handshakes.
     package var clientErrors = 0
     /// The total number of responses, used to compute the fraction of each kind, such as redirects.
@@ -31,6 +33,7 @@ package struct RequestOutcomeCounts: BinaryPackable, Sendable, Equatable {
     private func combined(with other: Self, by combine: (Int, Int) -> Int) -> Self {
         var result = Self()
         (result.requests, result.failures) = (combine(requests, other.requests), combine(failures, other.failures))
+        result.configuredFailures = combine(configuredFailures, other.configuredFailures)
         result.clientErrors = combine(clientErrors, other.clientErrors)
         result.responses = combine(responses, other.responses)
         result.redirects = combine(redirects, other.redirects)
@@ -86,6 +89,7 @@ package struct CanaryHealthMetrics: BinaryPackable, Sendable, Equatable {
         packer.packInteger(&outcomes.localResponses)
         packer.packInteger(&outcomes.responsesToBannedClients)
         packer.packList(&listeners)
+        packer.packInteger(&outcomes.configuredFailures)
     }
 }
 

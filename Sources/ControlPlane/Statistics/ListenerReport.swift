@@ -26,6 +26,8 @@ package struct ListenerReport: Sendable, Equatable, Codable {
     package var errorsByReason: [String: Int] = [:]
     /// Redirects and fixed responses from routes, by status code.
     package var localResponsesByStatus: [String: Int] = [:]
+    /// The number of 5xx responses that a route's `respond` asked for.
+    package var configuredFailures: Int = 0
     /// TLS handshakes that were completed; nil for a listener without certificates.
     package var completedTLSHandshakes: Int?
     /// TLS handshakes that failed, by reason.

@@ -43,6 +43,7 @@ extension CanaryHealthMetrics {
             counted.responsesToBannedClients = listener.errorsByReason["\(LocalResponseReason.banned.name)"] ?? 0
             counted.responses += counts[0] + counts[1] + counted.responsesToBannedClients
             counted.failures += counts[0]
+            counted.configuredFailures = listener.configuredFailures
             counted.clientErrors += counts[1] + counts[2]
             counted.requests += listener.protocolName == "http" ? counts.reduce(0, +) : listener.acceptedConnections
             counted.errorCountsByReason.merge(failed.merging(refused, uniquingKeysWith: +), uniquingKeysWith: +)

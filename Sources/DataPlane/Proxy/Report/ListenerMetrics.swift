@@ -29,6 +29,8 @@ struct ListenerMetrics: Sendable {
 
     /// The number of redirects and fixed responses with each status code.
     private(set) var directResponsesByStatus: [Int: UInt64] = [:]
+    /// The number of 5xx responses that a route's `respond` asked for.
+    var configuredFailures: UInt64 = 0
 
     /// The number of requests that matched each route, by route index.
     ///
@@ -48,6 +50,7 @@ struct ListenerMetrics: Sendable {
         self.acceptFailures &+= other.acceptFailures
         for (index, count) in other.errorsByReason.enumerated() { self.errorsByReason[index] &+= count }
         self.directResponsesByStatus.merge(other.directResponsesByStatus) { $0 &+ $1 }
+        self.configuredFailures &+= other.configuredFailures
         while self.requestsByRoute.count < other.requestsByRoute.count { self.requestsByRoute.append(0) }
         for (index, count) in other.requestsByRoute.enumerated() { self.requestsByRoute[index] &+= count }
         self.udpMetrics.merge(other.udpMetrics)
@@ -68,6 +71,7 @@ extension ListenerReport {
         self.acceptedConnections = Int(clamping: metrics.acceptedConnections)
         self.acceptFailures = Int(clamping: metrics.acceptFailures)
         self.errorsByReason = metrics.errorsByReason.keyedByName(LocalResponseReason.names)
+        self.configuredFailures = Int(clamping: metrics.configuredFailures)
         for (status, count) in metrics.directResponsesByStatus {
             self.localResponsesByStatus["\(status)"] = Int(clamping: count)
         }

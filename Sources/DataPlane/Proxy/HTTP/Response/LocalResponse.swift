@@ -153,6 +153,9 @@ extension Exchange {
         }
         self.discardBodyIfComplete()
         self.connection.listener.metrics.countDirectResponse(status: routeResponse.status)
+        if routeResponse.status >= 500, self.routeSettings?.respondStatus == routeResponse.status {
+            self.connection.listener.metrics.configuredFailures &+= 1
+        }
         let response = LocalResponse(routeResponse, for: self)
         guard let body else {
             self.writeToClient(response)
