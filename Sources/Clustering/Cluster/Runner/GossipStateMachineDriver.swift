@@ -183,6 +183,7 @@ final class GossipStateMachineDriver: GossipAddressMonitorDelegate, @unchecked S
         case .healthReports(let member, let healthReports): self.hooks.onHealthReports(member, healthReports)
         case .memberGone(let member): self.handleMemberGone(member)
         case .persistOverrides(let overrides):
+            overrides.logChanges(since: self.savedOverrides, localNode: self.localIdentity.name, to: self.logger)
             self.savedOverrides = overrides
             self.overridePersister.save(overrides) { self.log.logOverrideSaveFailure($0, now: .uptime) }
         case .joined: self.handleJoined()

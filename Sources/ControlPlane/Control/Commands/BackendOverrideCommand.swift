@@ -25,6 +25,14 @@ package struct BackendOverrideCommand: Sendable, Equatable {
         var isReset: Bool { self == .weight(nil) || self == .drain(false) }
     }
 
+    /// The command as the log shows it.
+    var summary: String {
+        switch change {
+        case .weight(let weight): "weight \(pool)/\(backend) \(weight.map(String.init) ?? "reset")"
+        case .drain(let isDraining): "\(isDraining ? "drain" : "undrain") \(pool)/\(backend)"
+        }
+    }
+
     package init(
         pool: String,
         backend: String,

@@ -33,7 +33,8 @@ enum AddRemoveBackendRoutes {
         switch await handlers.changeBackendList(command) {
         case .done(var response):
             response.unconfirmedMembers = await handlers.unconfirmedMembers(response.pool, response.address)
-            return try .json(response)
+            let verb: String = command.change == .remove ? "remove" : "add"
+            return try .json(response).confirming("\(verb) \(response.pool)/\(response.address)")
         case .invalid(let message): throw ControlServerRouter.Rejection(.badRequest, message)
         case .notFound(let message): throw ControlServerRouter.Rejection(.notFound, message)
         case .conflict(let message): throw ControlServerRouter.Rejection(.conflict, message)

@@ -22,7 +22,7 @@ enum BackendOverrideAdminRoutes {
                         persistenceError: outcome.persistenceError,
                         unconfirmedMembers: await handlers.unconfirmedMembers(pool, backend)
                     )
-                )
+                ).confirming("clear overrides \(pool)/\(backend)")
             },
         ]
     }

@@ -57,6 +57,7 @@ final class ControlConnectionHandler: ChannelInboundHandler {
     private var timeoutTask: Scheduled<Void>?
     /// Whether the server is shutting down, so streaming responses must end.
     private var isShuttingDown = false
+    private var unixPeer: UnixPeer?
 
     init(
         limits: Limits,
@@ -90,6 +91,7 @@ final class ControlConnectionHandler: ChannelInboundHandler {
 
     func channelActive(context: ChannelHandlerContext) {
         restartCloseTimer(limits.idleTimeout, context)
+        UnixPeer.of(context.channel)?.assumeIsolated().whenSuccess { self.unixPeer = $0 }
         context.fireChannelActive()
     }
 
@@ -129,6 +131,7 @@ final class ControlConnectionHandler: ChannelInboundHandler {
         restartCloseTimer(limits.transferTimeout, context)
         partialRequest = ControlRequest(head)
         partialRequest?.peerAddress = context.remoteAddress?.ipAddress
+        partialRequest?.unixPeer = unixPeer
         if head.version != .http1_0, head.headers.first(name: "Expect")?.lowercased() == "100-continue" {
             let interim = HTTPResponseHead(version: .http1_1, status: .continue)
             context.writeAndFlush(wrapOutboundOut(.head(interim)), promise: nil)

@@ -15,6 +15,7 @@ struct ControlRequest: Sendable {
     var mayRevealClientData = true
     /// The peer's IP address, or nil on a Unix socket.
     var peerAddress: String?
+    var unixPeer: UnixPeer?
 
     /// Creates a request from its head.
     ///

@@ -10,6 +10,8 @@ struct ControlResponse: Sendable {
     ///
     /// Nil for other responses.
     var nextChunk: (@Sendable () async -> ByteBuffer?)?
+    /// The change that the request made, which is logged with its caller.
+    private(set) var change: String?
 
     private init(_ status: HTTPResponseStatus, type: String, body: ByteBuffer) {
         self.status = status
@@ -24,6 +26,13 @@ struct ControlResponse: Sendable {
 
     static func json(_ value: some Encodable, status: HTTPResponseStatus = .ok) throws -> ControlResponse {
         ControlResponse(status, type: jsonContentType, body: ByteBuffer(bytes: try JSONDocumentCodec.encode(value)))
+    }
+
+    /// Marks the response as the confirmation of a change, such as `drain web/a`.
+    func confirming(_ change: String) -> ControlResponse {
+        var response: ControlResponse = self
+        response.change = change
+        return response
     }
 
     /// Creates a text response with the given media type.

@@ -96,7 +96,12 @@ struct ControlServerRouter: Sendable {
             var request = request
             request.commandRejectionReason = accessPolicy?.commandRejectionReason
             request.mayRevealClientData = accessPolicy?.mayRevealClientData(to: request) ?? true
-            return try await route.handler(request)
+            let response: ControlResponse = try await route.handler(request)
+            if let change = response.change {
+                let caller: String = request.peerAddress ?? request.unixPeer?.describe() ?? "unknown"
+                logger.notice("admin command", metadata: ["change": "\(change)", "caller": "\(caller)"])
+            }
+            return response
         } catch let rejection as Rejection {
             var response = ControlResponse.error(rejection.status, rejection.message)
             response.headers.add(contentsOf: rejection.headers)

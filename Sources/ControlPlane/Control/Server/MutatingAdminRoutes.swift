@@ -23,7 +23,9 @@ enum MutatingAdminRoutes {
                 let command = try AdminCommandBodyCodec.parseNodeDrain(request.body)
                 let setDrain = command.isHostWide ? handlers.setHostDrain : handlers.setNodeDrain
                 try throwIfFailed(await setDrain(command.isDraining))
-                return try .json(await handlers.status())
+                return try .json(await handlers.status()).confirming(
+                    "\(command.isDraining ? "drain" : "undrain") \(command.isHostWide ? "host" : "node")"
+                )
             },
             commandRoute(.POST, .exactly("/v1/reload"), .legacyCommand) { request in
                 try AdminCommandBodyCodec.requireEmptyBody(request.body)
@@ -38,8 +40,11 @@ enum MutatingAdminRoutes {
             },
             commandRoute(.DELETE, .member) { request in
                 try AdminCommandBodyCodec.requireEmptyBody(request.body)
-                try throwIfFailed(await handlers.forgetMember(MemberAdminAPIPath.memberName(in: request.path)))
-                return try .json(MembersDocument(members: await handlers.members()))
+                let member: String = try MemberAdminAPIPath.memberName(in: request.path)
+                try throwIfFailed(await handlers.forgetMember(member))
+                return try .json(MembersDocument(members: await handlers.members())).confirming(
+                    "forget member \(member)"
+                )
             },
         ] + AddRemoveBackendRoutes.routes(handlers) + CertificateRoutes.routes(handlers)
     }
@@ -86,19 +91,19 @@ enum MutatingAdminRoutes {
                 unconfirmedMembers: await handlers.unconfirmedMembers(target.pool, target.backend),
                 expiresWhenBackendLeavesPool: backendOverride?.expiresWhenBackendLeavesPool
             )
-        )
+        ).confirming(command.summary)
     }
 
     private static func reload(_ handlers: AdminHandlers) async throws -> ControlResponse {
         switch await handlers.reload() {
-        case .applied: return try .json(await handlers.status())
+        case .applied: return try .json(await handlers.status()).confirming("reload")
         case .unavailable(let message): throw Rejection(.serviceUnavailable, message)
         case .rejected(let reasons):
             var reported = Array(reasons.prefix(maxReportedErrors))
             if reported.count < reasons.count { reported.append("... and \(reasons.count - reported.count) more") }
             return try .rejection("the configuration was rejected; nothing has changed", reported)
         case .incomplete(let reasons):
-            return try .rejection("the configuration was only partly applied", reasons)
+            return try .rejection("the configuration was only partly applied", reasons).confirming("reload")
         }
     }
 
