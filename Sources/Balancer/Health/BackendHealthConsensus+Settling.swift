@@ -70,7 +70,7 @@ extension BackendHealthConsensus {
         {
             return true
         }
-        guard let lastCheckAt else { return true }
+        guard let lastCheckAt, !alwaysChecks else { return true }
         if state == .down,
             isPoolDown || remainingExtraHealthChecks > 0 || now - lastCheckAt >= timing.downRecheckInterval
         {

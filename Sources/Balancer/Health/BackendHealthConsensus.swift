@@ -3,7 +3,7 @@
 /// A few members, the checkers, are assigned to each backend and gossip their results. ``HealthConsensusRule``
 /// determines the state. This type stores the reports and requests local checks:
 ///
-/// - *Regularly* if this node is a checker, no reports arrive, or no backend in the pool is up.
+/// - *Regularly* if this node is a checker, the pool is strict, no reports arrive, or no backend in the pool is up.
 /// - *Immediately* if peers' reports or failing requests contradict the state.
 /// - *At a short interval* if the backend is down by the peers' thresholds but not by the local one.
 /// - *Twice more* if the whole pool was down and another backend has recovered.
@@ -112,6 +112,8 @@ package struct BackendHealthConsensus: Sendable, Equatable {
     package internal(set) var hasLocalNodeReachedBackend: Bool
     /// Whether this node checks the backend.
     package internal(set) var isCheckingLocally = false
+    /// Whether this node checks the backend even if other members do.
+    package var alwaysChecks: Bool = false
     /// Whether no backend of the pool is up.
     package internal(set) var isPoolDown = false
     /// The timeouts and lifetimes of health reports, which a configuration reload may change.
