@@ -10,7 +10,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 # shellcheck source-path=SCRIPTDIR source=support/steps.sh
 source "$APUS_ROOT/Integration/support/steps.sh"
 
-APUS_RELEASED=${APUS_RELEASED:-a74541a ca20b52c}
+APUS_RELEASED=${APUS_RELEASED:-a74541a ace5b3de}
 
 try_parsers() {
     APUS_LONG_SECONDS=600 "$APUS_ROOT/Integration/test.sh"

@@ -28,7 +28,10 @@ import Testing
         #expect(report.errors.map(\.keyPath) == ["plugin"])
     }
 
-    @Test("a rollout can use all released keys of its sections", arguments: ["web", "layer4", "acme", "added"])
+    @Test(
+        "a rollout can use all released keys of its sections",
+        arguments: ["web", "layer4", "acme", "added", "databases"]
+    )
     func releasedKeysStayOpen(name: String) throws {
         let yaml = try #require(Release.allCases.last).text(of: "configurations/\(name).yaml")
         let report = ValidationReport(file: name)

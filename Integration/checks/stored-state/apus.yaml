@@ -22,5 +22,10 @@ listeners:
     tls: {auto: [$names]}
     openid: {issuer: "$issuer", client_id: apus, client_secret: example, claim_headers: {x-user: sub}}
     routes: [{respond: {body: "$${header:x-user}"}}]
+  writer: {address: "127.0.0.1:0", protocol: tcp, pool: writer}
 pools:
   web: {backends: ["127.0.0.1:1", "127.0.0.1:2"]}
+  writer:
+    single_active: true
+    health_check: {type: tcp, interval: 200ms}
+    backends: [{name: first, address: "unix:$work/first.sock"}, {name: second, address: "unix:$work/second.sock"}]

@@ -5,9 +5,11 @@ import hashlib
 import http.client
 import http.server
 import json
+import socketserver
 import ssl
 import string
 import subprocess
+import threading
 
 HOST = "issued.example"
 # These count down, so only their presence is compared.
@@ -47,6 +49,19 @@ def configure(template, work, values):
     path = work / "apus.yaml"
     path.write_text(string.Template(template.read_text()).substitute(values, work=work))
     return str(path)
+
+
+def start_writers(work):
+    """Starts the backends of the single_active pool."""
+    for name in ["first", "second"]:
+        server = socketserver.UnixStreamServer(str(work / f"{name}.sock"), socketserver.BaseRequestHandler)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+
+
+def active_backend(node):
+    """Returns the choice of the single_active pool, or an empty dictionary until it is in effect."""
+    active = node.tell("/v1/status").get("active", {}).get("writer", {})
+    return active if active.get("backend") and not active["switching"] else {}
 
 
 def connect(node, listener, host=HOST):
@@ -91,6 +106,7 @@ def observe(program, node, cookies):
     seen = {
         "list of certificates": rows("certificates", ignored=["ordered_by", "next_seconds"]),
         "host drain": node.tell("/v1/status")["host"]["drained"],
+        "active backend": active_backend(node),
         "served certificate": fingerprint,
         "list of additions": rows("additions"),
         "backends of the pool": sorted([row["address"], row["weight"]] for row in node.tell("/v1/pools")["pools"][0]["backends"]),

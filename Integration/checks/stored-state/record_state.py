@@ -8,7 +8,7 @@ import threading
 import time
 from pathlib import Path
 
-from common import HOST, JSONHandler, acme_record, configure, get, observe
+from common import HOST, JSONHandler, acme_record, active_backend, configure, get, observe, start_writers
 from oidc import log_in, start_provider
 from program import Node, Program, until
 
@@ -45,6 +45,11 @@ def command(node, *arguments):
 def fill(node, values):
     """Creates state of every kind, and returns the OIDC cookies."""
     until("a certificate", lambda: acme_record(STATE, "certificate", HOST))
+    # Only the stored choice keeps a later node from choosing the first backend.
+    until("an active backend", lambda: active_backend(node))
+    command(node, "drain", "writer/first")
+    until("the switch", lambda: active_backend(node).get("backend") == "second")
+    command(node, "undrain", "writer/first")
     for line in COMMANDS:
         command(node, *line.split())
     get(node, "plain", "/trap", {"X-Forwarded-For": "192.0.2.9"})
@@ -71,6 +76,7 @@ def fill(node, values):
 def main():
     values = {"acme": sys.argv[4], "issuer": start_provider(KEY), "names": HOST, "blocklist": start_blocklist()}
     STATE.mkdir()
+    start_writers(WORK)
     node = Node(PROGRAM, configure(TEMPLATE, WORK, values), str(WORK / "admin.sock"))
     try:
         cookies = fill(node, values)

@@ -10,7 +10,7 @@ import threading
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from common import HOST, JSONHandler, acme_record, configure, decode, get, observe, openssl
+from common import HOST, JSONHandler, acme_record, active_backend, configure, decode, get, observe, openssl, start_writers
 from program import Node, Program, until
 
 PROGRAM, RECORDING, WORK = Program(sys.argv[1]), Path(sys.argv[2]), Path(sys.argv[3])
@@ -74,6 +74,8 @@ def verify(node):
     configure(RECORDING / "apus.yaml", WORK, MANIFEST["values"])
     check("reload with all names", node.ask("POST", "/v1/reload", "{}")[0], 200)
     until("the new names", lambda: len(node.tell("/v1/certificates")["certificates"]) > 1)
+    if "active backend" in MANIFEST["expected"]:
+        until("an active backend", lambda: active_backend(node))
     seen = observe(PROGRAM, node, MANIFEST["cookies"])
     for name, expected in MANIFEST["expected"].items():
         check(name, seen[name], expected)
@@ -90,6 +92,7 @@ def main():
     os.umask(0o077)
     shutil.copytree(RECORDING / "state", WORK / "state", copy_function=shutil.copyfile)
     start_acme_server()
+    start_writers(WORK)
     # Resuming an order discards its stored challenges, so the node starts without that name.
     node = Node(PROGRAM, configure(RECORDING / "apus.yaml", WORK, MANIFEST["values"] | {"names": HOST}), str(WORK / "admin.sock"))
     try:

@@ -100,15 +100,30 @@ struct PacketSample: Equatable {
         "slot-grants": .grants(slots(ConnectionSlotGrant(fields: [31, 32, 300, 1, 35, 1 << 40, 0]))),
         "count-update": .countUpdate(sequence: 78, [.init(key: BackendKey(rawValue: 1 << 63), inFlight: 300)]),
         "outcomes": .outcomes([.init(key: BackendKey(rawValue: 8), successes: 300, failures: 2)]),
+        "timed-outcomes": .outcomes([timedOutcomes]),
+        "overload": .overload(PoolKey(rawValue: 1 << 63)),
+        "server-claims": .claims(slots(ConnectionSlotClaim(fields: [21, 300, 23, 24, 25, 26, 27, 0]), serverKey: 400)),
+        "slow-member-grants": .grants(slots(ConnectionSlotGrant(fields: [31, 32, 300, 0, 35, 36, 2]), serverKey: 400)),
     ]
 
-    private static func slots<Record>(_ record: Record) -> ConnectionSlotMessage<Record> {
+    private static var timedOutcomes: DataPlanePeerMessage.BackendOutcomeCounts {
+        var counts = DataPlanePeerMessage.BackendOutcomeCounts(
+            key: BackendKey(rawValue: 8),
+            successes: 300,
+            failures: 2
+        )
+        (counts.timeCount, counts.timeMean, counts.timeVariance) = (290, 9_000, 250)
+        return counts
+    }
+
+    private static func slots<Record>(_ record: Record, serverKey: Int = 0) -> ConnectionSlotMessage<Record> {
         var message = ConnectionSlotMessage<Record>()
         (message.memberSessionID, message.coordinatorSessionID) = (1, 2)
         (message.sentAtMicroseconds, message.echoedSentAtMicroseconds, message.echoDelayMicroseconds) = (1 << 40, 4, 5)
         (message.acknowledgedClaimOrGrantSequence, message.prerequisiteClaimOrGrantSequence) = (6, 7)
         (message.senderLatestClaimOrGrantSequence, message.membershipHash, message.unreachableMemberCount) = (9, 10, 11)
         message.entries = [.init(version: 8, limitKey: .max, record: record)]
+        message.entries[0].record.serverKey = serverKey
         return message
     }
 

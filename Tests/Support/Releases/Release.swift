@@ -10,6 +10,8 @@ package enum Release: String, Sendable, CaseIterable {
     case r52edda9d = "52edda9d"
     /// The first release with exact connection limits, blocklist snapshots and host drains.
     case ca20b52c
+    /// Version 0.2.0, the first release with `single_active` and protocol 9.
+    case ace5b3de
 
     /// The release that is being recorded: tests write its files before they read them.
     private static let recorded = ProcessInfo.processInfo.environment["APUS_RECORD"]

@@ -1,0 +1,27 @@
+import Base
+import TestSupport
+import Testing
+
+@testable import Health
+
+@Suite("Active backend reports of releases") struct ReleasedActiveTests {
+    private static var sample: ActiveReport {
+        let first = ActiveChoice("a", replacing: nil, reason: .initial, decider: "lb-1", unixMilliseconds: 1 << 40)
+        var entry = ActiveReport.Entry()
+        (entry.pool, entry.isClear, entry.votes) = ("db", true, [.init("a", .down), .init("b", .up)])
+        entry.choice = ActiveChoice("b", replacing: first, reason: .drained, decider: "lb-2", unixMilliseconds: 1 << 41)
+        var report = ActiveReport()
+        (report.sender, report.sequence, report.entries) = (.init(name: "lb-1", epoch: 1 << 40), 300, [entry, .init()])
+        return report
+    }
+
+    @Test("a recorded report keeps its meaning", arguments: Release.allCases.drop { $0 != .ace5b3de })
+    func reading(release: Release) throws {
+        let file = "packets/active-report.txt"
+        try release.record([BinaryPacker.encode(Self.sample).map { "\($0)" }.joined(separator: " ")], in: file)
+        let bytes = try release.text(of: file).split(whereSeparator: \.isWhitespace).compactMap { UInt8($0) }
+        let report = try #require(BinaryPacker.decode(ActiveReport.self, in: bytes))
+        let lines = ValueSnapshot.lines(of: report, at: "report")
+        #expect(try release.missing(in: "packets/active-meaning.txt", from: lines) == [])
+    }
+}
