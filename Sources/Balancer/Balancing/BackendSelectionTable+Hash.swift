@@ -78,7 +78,7 @@ extension BackendSelectionTable {
             let index = Int(hashTables.configuredBackendIndices[position])
             if isAvailable(index, excluding: tried) { return index }
             // Rehashing helps only table-based algorithms; rendezvous hashing already ranks all backends.
-            if algorithm == .consistentHash { break }
+            if case .rendezvous = hashTables.mapping { break }
             hash = HashMixer.mix(hash)
         }
         return rendezvousWinner(hash: hash) { isAvailable($0, excluding: tried) }

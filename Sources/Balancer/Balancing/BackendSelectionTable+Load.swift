@@ -12,7 +12,8 @@ extension BackendSelectionTable {
         switch algorithm {
         case .roundRobin: return acquireRoundRobin(from: tier, random: &random, tried: tried)
         case .random: return acquireBestOfTwo(from: tier, random: &random, tried: tried)
-        default:
+        case .ipHash, .consistentHash, .maglev: preconditionFailure("hash algorithms do not pick by tier")
+        case .leastConnections:
             if let index = acquireIdleBackend(from: tier, random: &random, tried: tried) { return index }
             return acquireLeastLoaded(from: tier, random: &random, tried: tried)
         }
@@ -108,7 +109,7 @@ extension BackendSelectionTable {
                 tried: tried
             )
         }
-        if targetTrafficShares.usesClusterWideLoad, algorithm == .leastConnections {
+        if targetTrafficShares.usesClusterWideLoad, algorithm.followsTargetShares {
             while let index = leastLoadedScanner.leastLoadedBackend(
                 zoneRank: tier.id.zoneRank,
                 targetTrafficShares: targetTrafficShares,

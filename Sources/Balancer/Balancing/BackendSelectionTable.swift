@@ -160,7 +160,7 @@ package final class BackendSelectionTable: Sendable {
         leastLoadedScanner = LeastLoadedBackendScanner(
             slots: slots,
             isHealthy: { backends[$0].rating.grade == .healthy },
-            targetTrafficShares: algorithm == .leastConnections ? targetTrafficShares : nil
+            targetTrafficShares: algorithm.followsTargetShares ? targetTrafficShares : nil
         )
         targetSharesView = targetTrafficShares?.readOnlyView
         standbyTable = spares.map { spares in
@@ -266,7 +266,7 @@ package final class BackendSelectionTable: Sendable {
             return standbyTable?.undoSelection(ofBackend: index, key: key, tried: tried) ?? ()
         }
         if isTiered { roundRobinCursor.rewind(RoundRobinCursor.tierChoice) }
-        if algorithm == .roundRobin,
+        if algorithm.takesTurns,
             let tier = tiers.first(where: { $0.usableBackends.configuredBackendIndices.contains(UInt32(index)) }),
             tier.id.grade == .healthy
         {

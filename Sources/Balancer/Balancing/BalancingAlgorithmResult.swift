@@ -13,6 +13,8 @@ package enum BalancingAlgorithmResult: Sendable, Equatable {
 }
 
 /// How a pool chooses a backend for each request.
+///
+/// Distinguish the cases only in exhaustive switches, so that the compiler finds each place that a new one needs.
 package enum BalancingAlgorithm: Sendable, Hashable, CaseIterable {
     /// Round robin in exact proportion to the weights.
     case roundRobin
@@ -36,6 +38,39 @@ package enum BalancingAlgorithm: Sendable, Hashable, CaseIterable {
         switch self {
         case .ipHash, .consistentHash, .maglev: true
         case .roundRobin, .leastConnections, .random: false
+        }
+    }
+
+    /// Whether every pick compares in-flight counts, and so may differ when it is repeated.
+    package var comparesLoad: Bool {
+        switch self {
+        case .leastConnections, .random: true
+        case .roundRobin, .ipHash, .consistentHash, .maglev: false
+        }
+    }
+
+    /// Whether backends take turns by a ``RoundRobinSchedule``.
+    var takesTurns: Bool {
+        switch self {
+        case .roundRobin: true
+        case .leastConnections, .random, .ipHash, .consistentHash, .maglev: false
+        }
+    }
+
+    /// Whether picks in a cluster follow the ``TargetTrafficShares``.
+    var followsTargetShares: Bool {
+        switch self {
+        case .leastConnections: true
+        case .roundRobin, .random, .ipHash, .consistentHash, .maglev: false
+        }
+    }
+
+    /// Whether picks draw backends at random, which takes a ``WeightedSamplingAliasTable``.
+    func draws(among weights: [Int]) -> Bool {
+        switch self {
+        case .random: true
+        case .leastConnections: weights.min() != weights.max()
+        case .roundRobin, .ipHash, .consistentHash, .maglev: false
         }
     }
 }

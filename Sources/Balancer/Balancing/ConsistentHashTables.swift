@@ -36,7 +36,8 @@ struct ConsistentHashTables: Sendable {
             case (.consistentHash, .rendezvous(let table)): .rendezvous(table)
             case (.consistentHash, _): .rendezvous(RendezvousTable(backendList, nameHashes: backendNameHashes))
             case (.maglev, .maglev(let table)): .maglev(table)
-            default: .maglev(MaglevTable(backendList))
+            case (.maglev, _): .maglev(MaglevTable(backendList))
+            case (.roundRobin, _), (.leastConnections, _), (.random, _): .empty
             }
     }
 }

@@ -15,11 +15,4 @@ extension Pool {
         /// The maximum number of bytes at the start of the request body to search for the hash key.
         package var maxScannedBodyBytes: Int
     }
-
-    /// Whether the choice of a backend depends on in-flight counts.
-    package var balancesByLoad: Bool {
-        self.algorithm == .leastConnections || self.algorithm == .leastTime || self.algorithm == .random
-            || self.hashBalanceFactor != nil
-            || !self.hashKeyCandidates.isEmpty
-    }
 }

@@ -56,7 +56,7 @@ final class InFlightCountBroadcaster: @unchecked Sendable {
 
     private func shouldBroadcastCounts(for supervisor: PoolSupervisor, roundTripTime roundTrip: Microseconds) -> Bool {
         let backends: Range<Int> = supervisor.backends.indices
-        guard supervisor.sharedPool.configuration.balancesByLoad, 2...Self.maxBackendsForBroadcast ~= backends.count,
+        guard supervisor.policy.usesPeerCounts, 2...Self.maxBackendsForBroadcast ~= backends.count,
             1...Self.maxPeersForBroadcast ~= self.transport.peers.count, !self.transport.hasMemberOnOlderRelease,
             let estimator = supervisor.loadCoordinator?.loadEstimator
         else { return false }

@@ -39,6 +39,7 @@ package final class PoolBackendList: Sendable {
     /// - Parameters:
     ///   - configuredBackends: The backends.
     ///   - pool: The pool's settings; its `backends` are ignored.
+    ///   - policy: The pool's rules for choosing backends.
     ///   - previous: The previous list, whose backends keep their counters if name and address are unchanged.
     ///   - leaving: Removed backends with requests in flight, which keep their counters too if they are added again.
     ///   - isClustered: Whether other nodes balance over the same backends.
@@ -47,6 +48,7 @@ package final class PoolBackendList: Sendable {
     init(
         _ configuredBackends: [Pool.Backend],
         of pool: Pool,
+        policy: PoolPolicy,
         previous: PoolBackendList?,
         leaving: [RemovedBackend] = [],
         isClustered: Bool,
@@ -56,11 +58,10 @@ package final class PoolBackendList: Sendable {
         self.configuredBackends = configuredBackends
         let hasConnectionLimits = configuredBackends.contains { $0.maxConnections != nil }
         self.usesClusterWideLoad =
-            isClustered && (pool.balancesByLoad || hasConnectionLimits || pool.maxConnections != nil)
+            isClustered && (policy.usesPeerCounts || hasConnectionLimits || pool.maxConnections != nil)
         self.hasConnectionLimits = hasConnectionLimits || pool.maxConnections != nil
         // A pool's only backend is never ejected.
-        let canEject =
-            !pool.isStrict && configuredBackends.count > 1 && (pool.passiveHealth?.maxEjectedPercent ?? 0) > 0
+        let canEject = policy.ejects && configuredBackends.count > 1
         self.canEjectBackends = canEject
         let isOfUse = canEject || pool.healthCheck != nil
         self.passiveHealthRules = isOfUse ? PassiveHealthRules(pool.passiveHealth ?? .defaults) : nil

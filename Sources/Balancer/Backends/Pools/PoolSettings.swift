@@ -1,4 +1,4 @@
-package import ApusConfiguration
+import ApusConfiguration
 import Balancing
 package import EventLoops
 package import HTTPWire
@@ -12,8 +12,7 @@ package final class PoolSettings: Sendable {
     package let name: String
     /// The pool name as used in the `CDN-Loop` request header, which detects forwarding loops.
     package let loopDetectionToken: StableStringBuffer
-    /// The load balancing algorithm.
-    package let algorithm: Pool.Algorithm
+    package let policy: PoolPolicy
     /// The source of the hash key, or ``HashKeySource/none`` if the algorithm does not hash.
     package let hashKeySource: HashKeySource
     /// The maximum number of idle connections per backend and event loop.
@@ -56,7 +55,7 @@ package final class PoolSettings: Sendable {
     init(_ pool: Pool) {
         self.name = pool.name
         self.loopDetectionToken = StableStringBuffer(pool.name)
-        self.algorithm = pool.algorithm
+        self.policy = PoolPolicy(pool)
         self.hashKeySource =
             switch pool.algorithm {
             case .roundRobin, .leastConnections, .leastTime, .random: .none

@@ -34,7 +34,7 @@ package final class PoolSnapshot: Sendable {
     /// Whether the pool routes by zone, so that event loops measure round-trip times.
     package let hasZones: Bool
     /// Whether traffic leaves a backend that is down even if no other is usable.
-    let isStrict: Bool
+    let alwaysLeavesDownBackends: Bool
     package let hold: Hold?
     /// The gate of a `single_active` pool, which the other properties already reflect.
     package let activeGate: ActiveGate?
@@ -50,7 +50,7 @@ package final class PoolSnapshot: Sendable {
         shouldCloseTCPStreamsByBackend: [Bool],
         servesNewestFirst: Bool = false,
         hasZones: Bool = false,
-        isStrict: Bool = false,
+        alwaysLeavesDownBackends: Bool = false,
         hold: Hold? = nil,
         activeGate: ActiveGate? = nil
     ) {
@@ -64,7 +64,7 @@ package final class PoolSnapshot: Sendable {
         self.shouldCloseTCPStreamsByBackend = shouldCloseTCPStreamsByBackend
         self.servesNewestFirst = servesNewestFirst
         self.hasZones = hasZones
-        self.isStrict = isStrict
+        self.alwaysLeavesDownBackends = alwaysLeavesDownBackends
         self.hold = hold
         self.activeGate = activeGate
     }
@@ -83,7 +83,7 @@ package final class PoolSnapshot: Sendable {
     /// Whether in-flight requests should abandon a backend because it is down.
     package func shouldFailOver(fromBackend index: Int) -> Bool {
         self.isDownByBackend[index] && !self.isUsableByBackend[index]
-            && (self.isStrict || self.isUsableByBackend.contains(true))
+            && (self.alwaysLeavesDownBackends || self.isUsableByBackend.contains(true))
     }
 
     /// Whether a UDP session must leave a backend that accepts no new traffic while others do.
@@ -95,6 +95,7 @@ package final class PoolSnapshot: Sendable {
         else {
             return false
         }
-        return self.isStrict && self.isDownByBackend[index] || self.acceptsNewTrafficByBackend.contains(true)
+        return self.alwaysLeavesDownBackends && self.isDownByBackend[index]
+            || self.acceptsNewTrafficByBackend.contains(true)
     }
 }

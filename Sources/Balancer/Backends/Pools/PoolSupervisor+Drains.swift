@@ -10,9 +10,9 @@ import Health
 extension SupervisedBackend {
     /// Whether sticky sessions may continue: the backend is healthy, and has weight 0 or is draining within the
     /// deadline.
-    func mayKeepStickySessions(of pool: Pool, unixMilliseconds: UInt64) -> Bool {
+    func mayKeepStickySessions(of pool: Pool, policy: PoolPolicy, unixMilliseconds: UInt64) -> Bool {
         guard let sticky = pool.stickySessions, self.overrides.isDraining || self.weight == 0 else { return false }
-        guard pool.singleActive == nil else { return false }
+        guard policy.keepsDrainingSessions else { return false }
         var condition = self.healthInputs
         condition.isDraining = false
         return condition.isUsable
@@ -61,7 +61,8 @@ extension PoolSupervisor {
         let (pool, wall) = (self.sharedPool.configuration, WallClock.unixMilliseconds)
         guard pool.stickySessions != nil || pool.drainDeadline != nil else { return false }
         return self.backends.contains { backend in
-            backend.keepsStickySessions != backend.mayKeepStickySessions(of: pool, unixMilliseconds: wall)
+            backend.keepsStickySessions
+                != backend.mayKeepStickySessions(of: pool, policy: self.policy, unixMilliseconds: wall)
                 || backend.shouldCloseTCPStreams != backend.mustCloseTCPStreams(of: pool, unixMilliseconds: wall)
         }
     }

@@ -16,6 +16,7 @@ extension PoolSupervisor {
         for index in self.backends.indices {
             self.backends[index].keepsStickySessions = self.backends[index].mayKeepStickySessions(
                 of: pool,
+                policy: self.policy,
                 unixMilliseconds: wall
             )
             self.backends[index].shouldCloseTCPStreams = self.backends[index].mustCloseTCPStreams(
@@ -30,13 +31,13 @@ extension PoolSupervisor {
         self.rate(&active)
         self.updateLoadCoordinator(active, now: now)
         self.selectionTable = BackendSelectionTable(
-            algorithm: BalancingAlgorithm(pool.algorithm),
+            algorithm: self.policy.algorithm,
             backends: active,
             reusing: self.selectionTable,
             targetTrafficShares: self.loadCoordinator?.targetTrafficShares,
             hashLoadBound: self.sharedPool.hashLoadBound,
             spills: self.weigher?.spills ?? [],
-            spares: pool.isStrict ? nil : tiers.standbyBackends
+            spares: self.policy.retriesOnStandby ? tiers.standbyBackends : nil
         )
         let states = self.backends.map(\.state)
         self.isAnyBackendUp = states.contains(.up)
@@ -67,12 +68,10 @@ extension PoolSupervisor {
     /// Determines which backends may receive new traffic, and which clients must wait.
     private func updateUsableBackends(now: Duration) {
         let wasUsable = self.backends.contains(where: \.isUsable)
-        if let gate = self.activeGate {
-            self.hold = self.restrictBackends(to: gate) ? .all : nil
-        } else if self.sharedPool.configuration.isStrict {
-            self.hold = self.useCheckedBackends() ? .all : nil
-        } else {
-            self.hold = self.useBackendsWithFallbacks() ? .tcp : nil
+        switch self.policy.eligibility {
+        case .singleActive: self.hold = self.restrictBackends(to: self.activeGate ?? ActiveGate()) ? .all : nil
+        case .strict: self.hold = self.useCheckedBackends() ? .all : nil
+        case .lenient: self.hold = self.useBackendsWithFallbacks() ? .tcp : nil
         }
         if !self.backends.contains(where: \.isUsable) {
             self.sharedPool.outageTracker.beginOutage(now: now.nanoseconds)

@@ -16,6 +16,7 @@ package import NIOCore
 /// Confined to the control event loop.
 package final class PoolSupervisor: @unchecked Sendable {
     package let sharedPool: SharedPoolState
+    var policy: PoolPolicy { self.sharedPool.settings.policy }
     /// Throttles the messages about failing backends that the ejection limit keeps in service.
     var ejectionLimitLog: LogThrottle<BackendKey> = LogThrottle()
     var degradedLog: LogThrottle<BackendKey> = LogThrottle()
@@ -124,7 +125,7 @@ package final class PoolSupervisor: @unchecked Sendable {
         self.isUnusedDynamicPool = sharedPool.configuration.origin != nil && previous?.isUnusedDynamicPool != false
         self.healthCheckingMembers = previous?.healthCheckingMembers ?? [dependencies.nodeName]
         self.selectionTable = BackendSelectionTable(
-            algorithm: BalancingAlgorithm(sharedPool.configuration.algorithm),
+            algorithm: sharedPool.settings.policy.algorithm,
             backends: [],
             reusing: previous?.selectionTable,
             cursor: previous == nil ? Self.initialRoundRobinCursor(dependencies, seed: seed) : nil
@@ -226,7 +227,7 @@ package final class PoolSupervisor: @unchecked Sendable {
             servesNewestFirst: self.queueOverload.endsAt != nil
                 && self.sharedPool.configuration.queue.order == .adaptive,
             hasZones: self.zoneMap != nil,
-            isStrict: self.sharedPool.configuration.isStrict,
+            alwaysLeavesDownBackends: self.policy.alwaysLeavesDownBackends,
             hold: self.hold,
             activeGate: self.activeGate
         )

@@ -114,6 +114,7 @@ package final class SharedPoolState: Sendable {
         let backendList = PoolBackendList(
             configuration.backends,
             of: settled,
+            policy: self.settings.policy,
             previous: previous?.backendList,
             isClustered: isClustered,
             stickyKeys: stickyCookieKeys,
@@ -144,6 +145,7 @@ package final class SharedPoolState: Sendable {
         let backendList = PoolBackendList(
             backends,
             of: self.configuration,
+            policy: self.settings.policy,
             previous: self.backendList,
             leaving: leaving,
             isClustered: self.isClustered,

@@ -13,7 +13,10 @@ extension Pool {
             }
             return section.integer("hash_balance_factor")
         }
-        guard self.algorithm != .consistentHash, self.algorithm != .maglev else { return }
+        switch self.algorithm {
+        case .consistentHash, .maglev: return
+        case .roundRobin, .leastConnections, .leastTime, .random, .ipHash: break
+        }
         for key in ["hash_key", "hash_balance_factor"] {
             section.field(key)?.reportError(
                 "\(key) applies only to consistent_hash and maglev, but the algorithm is \(self.algorithm.rawValue); "

@@ -23,7 +23,7 @@ extension PerLoopPoolState {
     private func acquireAwaitedBackend(tried: TriedBackends) -> Int? {
         let table: BackendSelectionTable = self.snapshot.selectionTable
         guard self.dispatchingRequestArrivalTime != nil,
-            table.algorithm == .leastConnections || table.algorithm == .random
+            table.algorithm.comparesLoad
         else { return nil }
         return self.awaitedBackends.indices.first {
             table.acceptsNewRequests($0) && table.acquire(stickyBackend: $0, tried: tried.indices)

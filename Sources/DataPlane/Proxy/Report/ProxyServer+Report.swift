@@ -199,7 +199,7 @@ extension ProxyServer {
     {
         var pool = PoolReport()
         pool.name = sharedPool.settings.name
-        pool.algorithm = sharedPool.settings.algorithm.rawValue
+        pool.algorithm = sharedPool.configuration.algorithm.rawValue
         pool.hashOverflows = sharedPool.hashLoadBound?.divertedRequestCount
         pool.configurationSource = sharedPool.configuration.origin
         pool.tlsVerification = sharedPool.tls.map { $0.tlsSettings.verifiesCertificate ? "verified" : "unverified" }

@@ -25,7 +25,7 @@ extension Exchange {
         if grpcStatus != 0, GRPCStatus.serverErrorName(grpcStatus) != nil {
             return pool.observe(.grpcStatus(grpcStatus), at: backend, isAimed: self.isAimed)
         }
-        let usesTimes: Bool = pool.settings.algorithm == .leastTime || pool.snapshot.hasZones
+        let usesTimes: Bool = pool.settings.policy.weighsTimes || pool.snapshot.hasZones
         // Client errors are usually fast too, and a response that precedes the end of the request has no response time.
         let isTimed: Bool =
             usesTimes && isComplete && self.stats.backendStatus < 400 && grpcStatus == 0
