@@ -92,6 +92,9 @@ open class Connection: SocketEventSource {
     /// Whether there may be more received bytes to deliver; false when all that had arrived was delivered.
     open var mayHaveMoreInput: Bool { preconditionFailure("abstract") }
 
+    /// Whether the peer has sent data or a close that the delegate has not seen; this may take a system call.
+    open var hasUnreadInput: Bool { false }
+
     // MARK: Closing
 
     /// Half-closes the connection after all written bytes.

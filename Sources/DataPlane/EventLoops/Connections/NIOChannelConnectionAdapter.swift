@@ -150,6 +150,8 @@ final class NIOChannelConnectionAdapter: Connection, ChannelInboundHandler, Remo
 
     override var hasPeerClosed: Bool { self.socketConnection?.hasPeerClosed ?? false }
 
+    override var hasUnreadInput: Bool { self.socketConnection?.hasUnreadInput ?? true }
+
     override func read() { self.withPipeline { $0.read() } }
 
     override var mayHaveMoreInput: Bool { self.socketConnection?.mayHaveMoreInput ?? false }

@@ -56,6 +56,17 @@ package enum StreamSocket {
         return !self.bind(probe, toSource: source)
     }
 
+    /// Whether this host has no address from which to reach `address`, as when IPv6 is turned off.
+    ///
+    /// Connecting then fails with EADDRNOTAVAIL, the same error as for a shortage of ports.
+    package static func lacksSource(for address: SocketAddress) -> Bool {
+        let probe: CInt = socket(CInt(address.protocol.rawValue), CInt(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        guard probe >= 0 else { return false }
+        defer { close(probe) }
+        // Connecting a UDP socket sends nothing.
+        return address.withSockAddr { Glibc.connect(probe, $0, socklen_t($1)) != 0 && errno == EADDRNOTAVAIL }
+    }
+
     /// Whether a TCP connection to this port is connected to itself: if no process listens on a port in the kernel's ephemeral
     /// range, the kernel may choose that very port as the local one.
     static func isSelfConnected(_ socket: CInt, remotePort: UInt16) -> Bool {
@@ -103,6 +114,12 @@ package enum StreamSocket {
     static func hasPeerClosed(_ socket: CInt) -> Bool {
         // POLLRDHUP has the same value as its epoll counterpart.
         var request = pollfd(fd: socket, events: Int16(SocketEvents.readClosed.rawValue), revents: 0)
+        return poll(&request, 1, 0) > 0
+    }
+
+    /// Whether data, a FIN or a reset is waiting to be read.
+    static func isReadable(_ socket: CInt) -> Bool {
+        var request: pollfd = pollfd(fd: socket, events: Int16(POLLIN), revents: 0)
         return poll(&request, 1, 0) > 0
     }
 
