@@ -181,8 +181,7 @@ extension HealthChecker {
         case .exhausted(let error as IOError)
         where IOError.resourceExhaustionCodes.contains(error.errnoCode)
             && (error.errnoCode != EADDRNOTAVAIL
-                || Self.hasSourceAddress(for: attempt.address)
-                    && !self.sourceAddresses.contains(where: StreamSocket.isUnassigned)):
+                || !self.sourceAddresses.contains(where: StreamSocket.isUnassigned)):
             self.perform(self.stateMachine.skipCheck(checkID: check, using: &self.random))
         case .exhausted(ChannelError.connectTimeout):
             self.checkTimedOut(checkID: check)

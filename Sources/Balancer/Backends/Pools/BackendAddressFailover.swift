@@ -99,6 +99,9 @@ package struct BackendAddressFailover {
         )
         if let rest { return .next(rest) }
         self.backend.reportUnreachable(now: now)
-        return .exhausted(firstError ?? error)
+        if let firstError { return .exhausted(firstError) }
+        return .exhausted(
+            StreamSocket.lacksSource(for: self.address) ? IOError(errnoCode: ENETUNREACH, reason: "connect") : error
+        )
     }
 }
