@@ -10,9 +10,29 @@ import Testing
     }
 
     @Test(arguments: [
+        "protocol: tcp, pool: db", "protocol: udp, pool: db", "pool: db", "routes: [{pools: [{pool: db, weight: 1}]}]",
+        "routes: [{pool: web, mirror: {pool: db}}]",
+    ])
+    func onlyTCPListenersCanUseAQuorum(keys: String) throws {
+        let yaml = """
+            listeners: {front: {address: "127.0.0.1:80", \(keys)}}
+            pools:
+              db: {single_active: {quorum: 1}, health_check: {}, backends: ["10.0.0.1:1"]}
+              web: {backends: ["10.0.0.1:2"]}
+            """
+        if keys.contains("tcp") {
+            #expect(try load(yaml).pools[0].singleActive?.quorum == 1)
+        } else {
+            #expect(failures(of: yaml).joined().contains("only TCP listeners support"))
+        }
+    }
+
+    @Test(arguments: [
         ("strict_health: true", "requires 'health_check'"),
         ("single_active: true, panic_threshold: 50", "uses unhealthy backends"),
         ("single_active: true, strict_health: false", "is always true"),
+        ("single_active: {quorum: 0}", "must be 1 to 1024"),
+        ("single_active: {quorum: 2}", "quorum: needs other hosts"),
         ("health_check: {type: postgresql}", "user: required key is missing"),
         ("health_check: {type: udp, send: a, tls: {}}", "does not apply to checks of type udp"),
         ("health_check: {type: tcp, expect: a, steps: [{send: a}]}", "cannot be combined"),

@@ -123,6 +123,8 @@ package struct Pool: Sendable, Equatable {
     package struct SingleActive: Sendable, Equatable {
         /// Whether traffic returns to a preferred backend when it recovers.
         package var failsBack: Bool
+        /// The number of hosts that must confirm the choice before a node forwards; nil, the default, needs none.
+        package var quorum: Int?
     }
 
     /// How a node with a zone uses the backends of other zones.

@@ -11,8 +11,8 @@ extension Route {
         case split([WeightedTarget], key: Pool.HashKey?)
         /// Proxies to the pool whose name a template yields for each request; the route is skipped if no such pool exists.
         ///
-        /// `pools` lists all pool names in the order of ``Configuration/pools``.
-        case named(String, pools: [String])
+        /// `pools` lists all pool names in the order of ``Configuration/pools``, with nil for a TCP-only pool.
+        case named(String, pools: [String?])
         indirect case redirect(Redirect)
         case respond(DirectResponse)
     }

@@ -44,6 +44,7 @@ extension Configuration {
         let maps = readMaps(section, usedBy: listeners.flatMap(\.listener.routes))
         checkRouting(section, listeners: listeners, pools: pools, maps: maps, admin: written)
         checkStickySessionKeyFiles(section, pools: pools, cluster: cluster)
+        checkQuorums(section, pools: pools)
         Route.OIDC.reportConflicts(in: listeners, cluster: cluster)
         let traces = section.readOptional("traces", TracingSettings.read)
         let certificates = section.readOptional("certificates", ACMESettings.read)?.withChallengesSuited(
@@ -120,6 +121,15 @@ extension Configuration {
             var pool = Pool.read(entry)
             pool.isFromRollout = entry.field.rolloutFiles != nil
             return pool
+        }
+    }
+
+    /// Reports quorums that a node without a cluster can never reach.
+    private static func checkQuorums(_ section: ConfigurationSection, pools: [Pool]) {
+        guard section.field("cluster") == nil else { return }
+        for pool in pools where pool.singleActive?.quorum ?? 0 > 1 {
+            section.field("pools")?.entry(pool.name)?.entry("single_active")?.entry("quorum")?
+                .reportError("needs other hosts; add a 'cluster' section or remove it")
         }
     }
 

@@ -47,7 +47,7 @@ extension Listener {
             if section.field("routes") != nil {
                 pool.reportError("'pool' and 'routes' are mutually exclusive; move the pool into a final route")
             }
-            return pools.poolIndex(pool).map {
+            return pools.tcpPoolIndex(pool).map {
                 [TCPListenerRoute(poolIndex: $0, source: RouteDefinitionLocation(pool))]
             } ?? []
         }
@@ -80,7 +80,7 @@ extension TCPListenerRoute {
         guard let section = ConfigurationSection(field, keys: ["match", "pool"]),
             let pool = section.requiredField("pool", hintIfMissing: "the route's target")
         else { return nil }
-        var route = Self(poolIndex: pools.poolIndex(pool) ?? 0, source: RouteDefinitionLocation(field))
+        var route = Self(poolIndex: pools.tcpPoolIndex(pool) ?? 0, source: RouteDefinitionLocation(field))
         guard let match = section.field("match") else { return (route, true) }
         guard let conditions = ConfigurationSection(match, keys: ["sni", "alpn", "tls", "client"]),
             case .mapping(let entries) = match.value

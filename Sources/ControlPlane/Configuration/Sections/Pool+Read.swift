@@ -80,7 +80,10 @@ extension Pool {
         if let field = section.field("single_active"), field.mappingKeys != nil || field.boolean() == true {
             let settings: ConfigurationSection? =
                 field.mappingKeys == nil ? nil : ConfigurationSection(field, PoolKeys.singleActive)
-            self.singleActive = SingleActive(failsBack: settings?.boolean("failback") ?? false)
+            self.singleActive = SingleActive(
+                failsBack: settings?.boolean("failback") ?? false,
+                quorum: settings?.integer("quorum")
+            )
         }
         let isStrict: Bool? = section.boolean("strict_health")
         guard isStrict == true || self.singleActive != nil else { return }

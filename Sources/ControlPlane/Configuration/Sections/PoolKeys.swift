@@ -29,7 +29,9 @@ package enum PoolKeys {
         Key("strict_health", .boolean, .tenants),
         Key("single_active", .either(.boolean, .section(singleActive)), .rollouts),
     ]
-    static let singleActive: [Key] = [Key("failback", .boolean, .rollouts)]
+    static let singleActive: [Key] = [
+        Key("failback", .boolean, .rollouts), Key("quorum", .integer(1...1_024), .rollouts),
+    ]
     static let hashKey: [Key] = [
         Key("header", .text, .tenants), Key("cookie", .text, .tenants),
         Key("json_pointer", .string("a JSON pointer such as /user/plan"), .tenants),

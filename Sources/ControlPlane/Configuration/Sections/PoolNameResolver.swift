@@ -43,11 +43,26 @@ struct PoolNameResolver {
             )
             break
         }
-        return .named(text, pools: names)
+        return .named(text, pools: names.indices.map { hasQuorum($0) ? nil : names[$0] })
+    }
+
+    private func hasQuorum(_ index: Int) -> Bool {
+        pools.indices.contains(index) && pools[index].singleActive?.quorum != nil
+    }
+
+    /// The index of the named pool for HTTP or UDP traffic, which cannot be held to a quorum.
+    func poolIndex(_ field: ConfigurationValue) -> Int? {
+        guard let index = tcpPoolIndex(field) else { return nil }
+        if hasQuorum(index) {
+            field.reportError(
+                "\(field.value.displayText) has 'single_active.quorum', which only TCP listeners support; use 'protocol: tcp' or remove 'quorum'"
+            )
+        }
+        return index
     }
 
     /// The index of the named pool; reports an error and returns nil if it does not exist.
-    func poolIndex(_ field: ConfigurationValue) -> Int? {
+    func tcpPoolIndex(_ field: ConfigurationValue) -> Int? {
         guard let name = field.text(expecting: "the name of a pool") else { return nil }
         if let index = indicesByName[name] { return index }
         if reportsUnknownNames {

@@ -6,9 +6,9 @@ package struct DynamicPoolSelector: Sendable {
     /// Pool indices, keyed by name.
     private let poolIndicesByName: ByteStringTable
 
-    init(_ template: String, poolIndicesByName: [String]) {
+    init(_ template: String, poolIndicesByName: [String?]) {
         self.poolNameTemplate = CompiledTemplate(template, for: .text)
-        let pairs = poolIndicesByName.enumerated().map { (Array($1.utf8), $0) }
+        let pairs = poolIndicesByName.enumerated().compactMap { index, name in name.map { (Array($0.utf8), index) } }
         self.poolIndicesByName = ByteStringTable(Dictionary(pairs, uniquingKeysWith: { first, _ in first }))
     }
 
