@@ -1,4 +1,6 @@
 import ArgumentParser
+import Base
+import Terminal
 
 /// Exit codes from sysexits.h, besides 0 and ArgumentParser's 64 for usage errors.
 enum ExitStatus {
@@ -7,4 +9,10 @@ enum ExitStatus {
     static let unreachable = ExitCode(69)
     /// The configuration is invalid or unreadable.
     static let badConfiguration = ExitCode(78)
+
+    /// Prints an error message, and returns the error that exits with 1.
+    static func failure(_ message: String) -> any Error {
+        Console.printError(TextSanitizer.sanitize("apus: \(message)"))
+        return failed
+    }
 }

@@ -68,6 +68,11 @@ package struct AdminHandlers: Sendable {
         nil
     }
 
+    /// Returns the state of a pool's backends on this node, without counters; nil for an unknown pool.
+    package var poolState: @Sendable (_ pool: String) async -> PoolReport? = { _ in nil }
+    /// Queries all members for the state of a backend; nil for an unknown pool.
+    package var backendStatus: @Sendable (_ pool: String, _ backend: String) async -> BackendStatus? = { _, _ in nil }
+
     /// The handler for the `/v1/bans` endpoints, or nil to disable them.
     package var banCommandHandler: (any BanCommandHandler)?
     package var requestInspector: (any LiveTrafficInspector)?

@@ -4,6 +4,8 @@ import Cluster
 import Control
 import Discovery
 import Gossip
+import Proxy
+import Statistics
 
 /// Executes and lists the commands that add backends to pools or remove them.
 struct BackendListAdmin: Sendable {
@@ -12,6 +14,7 @@ struct BackendListAdmin: Sendable {
     let discovery: Discovery
     /// Applies backend additions and removals to the data plane.
     let reloader: ConfigurationReloader
+    let overrideAdmin: BackendOverrideAdmin
 
     /// Returns the active overrides that add backends to pools or remove them.
     func report() async -> [BackendListOverrideReport] {
@@ -41,7 +44,22 @@ struct BackendListAdmin: Sendable {
             await self.reloader.applyBackendChanges()
         }
         switch plan {
-        case .setOverride, .noChange: return .done(await self.makeResponse(subject))
+        case .setOverride, .noChange:
+            var response: AddRemoveBackendResponse = await self.makeResponse(subject)
+            let backends: [Pool.Backend] = configured.filter { $0.hasAddress(address) }
+            response.backendNames = isConfigured ? backends.map(\.name) : [address.text]
+            // A host name that was added at run time may stand for several backends.
+            let resolved: [String]? = await self.overrideAdmin.proxy.report(
+                ofBackend: address.text,
+                inPool: command.pool
+            )?.map(\.name)
+            let names: Set<String> = Set(
+                (response.backendNames ?? []) + backends.compactMap(\.parentEntryName) + (resolved ?? [])
+            )
+            response.overrides = await self.overrideAdmin.report {
+                $0.property != .presence && $0.pool == command.pool && names.contains($0.backend)
+            }
+            return .done(response)
         case .notFound(let reason): return .notFound(reason)
         case .conflict(let reason): return .conflict(reason)
         }

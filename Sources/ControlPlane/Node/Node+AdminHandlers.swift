@@ -24,12 +24,17 @@ extension Node {
         let (proxy, reload, readiness) = (components.proxy, components.reloader, components.readiness)
         let cluster = context.configuration.cluster == nil ? nil : clusterService
         let (name, instance, started) = (context.name, context.instance, ContinuousClock.now)
-        let listed = BackendListAdmin(cluster: clusterService, discovery: discovery, reloader: reload)
         let overrideAdmin = BackendOverrideAdmin(
             cluster: clusterService,
             discovery: discovery,
             proxy: proxy,
             logger: context.logger
+        )
+        let listed = BackendListAdmin(
+            cluster: clusterService,
+            discovery: discovery,
+            reloader: reload,
+            overrideAdmin: overrideAdmin
         )
         let localNode = StatisticsSampler.LocalNode(name: name, cluster: cluster) { inFlight in
             .standalone(name: name, instanceNumber: instance, readiness: readiness, inFlightCount: inFlight)
@@ -45,7 +50,11 @@ extension Node {
             },
             clusterOverview: { await sampler.overview($0, at: localNode) },
             timeSeries: { await sampler.timeSeries($0, at: localNode) },
-            applyBackendOverride: { await overrideAdmin.apply($0) },
+            applyBackendOverride: { command in
+                await sampler.backendSurvey.enforceMinUp(of: command, at: localNode) {
+                    await overrideAdmin.apply(command)
+                }
+            },
             forgetMember: { await Self.forgetMember($0, cluster: cluster) },
             checkConnectivity: { await cluster?.surveyConnectivity().map { ConnectivityReport($0) } },
             backendListOverrides: { await listed.report() },
@@ -71,6 +80,8 @@ extension Node {
             isLive: { readiness.isLive }
         )
         handlers.unconfirmedMembers = OverrideReceipts(cluster: clusterService, rpc: context.rpc).unconfirmedMembers
+        handlers.poolState = sampler.backendSurvey.state
+        handlers.backendStatus = { await sampler.backendSurvey.status(ofBackend: $1, inPool: $0, at: localNode) }
         return handlers
     }
 }

@@ -39,6 +39,10 @@ package struct BackendReport: Sendable, Equatable {
     package var lastSuccessUnixSeconds: Int?
     /// The backend's traffic statistics, in which each retry counts as a request.
     package var traffic = TrafficStats()
+    /// Whether the backend is down only because it does not have the active role in a `single_active` pool.
+    package var isStandby: Bool = false
+    /// Whether the node is about to drain the backend, provided that enough others are up.
+    package var isDrainPending: Bool = false
 
     // MARK: Local node only
 
@@ -47,6 +51,10 @@ package struct BackendReport: Sendable, Equatable {
     package var idleConnections = 0
     /// The drain deadline for remaining sticky sessions and TCP streams, in Unix seconds; nil if there is none.
     package var drainDeadlineUnixSeconds: Int?
+    /// When the drain closes the backend's tunnels, in Unix seconds; nil if it does not.
+    package var tunnelDeadlineUnixSeconds: Int?
+    /// The configured or resolved addresses other than ``address``; nil for a backend without a host name.
+    package var otherAddresses: [String]?
 
     // MARK: Cluster totals only
 
@@ -143,6 +151,12 @@ extension BackendReport {
         get { Double(weight) * Double(weightPercent) / 100 }
         set { if weight > 0 { weightPercent = Int(UInt32(clamping: (newValue * 100 / Double(weight)).rounded())) } }
     }
+
+    /// Whether the backend takes new requests and its last ones have not failed.
+    package var isServing: Bool { state == .up && weight > 0 && failing == nil && !isDrainPending }
+
+    /// Whether a command that names a backend or a configured entry applies to this backend.
+    package func isNamed(_ name: String) -> Bool { self.name == name || configuredEntryName == name }
 
     package var downReason: String? {
         get { downStatus?.reason }

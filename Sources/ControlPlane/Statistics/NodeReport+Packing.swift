@@ -62,6 +62,8 @@ extension BackendReport: BinaryPackable {
         packer.packInteger(&weightPercent)
         packer.packString(&weightReason)
         packer.packString(&failing)
+        packer.packBool(&isStandby)
+        packer.packBool(&isDrainPending)
     }
 }
 

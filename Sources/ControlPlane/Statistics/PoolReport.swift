@@ -20,6 +20,7 @@ package struct PoolReport: Sendable, Equatable {
 
     // MARK: Local node only
 
+    package var hasHealthCheck: Bool = false
     /// Whether connections to backends use TLS and certificates are checked: `verified` or `unverified`; nil without TLS.
     package var tlsVerification: String?
     /// Whether `max_connections` is `exact` or `approximate` across the cluster; nil if the pool has no limit.
@@ -141,6 +142,7 @@ extension [BackendReport] {
         whole.counts.failures = parts.reduce(0) { $0 + $1.counts.failures }
         whole.servesStickySessions = parts.contains(where: \.servesStickySessions)
         whole.drainDeadlineUnixSeconds = parts.compactMap(\.drainDeadlineUnixSeconds).max()
+        whole.tunnelDeadlineUnixSeconds = parts.compactMap(\.tunnelDeadlineUnixSeconds).max()
         return whole
     }
 }

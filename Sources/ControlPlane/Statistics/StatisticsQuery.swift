@@ -14,6 +14,8 @@ package struct StatisticsQuery: BinaryPackable, Sendable, Equatable {
     /// 0 and unknown values request nothing.
     private var requestedContentRawValue: UInt8 = 0
     /// The pool of the requested backend, or nil for the time series of the node and all pools.
+    ///
+    /// In a query for a report, it asks for the current state of only this pool. Releases up to 0.2.0 ignore it there.
     package var pool: String?
     package var backend: String?
     /// The number of the last five-second interval of traffic history that the requester has; only later ones are returned.

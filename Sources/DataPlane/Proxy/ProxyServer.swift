@@ -20,7 +20,7 @@ import TLS
 /// ``drain(deadline:)`` and ``shutdown()``. Per-loop state is built here and then owned by its event loop.
 package final class ProxyServer: Sendable {
     let workers: [Worker]
-    let controlLoop: any EventLoop
+    package let controlLoop: any EventLoop
     let logger: Logger
     let supervisorFactory: PoolSupervisorFactory
     package let quicSharedState: QUICSharedState

@@ -1,11 +1,18 @@
+import ApusConfiguration
 import ArgumentParser
+import Control
+import Statistics
 
 /// The argument `POOL/BACKEND`.
 ///
 /// Pool names cannot contain `/`, so it is split at the first one.
-struct BackendArgument: ExpressibleByArgument, Equatable, CustomStringConvertible {
+struct BackendArgument: ExpressibleByArgument, Hashable, CustomStringConvertible {
+    static let help: ArgumentHelp = "POOL/BACKEND, where BACKEND is a name, address or host and POOL may be * for all."
+
     var pool: String
     var backend: String
+
+    init(pool: String, backend: String) { (self.pool, self.backend) = (pool, backend) }
 
     init?(argument: String) {
         let parts = argument.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
@@ -15,4 +22,40 @@ struct BackendArgument: ExpressibleByArgument, Equatable, CustomStringConvertibl
     }
 
     var description: String { "\(pool)/\(backend)" }
+
+    var isForAllPools: Bool { pool == "*" }
+
+    /// Returns the backends that the argument selects, by the names that commands need.
+    ///
+    /// A configured entry that matches is returned as a whole, so that a command also covers its future addresses.
+    func matches(in pools: [PoolReport], overrides: [BackendOverrideReport] = []) -> [BackendArgument] {
+        var found: [BackendArgument] = []
+        for candidate in pools where isForAllPools || candidate.name == pool {
+            for report in candidate.backends {
+                if let entry = report.configuredEntryName, matches(entry) {
+                    found.append(BackendArgument(pool: candidate.name, backend: entry))
+                } else if ([report.name, report.address] + (report.otherAddresses ?? [])).contains(where: matches) {
+                    found.append(BackendArgument(pool: candidate.name, backend: report.name))
+                }
+            }
+        }
+        for entry in overrides where (isForAllPools || entry.pool == pool) && matches(entry.backend) {
+            found.append(BackendArgument(pool: entry.pool, backend: entry.backend))
+        }
+        var seen: Set<BackendArgument> = []
+        return found.filter { seen.insert($0).inserted }
+    }
+
+    /// Whether the argument equals a name or address, or the host of that address.
+    private func matches(_ text: String) -> Bool {
+        guard text != backend else { return true }
+        let address: Endpoint? = Endpoint(text: text)?.canonical
+        switch address {
+        case .ip(_, let port), .host(_, let port):
+            return [backend, "\(backend):\(port)", "[\(backend)]:\(port)"].contains {
+                Endpoint(text: $0)?.canonical == address
+            }
+        case .unix, nil: return false
+        }
+    }
 }

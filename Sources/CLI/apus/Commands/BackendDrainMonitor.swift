@@ -40,13 +40,23 @@ struct BackendDrainMonitor {
     {
         guard let backend else { return .ended("is no longer in the configuration") }
         guard backend.state == .draining else { return .ended("is no longer draining") }
-        if detectRejoinedMembers(stillUnreachable: unreachable) { idleSince = nil }
         // A backend that still serves sticky sessions is not idle even with no requests in flight, since their clients
         // may return at any time.
-        let isIdle = backend.inFlight.cluster == 0 && backend.inFlight.local == 0 && !backend.servesStickySessions
+        let inFlight: Int = max(backend.inFlight.cluster, backend.inFlight.local)
+        return evaluate(
+            inFlight: inFlight,
+            isIdle: inFlight == 0 && !backend.servesStickySessions,
+            unreachable: unreachable,
+            now: now
+        )
+    }
+
+    /// Processes one poll result of a drained or removed backend.
+    mutating func evaluate(inFlight: Int, isIdle: Bool, unreachable: UnreachableMembers, now: Duration) -> Outcome {
+        if detectRejoinedMembers(stillUnreachable: unreachable) { idleSince = nil }
         guard isIdle, unreachable.suspectedMemberNames.isEmpty else {
             idleSince = nil
-            return .waiting(inFlight: max(backend.inFlight.cluster, backend.inFlight.local))
+            return .waiting(inFlight: inFlight)
         }
         let since = idleSince ?? now
         idleSince = since

@@ -11,6 +11,7 @@ struct BackendDrainProgress: Equatable {
     private let stickySessionCount: Int?
     /// The drain deadline for the backend's remaining sticky sessions in Unix seconds, if any.
     private let stickyDrainDeadlineUnixSeconds: Int?
+    private let tunnelDeadlineUnixSeconds: Int?
 
     /// Captures a backend's current drain progress.
     ///
@@ -20,6 +21,7 @@ struct BackendDrainProgress: Equatable {
         self.inFlight = max(backend.inFlight.local, backend.inFlight.cluster)
         self.servesStickySessions = backend.servesStickySessions
         self.stickyDrainDeadlineUnixSeconds = backend.drainDeadlineUnixSeconds
+        self.tunnelDeadlineUnixSeconds = backend.tunnelDeadlineUnixSeconds
     }
 
     var hasRemainingWork: Bool { self.inFlight > 0 || self.servesStickySessions }
@@ -28,14 +30,18 @@ struct BackendDrainProgress: Equatable {
     ///
     /// `now` is in Unix seconds.
     func statusLine(now: Int) -> String {
-        let until = self.stickyDrainDeadlineUnixSeconds.map { end in
-            let rest = end > now ? " (in \(ReportFormatter.formatDuration(seconds: Double(end - now))))" : ""
-            return "until \(Self.formatLocalTime(unixSeconds: end)) at the latest\(rest)"
+        func announce(_ deadline: Int?, _ phrase: (String) -> String) -> String? {
+            guard let deadline, deadline >= now else { return nil }
+            let rest: String =
+                deadline > now ? " (in \(ReportFormatter.formatDuration(seconds: Double(deadline - now))))" : ""
+            return phrase(Self.formatLocalTime(unixSeconds: deadline)) + rest
         }
+        let until: String? = announce(self.stickyDrainDeadlineUnixSeconds) { "until \($0) at the latest" }
         guard self.servesStickySessions else {
             let what =
                 "waiting for \(self.inFlight) \(self.inFlight == 1 ? "request or session" : "requests and sessions")"
-            return [what, until].compactMap { $0 }.joined(separator: ", ")
+            let tunnels: String? = announce(self.tunnelDeadlineUnixSeconds) { "closing any tunnels at \($0)" }
+            return [what, until ?? tunnels].compactMap { $0 }.joined(separator: ", ")
         }
         let lately = self.stickySessionCount.map { number in
             " (\(number == 0 ? "none" : "about \(number)") active in the last two minutes)"

@@ -14,6 +14,29 @@ extension BackendOverrideResponse {
 }
 
 extension AddRemoveBackendResponse {
+    /// The backends that the command has added or removed.
+    var targets: [BackendArgument] {
+        (self.backendNames ?? [self.address]).map { BackendArgument(pool: self.pool, backend: $0) }
+    }
+
+    /// Prints the drains and weights that apply to the backend, and returns whether one keeps all traffic from it.
+    func reportOverrides() -> Bool {
+        let overrides: [BackendOverrideReport] = self.overrides ?? []
+        for entry in overrides {
+            let target: String = "\(entry.pool)/\(entry.backend)"
+            let (state, remedy): (String, String) =
+                entry.weight.map { ("still has weight \($0)", "weight \(target) --reset") } ?? (
+                    "is still drained", "undrain \(target)"
+                )
+            Console.printError(
+                TextSanitizer.sanitize(
+                    "apus: warning: \(target) \(state), as set through \(entry.originNode); to end that: apus \(remedy)"
+                )
+            )
+        }
+        return overrides.contains { $0.weight ?? 0 == 0 }
+    }
+
     /// Warns if the change was not saved to disk, or if some cluster members run a release too old to apply it.
     func printWarnings() {
         Console.warnIfNotPersisted(self.persistenceError, members: self.unconfirmedMembers)

@@ -32,7 +32,14 @@ struct BackendsCommand: ParsableCommand {
         @Option(help: "Remove the backend automatically after this time, such as 1h.")
         var expires: DurationArgument?
 
+        @Flag(help: "Wait until the backend is up on every reachable node; exit with 1 if it is drained.")
+        var wait: Bool = false
+
+        @Option(help: "Give up waiting after this time, and exit with 1. Default: 5m.")
+        var timeout: DurationArgument?
+
         func validate() throws {
+            if timeout != nil, !wait { throw ValidationError("--timeout requires --wait") }
             if pool.isEmpty { throw ValidationError("the pool's name is empty") }
             if let weight, !(0...256).contains(weight) {
                 throw ValidationError("the weight must be 0 to 256, got \(weight)")
@@ -51,6 +58,12 @@ struct BackendsCommand: ParsableCommand {
             Console.print("\(response.pool)/\(response.address): \(state)")
             response.printWarnings()
             admin.warnOfUnreachableMembers()
+            if response.reportOverrides(), wait {
+                throw ExitStatus.failure("\(response.pool)/\(response.address) was added, but gets no traffic")
+            }
+            guard wait else { return }
+            let waiter: BackendWait = BackendWait(admin, timeout: timeout)
+            for target in response.targets { try waiter.untilUp(target, isAdded: true) }
         }
     }
 
@@ -73,7 +86,14 @@ struct BackendsCommand: ParsableCommand {
         @Option(help: "Undo the removal of a configured backend after this time, such as 1h.")
         var expires: DurationArgument?
 
+        @Flag(help: "Wait until the backend has nothing in flight on any node; exit with 1 if a member is unreachable.")
+        var wait: Bool = false
+
+        @Option(help: "Give up waiting after this time, and exit with 1.")
+        var timeout: DurationArgument?
+
         func validate() throws {
+            if timeout != nil, !wait { throw ValidationError("--timeout requires --wait") }
             if pool.isEmpty || backend.isEmpty { throw ValidationError("the pool and backend names must not be empty") }
         }
 
@@ -87,7 +107,10 @@ struct BackendsCommand: ParsableCommand {
             let response = try admin.withClient { try $0.send(command) }
             Console.print("\(response.pool)/\(response.address): removed")
             response.printWarnings()
-            admin.warnOfUnreachableMembers()
+            _ = response.reportOverrides()
+            guard wait else { return admin.warnOfUnreachableMembers() }
+            let waiter: BackendWait = BackendWait(admin, timeout: timeout)
+            for target in response.targets { try waiter.untilGone(target) }
         }
     }
 

@@ -16,7 +16,7 @@ struct DrainCommand: ParsableCommand {
 
     @OptionGroup var admin: AdminAddressOption
 
-    @Argument(help: "The backend, as POOL/BACKEND.")
+    @Argument(help: BackendArgument.help)
     var target: BackendArgument
 
     @Option(help: "Undrain automatically after this time, such as 1h.")
@@ -33,111 +33,94 @@ struct DrainCommand: ParsableCommand {
     @Option(help: "Give up waiting after this time, such as 5m, and exit with 1; the backend stays drained.")
     var timeout: DurationArgument?
 
+    @Option(help: "Drain nothing and exit with 1 if fewer than this many backends of a pool would remain up.")
+    var minUp: Int?
+
     func validate() throws {
+        if let minUp, minUp < 0 { throw ValidationError("--min-up must be 0 or more, got \(minUp)") }
         if timeout != nil, !wait { throw ValidationError("--timeout requires --wait") }
         if expires != nil, keep { throw ValidationError("--expires and --keep are mutually exclusive") }
     }
 
     func run() throws {
-        let command = BackendOverrideCommand(
+        var command = BackendOverrideCommand(
             pool: target.pool,
             backend: target.backend,
             change: .drain(true),
             expiresAfter: expires?.duration,
             survivesDiscoveryRemoval: keep
         )
-        let response = try admin.withClient { try $0.send(command) }
-        Console.print("\(target): draining")
-        response.printOverrideExpiryNote()
-        response.warnIfNotPersisted()
-        if wait { try waitUntilIdle() } else { admin.warnOfUnreachableMembers() }
+        command.minUp = minUp
+        let targets: [BackendArgument] = try admin.apply(command) { target, response in
+            if let up = response.upCount, let all = response.backendCount {
+                Console.print("\(target): draining; \(up) of \(all) backends remain up")
+                if up == 0 { Console.printError("apus: warning: \(target.pool) has no backend left that is up") }
+            } else {
+                Console.print("\(target): draining")
+            }
+            response.printOverrideExpiryNote()
+            response.warnIfNotPersisted()
+        }
+        if wait { try waitUntilIdle(targets) } else { admin.warnOfUnreachableMembers() }
     }
 
-    private func waitUntilIdle() throws {
+    private func waitUntilIdle(_ targets: [BackendArgument]) throws {
         let start = ContinuousClock.now
-        var drain = BackendDrainMonitor()
-        var lastPrinted: BackendDrainProgress?
-        var sessions = StickySessionCounter(target: target)
+        var pending: [(monitor: BackendDrainMonitor, printer: DrainProgressPrinter)] = targets.map {
+            (BackendDrainMonitor(), DrainProgressPrinter(target: $0))
+        }
         while true {
             let unreachable = try admin.unreachableMembers(timeSinceOverride: ContinuousClock.now - start)
             let pools = try admin.withClient { try $0.pools() }
-            let found = pools.first { $0.name == target.pool }?.backends.named(target.backend)
             let now = ContinuousClock.now - start
-            switch drain.evaluatePoll(found, unreachable: unreachable, now: now) {
-            case .idle:
-                for line in unreachable.presumedGoneWarnings { Console.printError("apus: \(line)") }
-                Console.print("\(target): nothing in flight")
-                return
-            case .unreachable(let reason):
-                Console.printError("apus: \(target) has nothing in flight on the reachable nodes, but \(reason)")
-                throw ExitStatus.failed
-            case .ended(let reason):
-                Console.printError("apus: \(target) \(reason)")
-                throw ExitStatus.failed
-            case .waiting(let inFlight):
-                let progress = found.map { backend in
-                    BackendDrainProgress(
-                        backend,
-                        stickySessionCount: backend.servesStickySessions ? sessions.sessionCount(admin, now: now) : nil
-                    )
-                }
-                if let progress, progress.hasRemainingWork, lastPrinted == nil || Console.isTerminal,
-                    progress != lastPrinted
-                {
-                    Console.print("\(target): \(progress.statusLine(now: Int(WallClock.unixMilliseconds / 1_000)))")
-                    lastPrinted = progress
-                }
-                if let timeout, now >= timeout.duration {
-                    Console.printError(
-                        "apus: \(target) has \(inFlight) in flight after \(timeout.duration.configurationText)"
-                    )
-                    for line in unreachable.warnings { Console.printError("apus: \(line)") }
-                    throw ExitStatus.failed
-                }
+            pending = try pending.compactMap { drain in
+                var (monitor, printer): (BackendDrainMonitor, DrainProgressPrinter) = drain
+                let target: BackendArgument = printer.target
+                let found = pools.first { $0.name == target.pool }?.backends.named(target.backend)
+                let outcome: BackendDrainMonitor.Outcome = monitor.evaluatePoll(
+                    found,
+                    unreachable: unreachable,
+                    now: now
+                )
+                if case .waiting = outcome, let found { printer.update(found, admin, now: now) }
+                return try outcome.conclude(target, unreachable: unreachable, timeout: timeout?.duration, elapsed: now)
+                    ? nil : (monitor, printer)
             }
+            if pending.isEmpty { return }
             usleep(BackendDrainMonitor.pollIntervalMicroseconds)
         }
     }
 }
 
-/// Periodically fetches a drained backend's cluster-wide number of sticky sessions.
-private struct StickySessionCounter {
+/// Prints what a drain is waiting for: once, or on a terminal after each change.
+private struct DrainProgressPrinter {
+    /// How often the cluster-wide number of sticky sessions is fetched.
     private static let pollInterval = Duration.seconds(5)
 
     let target: BackendArgument
+    private var lastPrinted: BackendDrainProgress?
     private var cachedCount: Int?
     private var lastPolled: Duration?
 
     init(target: BackendArgument) { self.target = target }
 
+    mutating func update(_ backend: BackendReport, _ admin: AdminAddressOption, now: Duration) {
+        let sessions: Int? = backend.servesStickySessions ? sessionCount(admin, now: now) : nil
+        let progress: BackendDrainProgress = BackendDrainProgress(backend, stickySessionCount: sessions)
+        guard progress.hasRemainingWork, lastPrinted == nil || Console.isTerminal, progress != lastPrinted else {
+            return
+        }
+        Console.print("\(target): \(progress.statusLine(now: Int(WallClock.unixMilliseconds / 1_000)))")
+        lastPrinted = progress
+    }
+
     /// Returns the drained backend's number of sticky sessions, or nil if it is unknown.
-    mutating func sessionCount(_ admin: AdminAddressOption, now: Duration) -> Int? {
+    private mutating func sessionCount(_ admin: AdminAddressOption, now: Duration) -> Int? {
         if let lastPolled, now - lastPolled < Self.pollInterval { return cachedCount }
         lastPolled = now
         let overview = try? admin.withClient { try $0.clusterOverview() }
         let pool = overview?.report.pools.first { $0.name == target.pool }
         cachedCount = pool?.backends.named(target.backend).map { $0.recentStickySessions?.estimate ?? 0 }
         return cachedCount
-    }
-}
-
-/// `apus undrain`.
-struct UndrainCommand: ParsableCommand {
-    static let configuration = CommandConfiguration(
-        commandName: "undrain",
-        abstract: "Resume sending traffic to a drained backend, on every node."
-    )
-
-    @OptionGroup var admin: AdminAddressOption
-
-    @Argument(help: "The backend, as POOL/BACKEND.")
-    var target: BackendArgument
-
-    func run() throws {
-        let command = BackendOverrideCommand(pool: target.pool, backend: target.backend, change: .drain(false))
-        let response = try admin.withClient { try $0.send(command) }
-        Console.print("\(target): not draining")
-        response.warnIfNotPersisted()
-        admin.warnOfUnreachableMembers()
     }
 }

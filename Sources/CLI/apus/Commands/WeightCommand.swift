@@ -12,7 +12,7 @@ struct WeightCommand: ParsableCommand {
 
     @OptionGroup var admin: AdminAddressOption
 
-    @Argument(help: "The backend, as POOL/BACKEND.")
+    @Argument(help: BackendArgument.help)
     var target: BackendArgument
 
     @Argument(help: "The weight, 0 to 256; 0 receives no traffic.")
@@ -47,10 +47,13 @@ struct WeightCommand: ParsableCommand {
             expiresAfter: expires?.duration,
             survivesDiscoveryRemoval: keep
         )
-        let response = try admin.withClient { try $0.send(command) }
-        Console.print("\(target): \(response.backend.map { "weight \($0.weight)" } ?? "the backend no longer exists")")
-        response.printOverrideExpiryNote()
-        response.warnIfNotPersisted()
+        try admin.apply(command) { target, response in
+            Console.print(
+                "\(target): \(response.backend.map { "weight \($0.weight)" } ?? "the backend no longer exists")"
+            )
+            response.printOverrideExpiryNote()
+            response.warnIfNotPersisted()
+        }
         admin.warnOfUnreachableMembers()
     }
 }

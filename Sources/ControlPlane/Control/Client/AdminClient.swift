@@ -57,6 +57,16 @@ package struct AdminClient: Sendable {
         return problems
     }
 
+    /// Fetches the current state of a backend on each member.
+    package func status(ofBackend backend: String, inPool pool: String) throws(AdminClientError) -> BackendStatus {
+        do {
+            return try read(BackendStatus.self, at: BackendAdminAPIPath(pool: pool, backend: backend).encodedPath)
+        } catch {
+            guard case .rejected(405, _) = error else { throw error }
+            throw .rejected(status: 405, message: "its release cannot report on a backend; upgrade it to use --wait")
+        }
+    }
+
     /// Sets or clears a backend's weight or drain override.
     ///
     /// - Parameter command: The change. The node validates the names.

@@ -51,6 +51,10 @@ package struct AddRemoveBackendResponse: Codable, Sendable, Equatable {
     package var unconfirmedMembers: [String: String]?
     /// Members whose release is too old to support the command, and which ignore it.
     package var outdatedMembers: [String]
+    /// The names under which the pool lists the address; nil from older releases.
+    package var backendNames: [String]?
+    /// The drains and weights of the backend, which outlast its removal; nil from older releases.
+    package var overrides: [BackendOverrideReport]?
 
     package init(
         pool: String,
@@ -71,5 +75,6 @@ package struct AddRemoveBackendResponse: Codable, Sendable, Equatable {
         case persistenceError = "not_kept"
         case unconfirmedMembers = "not_confirmed"
         case outdatedMembers = "earlier_releases"
+        case backendNames = "names", overrides
     }
 }

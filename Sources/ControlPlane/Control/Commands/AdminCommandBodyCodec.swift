@@ -20,7 +20,7 @@ enum AdminCommandBodyCodec {
     {
         let object = try parseObject(
             bytes,
-            allowedKeys: ["weight", "drain", "expires", "keep"],
+            allowedKeys: ["weight", "drain", "expires", "keep", "min_up"],
             exampleBody: #"{"weight": 2} or {"drain": true}"#
         )
         let change: BackendOverrideCommand.Change
@@ -39,6 +39,12 @@ enum AdminCommandBodyCodec {
         if let value = object["keep"] { command.persistsWhenBackendLeavesPool = try parseBool(value, key: "keep") }
         guard command.expiresAfter == nil || !command.persistsWhenBackendLeavesPool else {
             throw ParseError(message: "'expires' and 'keep' are mutually exclusive")
+        }
+        if let value = object["min_up"] {
+            guard change == .drain(true), let count = value.integer, count >= 0 else {
+                throw ParseError(message: "min_up must be a number of backends, and requires drain: true")
+            }
+            command.minUp = count
         }
         return command
     }
@@ -68,7 +74,8 @@ enum AdminCommandBodyCodec {
             case .drain(let isDraining): "\"drain\": \(isDraining)"
             }
         let end = command.expiresAfter.map { ", \"expires\": \"\($0.configurationText)\"" } ?? ""
-        return "{\(change)\(end)\(command.persistsWhenBackendLeavesPool ? ", \"keep\": true" : "")}"
+        let minUp: String = command.minUp.map { ", \"min_up\": \($0)" } ?? ""
+        return "{\(change)\(end)\(minUp)\(command.persistsWhenBackendLeavesPool ? ", \"keep\": true" : "")}"
     }
 
     /// Encodes a node drain command as a JSON request body.

@@ -9,6 +9,8 @@ package struct BackendOverrideCommand: Sendable, Equatable {
     package var expiresAfter: Duration?
     /// Whether the override stays when service discovery no longer lists the backend.
     package var persistsWhenBackendLeavesPool: Bool
+    /// The number of backends that a drain must leave up on every member, or nil to drain regardless.
+    package var minUp: Int?
 
     package enum Change: Sendable, Equatable {
         /// Sets the weight, 0 to 256.
@@ -19,10 +21,10 @@ package struct BackendOverrideCommand: Sendable, Equatable {
         case drain(Bool)
 
         /// Whether this is a weight or a drain change, in the form that `apus overrides` reports.
-        var reportedChange: BackendOverrideReport.Change { if case .weight = self { .weight } else { .drain } }
+        package var reportedChange: BackendOverrideReport.Change { if case .weight = self { .weight } else { .drain } }
 
         /// Whether the command restores the configured weight or undrains the backend; such a command takes no expiry time.
-        var isReset: Bool { self == .weight(nil) || self == .drain(false) }
+        package var isReset: Bool { self == .weight(nil) || self == .drain(false) }
     }
 
     /// The command as the log shows it.

@@ -13,12 +13,16 @@ package struct BackendOverrideResponse: Codable, Sendable, Equatable {
     ///
     /// Nil in responses from older releases.
     package var expiresWhenBackendLeavesPool: Bool?
+    /// The number of backends in the pool, and of those that are serving on this node; nil from older releases.
+    package var backendCount: Int?
+    package var upCount: Int?
 
     private enum CodingKeys: String, CodingKey {
         case pool, backend
         case persistenceError = "not_kept"
         case unconfirmedMembers = "not_confirmed"
         case expiresWhenBackendLeavesPool = "ends_with_address"
+        case backendCount = "backends", upCount = "backends_up"
     }
 }
 

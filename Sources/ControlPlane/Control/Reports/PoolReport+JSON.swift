@@ -16,6 +16,8 @@ extension PoolReport: JSONFieldCodable {
             var (states, shown) = (backendCountsByState, omitsBackends ? nil : backends)
             var instead = omitsBackends ? failingBackends : nil
             try json.field("states", &states)
+            var standbys: Int? = active == nil ? nil : backends.count(where: \.isStandby)
+            try json.optionalField("standbys", &standbys)
             try json.optionalField("backends", &shown)
             try json.optionalField("troubled", &instead)
             backends = shown ?? []
@@ -43,7 +45,7 @@ extension PoolReport {
     /// The backends to highlight when a report omits the pool's full backend list: the first few that are down, then
     /// the one with the highest failure rate.
     private var failingBackends: [FailingBackend]? {
-        let down = backends.lazy.filter { $0.state == .down }.prefix(Self.maxListedBackends)
+        let down = backends.lazy.filter { $0.state == .down && !$0.isStandby }.prefix(Self.maxListedBackends)
         let all = Array(down) + [worstBackend].compactMap(\.self)
         return all.isEmpty ? nil : all.map { FailingBackend(backend: $0.name, state: $0.state, reason: $0.downReason) }
     }
@@ -62,6 +64,9 @@ extension BackendReport: JSONFieldCodable {
         try json.fieldWithDefault("effective_weight", &effectiveWeight, ifMissing: Double(weight))
         try json.optionalField("weight_reason", &weightReason)
         try json.optionalField("failing", &failing)
+        var standby: Bool? = isStandby ? true : nil
+        try json.optionalField("standby", &standby)
+        isStandby = standby == true
         try json.fieldWithDefault("keeps_sessions", &servesStickySessions, ifMissing: false)
         var number = recentStickySessions?.estimate
         try json.optionalField("sessions", &number)
@@ -82,6 +87,8 @@ extension BackendReport: JSONFieldCodable {
             try json.field("requests", &counts.requests)
             try json.field("failures", &counts.failures)
             try json.optionalField("sessions_end", &drainDeadlineUnixSeconds)
+            try json.optionalField("tunnels_end", &tunnelDeadlineUnixSeconds)
+            try json.optionalField("other_addresses", &otherAddresses)
         }
     }
 }

@@ -34,6 +34,7 @@ enum ControlRoutes {
                     )
                 )
             },
+            .init(method: .GET, path: .backend, accessLevel: .report) { try await backendStatusResponse($0, handlers) },
             get("/v1/additions") {
                 try .json(BackendListOverridesDocument(overrides: await handlers.backendListOverrides()))
             },
@@ -53,6 +54,18 @@ enum ControlRoutes {
             let families = await handlers.metrics() + ProcessMetrics.read()
             return .text(PrometheusTextEncoder.render(families), contentType: PrometheusTextEncoder.contentType)
         }
+    }
+
+    private static func backendStatusResponse(_ request: ControlRequest, _ handlers: AdminHandlers) async throws
+        -> ControlResponse
+    {
+        guard let target = try? BackendAdminAPIPath(request.path) else {
+            throw ControlServerRouter.Rejection.noSuchPath(request.path)
+        }
+        guard let status = await handlers.backendStatus(target.pool, target.backend) else {
+            throw ControlServerRouter.Rejection(.notFound, "no pool is named \"\(target.pool.prefix(64))\"")
+        }
+        return try .json(status)
     }
 
     private static func nodeReadinessResponse(_ handlers: AdminHandlers) throws -> ControlResponse {

@@ -80,6 +80,7 @@ enum MutatingAdminRoutes {
         let outcome = await handlers.applyBackendOverride(command)
         try throwIfFailed(outcome)
         let backend = try? await findBackend(target, in: handlers)
+        let pool: PoolReport? = await handlers.poolState(target.pool)
         let backendOverride = await handlers.backendOverrides().first {
             $0.pool == target.pool && $0.backend == target.backend && $0.change == command.change.reportedChange
         }
@@ -89,7 +90,9 @@ enum MutatingAdminRoutes {
                 backend: backend,
                 persistenceError: outcome.persistenceError,
                 unconfirmedMembers: await handlers.unconfirmedMembers(target.pool, target.backend),
-                expiresWhenBackendLeavesPool: backendOverride?.expiresWhenBackendLeavesPool
+                expiresWhenBackendLeavesPool: backendOverride?.expiresWhenBackendLeavesPool,
+                backendCount: pool?.backends.count,
+                upCount: pool?.backends.count(where: \.isServing)
             )
         ).confirming(command.summary)
     }

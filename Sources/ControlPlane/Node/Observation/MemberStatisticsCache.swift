@@ -30,10 +30,15 @@ final class MemberStatisticsCache: Sendable {
     }
 
     /// Fetches the statistics of the named members, or of all members if `memberNames` is nil.
-    static func fetch(members memberNames: Set<String>?, from cluster: ClusterService) async -> QueryResult {
-        let query = BinaryPacker.encode(StatisticsQuery(.report))
+    ///
+    /// With `pool`, it fetches the current state of only that pool.
+    static func fetch(members memberNames: Set<String>?, pool: String? = nil, from cluster: ClusterService) async
+        -> QueryResult
+    {
+        var query: StatisticsQuery = StatisticsQuery(.report)
+        query.pool = pool
         var round = QueryResult()
-        for reply in await cluster.queryPeers(query, named: memberNames) {
+        for reply in await cluster.queryPeers(BinaryPacker.encode(query), named: memberNames) {
             switch reply.outcome {
             case .responded(let bytes):
                 if let report = BinaryPacker.decode(NodeReport.self, in: bytes) {

@@ -56,6 +56,7 @@ final class StatisticsSampler: Service {
     let dynamicSourceErrors = NIOLockedValueBox<[ConfigurationSourceDiagnostic]>([])
     /// The latest statistics reports from other cluster members.
     let memberStatisticsCache = MemberStatisticsCache()
+    let backendSurvey: BackendSurvey
 
     static var now: Duration { .nanoseconds(Int64(clamping: NIODeadline.now().uptimeNanoseconds)) }
 
@@ -63,6 +64,7 @@ final class StatisticsSampler: Service {
     init(of proxy: ProxyServer, lastReload: @escaping @Sendable () -> ReloadOutcome = { .applied }) {
         self.lastReload = lastReload
         self.proxy = proxy
+        self.backendSurvey = BackendSurvey(proxy: proxy)
     }
 
     /// Records the traffic history at the end of each five-second interval.
@@ -130,6 +132,10 @@ final class StatisticsSampler: Service {
         guard let query = BinaryPacker.decode(StatisticsQuery.self, in: query) else { return nil }
         switch query.requestedContent {
         case .report:
+            if let name = query.pool {
+                let pool: PoolReport? = self.backendSurvey.stateOnControlLoop(ofPool: name)
+                return BinaryPacker.encode(NodeReport(pools: pool.map { [$0] } ?? []))
+            }
             if self.recordQueryAndCheckIfSampleIsStale() { Task { await self.takeOrAwaitSample() } }
             return BinaryPacker.encode(self.currentReport)
         case .timeSeries:

@@ -66,9 +66,9 @@ struct BackendOverrideAdmin: Sendable {
         }
     }
 
-    func report() async -> [BackendOverrideReport] {
+    func report(where isIncluded: (BackendOverride.Subject) -> Bool = { _ in true }) async -> [BackendOverrideReport] {
         let now = WallClock.unixMilliseconds
-        return await self.cluster.overrides().map { backendOverride in
+        return await self.cluster.overrides().filter { isIncluded($0.subject) }.map { backendOverride in
             let subject = backendOverride.subject
             let isListed = self.discovery.origin(ofBackend: subject.backend, inPool: subject.pool) == .list
             let isAddition =

@@ -1,0 +1,46 @@
+import ArgumentParser
+import Control
+import Statistics
+import Terminal
+
+/// `apus undrain`: returns a drained backend to service on every node.
+struct UndrainCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "undrain",
+        abstract: "Resume sending traffic to a drained backend, on every node.",
+        discussion: "In a pool with a health check, the backend must first pass a new check."
+    )
+
+    @OptionGroup var admin: AdminAddressOption
+
+    @Argument(help: BackendArgument.help)
+    var target: BackendArgument
+
+    @Flag(help: "Wait until the backend is up on every reachable node.")
+    var wait: Bool = false
+
+    @Option(help: "Give up waiting after this time, and exit with 1. Default: 5m.")
+    var timeout: DurationArgument?
+
+    func validate() throws {
+        if timeout != nil, !wait { throw ValidationError("--timeout requires --wait") }
+    }
+
+    func run() throws {
+        let command = BackendOverrideCommand(pool: target.pool, backend: target.backend, change: .drain(false))
+        var present: [BackendArgument] = []
+        let targets: [BackendArgument] = try admin.apply(command) { target, response in
+            let isDrained: Bool = response.backend?.activeDrainOverride != nil
+            Console.print(
+                "\(target): \(isDrained ? "still drained under another name; see apus overrides" : "not draining")"
+            )
+            response.warnIfNotPersisted()
+            if response.backend != nil { present.append(target) }
+        }
+        admin.warnOfUnreachableMembers()
+        guard wait else { return }
+        let waiter: BackendWait = BackendWait(admin, timeout: timeout)
+        // A match may be a leftover drain whose backend no longer exists.
+        for target in present.isEmpty ? targets : present { try waiter.untilUp(target, isAdded: false) }
+    }
+}
