@@ -2,6 +2,20 @@
 groups:
   - name: apus
     rules:
+      - alert: ApusDown
+        expr: absent(apus_ready)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No Apus node responds to Prometheus"
+          description: "Clients may get no service, and no other alert about Apus can fire."
+      - alert: ApusNodeDown
+        # The second operand selects the targets that are Apus nodes, whatever their job is named.
+        expr: up == 0 and on (job, instance) count_over_time(apus_ready[1d])
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not respond to Prometheus"
       - alert: ApusPoolDown
         # The first operand covers pools that have no backends because service discovery has not yet succeeded.
         expr: >-
@@ -41,11 +55,36 @@ groups:
           summary: "Requests to {{ $labels.pool }} wait: its backends are full"
           description: "Add backends, or raise their max_connections."
       - alert: ApusBackendDown
-        expr: max by (pool, backend) (apus_backend_up) == 0
+        expr: max by (pool, backend) (apus_backend_up) == 0 unless on (pool, backend) apus_backend_standby
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.backend }} of {{ $labels.pool }} is down or drained"
+      - alert: ApusBackendFailing
+        # A backend with a reduced weight gets few requests, so the problem can lapse briefly.
+        expr: max by (pool) (max_over_time(apus_problems{kind=~"backend_failing|requests_failing"}[1m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Requests fail at backends of {{ $labels.pool }}"
+          description: "`apus status` names the backends."
+      - alert: ApusReloadFailed
+        expr: apus_problems{kind="reload"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not applied its configuration file"
+          description: "`apus status` shows the error. The node may fail to start with this file."
+      - alert: ApusProblem
+        # This rule covers the problems that no other does, including a backend that is down on only some nodes.
+        expr: >-
+          max by (kind, pool) (apus_problems{kind=~"active_backend|member_blocked|configuration_source"}) > 0
+          or max by (kind, pool) (apus_problems{kind="backend_down"}) > 0 unless on (pool) ALERTS{alertname="ApusBackendDown"}
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Apus reports a problem: {{ $labels.kind }} {{ $labels.pool }}"
+          description: "`apus status` describes it."
       - alert: ApusNodeNotReady
         expr: apus_ready == 0
         for: 2m

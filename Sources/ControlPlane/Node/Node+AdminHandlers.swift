@@ -48,7 +48,7 @@ extension Node {
                 if let cluster { return await cluster.report().members.map { MemberReport($0) } }
                 return [localNode.standaloneMember(await proxy.inFlightCount())]
             },
-            clusterOverview: { await sampler.overview($0, at: localNode) },
+            clusterOverview: { await sampler.overview($0, at: localNode)?.addingSources(of: discovery) },
             timeSeries: { await sampler.timeSeries($0, at: localNode) },
             applyBackendOverride: { command in
                 await sampler.backendSurvey.enforceMinUp(of: command, at: localNode) {
@@ -68,13 +68,7 @@ extension Node {
             certificates: { await certificates.statuses().map { CertificateReport($0) } },
             renewCertificate: { await Self.renewCertificate($0, certificates) },
             reload: { await reload.reload() },
-            metrics: {
-                NodeMetricCatalog.families(
-                    await Self.report(proxy, discovery, readiness),
-                    certificates: await certificates.statuses(),
-                    cluster: await cluster?.report()
-                )
-            },
+            metrics: { await Self.metrics(components, discovery, sampler, certificates, at: localNode) },
             readiness: { readiness.report },
             hostReadiness: { hostCoordinator.readinessReport },
             isLive: { readiness.isLive }
@@ -87,6 +81,23 @@ extension Node {
 }
 
 extension Node {
+    private static func metrics(
+        _ components: NodeComponents,
+        _ discovery: Discovery,
+        _ sampler: StatisticsSampler,
+        _ certificates: CertificateManager,
+        at node: StatisticsSampler.LocalNode
+    ) async -> [MetricFamily] {
+        let cluster: ClusterReport? = await node.cluster?.report()
+        let problems: [ClusterProblem] = sampler.localOverview(at: node, cluster: cluster).addingSources(of: discovery)
+            .findProblems()
+        return NodeMetricCatalog.families(
+            await Self.report(components.proxy, discovery, components.readiness),
+            certificates: await certificates.statuses(),
+            cluster: cluster
+        ) + NodeMetricCatalog.families(of: problems)
+    }
+
     /// Returns the data plane's report, extended with readiness, log and discovery state.
     private static func report(
         _ proxy: ProxyServer,
@@ -96,13 +107,29 @@ extension Node {
         var report = await proxy.report()
         report.isReady = readiness.report.ready
         report.droppedLogLines = Int(clamping: NodeLog.shared.droppedLineCount)
-        let sources = Dictionary(grouping: discovery.sourceStatuses, by: \.pool)
-        for index in report.pools.indices {
-            report.pools[index].discoverySources = sources[report.pools[index].name, default: []].map { .init($0) }
-        }
+        report.addSources(of: discovery)
         return report
     }
+}
 
+extension NodeReport {
+    fileprivate mutating func addSources(of discovery: Discovery) {
+        let sources = Dictionary(grouping: discovery.sourceStatuses, by: \.pool)
+        for index in self.pools.indices {
+            self.pools[index].discoverySources = sources[self.pools[index].name, default: []].map { .init($0) }
+        }
+    }
+}
+
+extension ClusterOverview {
+    /// Adds the state of this node's service discovery, unless the overview is of another member.
+    fileprivate func addingSources(of discovery: Discovery) -> ClusterOverview {
+        var overview: ClusterOverview = self
+        if self.selectedMember ?? self.respondingNode == self.respondingNode {
+            overview.report.addSources(of: discovery)
+        }
+        return overview
+    }
 }
 
 extension StatusReport {

@@ -7,42 +7,51 @@ extension ClusterOverview {
     private static let expiryNotice: Double = 14 * 86_400
 
     /// Finds what needs attention, errors first.
-    func findProblems() -> [ClusterProblem] {
+    package func findProblems() -> [ClusterProblem] {
         let alive: [MemberReport] = members.filter { $0.state == .alive }
         // A critical pool without backends makes all nodes unready, which is one problem rather than one for each node.
         let isNoNodeReady: Bool =
             !alive.isEmpty && !alive.contains(where: \.ready) && report.pools.contains(where: \.hasOnlyUnusableBackends)
-        var found: [ClusterProblem] = report.reloadFailures.map { warning(for: $0.sourceName, $0.text) }
+        var found: [ClusterProblem] = report.reloadFailures.map { warning(.reload, for: $0.sourceName, $0.text) }
         found += report.pools.compactMap { $0.healthProblem(isNoNodeReady: isNoNodeReady) }
         found += report.pools.compactMap(\.activeBackendProblem)
+        found += report.pools.compactMap(\.backendListProblem)
         found += members.compactMap { member in
-            condition(of: member, ignoresReadiness: isNoNodeReady).map { warning(for: member.name, $0) }
+            condition(of: member, ignoresReadiness: isNoNodeReady).map { warning($0.kind, for: member.name, $0.text) }
         }
         let gone: Set<String> = Set(members.filter { $0.state == .dead || $0.state == .suspect }.map(\.address))
         found += (cluster?.missingSeeds ?? []).filter { !gone.contains($0.name) }.map {
-            warning(for: $0.name, $0.message)
+            warning(.seed, for: $0.name, $0.message)
         }
         found += report.certificates.compactMap(expiryProblem)
         found += report.sourceDiagnostics.map {
-            ClusterProblem(ClusterProblem.Level(rawValue: $0.level) ?? .warning, ["\($0.sourceName): \($0.text)"])
+            ClusterProblem(
+                ClusterProblem.Level(rawValue: $0.level) ?? .warning,
+                .configurationSource,
+                ["\($0.sourceName): \($0.text)"]
+            )
         }
         return found.filter { $0.level == .error } + found.filter { $0.level != .error }
     }
 
-    private func warning(for node: String, _ text: String) -> ClusterProblem {
-        ClusterProblem(.warning, [Part(node, subject: "nodes"), " \(text)"])
+    private func warning(_ kind: ClusterProblem.Kind, for node: String, _ text: String) -> ClusterProblem {
+        ClusterProblem(.warning, kind, [Part(node, subject: "nodes"), " \(text)"])
     }
 
-    private func condition(of member: MemberReport, ignoresReadiness: Bool) -> String? {
-        if member.state == .dead || member.state == .suspect { return "is \(member.state.rawValue)" }
+    private func condition(of member: MemberReport, ignoresReadiness: Bool) -> (
+        kind: ClusterProblem.Kind, text: String
+    )? {
+        if member.state == .dead || member.state == .suspect { return (.memberLost, "is \(member.state.rawValue)") }
         if let blocked = cluster?.partlyUnreachableMembers?.first(where: { $0.name == member.name }) {
-            return blocked.message
+            return (.memberBlocked, blocked.message)
         }
-        if unresponsiveMembers.contains(member.name) { return "is not responding: statistics missing" }
+        if unresponsiveMembers.contains(member.name) {
+            return (.memberBlocked, "is not responding: statistics missing")
+        }
         // An operator has stopped or drained the node on purpose.
         if member.state == .left || member.draining { return nil }
-        if !member.ready { return ignoresReadiness ? nil : "is not ready" }
-        return member.isReachableOnlyOverTCP ? "is reachable over TCP only" : nil
+        if !member.ready { return ignoresReadiness ? nil : (.notReady, "is not ready") }
+        return member.isReachableOnlyOverTCP ? (.memberBlocked, "is reachable over TCP only") : nil
     }
 
     private func expiryProblem(of certificate: CertificateInUse) -> ClusterProblem? {
@@ -52,6 +61,7 @@ extension ClusterOverview {
             remaining > 0 ? "expires in \(ReportFormatter.formatDuration(seconds: remaining))" : "has expired"
         return ClusterProblem(
             remaining > 0 ? .warning : .error,
+            .certificate,
             ["the ", Part("certificate", subject: "certificates"), " of \(certificate.presentedBy) \(state)"]
         )
     }

@@ -6,6 +6,23 @@ package struct ClusterProblem: Sendable, Equatable, Codable {
         case warning
     }
 
+    /// The category of a problem, which is a label of `apus_problems`.
+    package enum Kind: String, Sendable, CaseIterable {
+        case poolDown = "pool_down"
+        case requestsFailing = "requests_failing"
+        case backendFailing = "backend_failing"
+        case backendDown = "backend_down"
+        case activeBackend = "active_backend"
+        case backendList = "backend_list"
+        case reload = "reload"
+        case memberLost = "member_lost"
+        case memberBlocked = "member_blocked"
+        case notReady = "not_ready"
+        case seed = "seed"
+        case certificate = "certificate"
+        case configurationSource = "configuration_source"
+    }
+
     /// A piece of the problem's sentence.
     package struct Part: Sendable, Equatable, Codable, ExpressibleByStringInterpolation {
         var text: String
@@ -19,12 +36,19 @@ package struct ClusterProblem: Sendable, Equatable, Codable {
         init(_ text: String, subject: String...) { (self.text, self.subject) = (text, subject) }
     }
 
-    var level: Level
+    package var level: Level
+    /// The raw value of a ``Kind``, which may be from a newer release; nil from releases up to 0.2.0.
+    package var kind: String?
     var parts: [Part]
 
-    private enum CodingKeys: String, CodingKey { case level, parts }
+    private enum CodingKeys: String, CodingKey { case level, kind, parts }
 
-    init(_ level: Level, _ parts: [Part]) { (self.level, self.parts) = (level, parts) }
+    init(_ level: Level, _ kind: Kind, _ parts: [Part]) {
+        (self.level, self.kind, self.parts) = (level, kind.rawValue, parts)
+    }
+
+    /// The pool that has the problem, if any.
+    package var pool: String? { parts.first { $0.subject?.first == "pools" }?.subject?.dropFirst().first }
 
     package var text: String { parts.map(\.text).joined() }
 }

@@ -21,21 +21,24 @@ extension PoolReport {
 
     /// Describes the pool's failures in one problem, since they usually have one cause.
     func healthProblem(isNoNodeReady: Bool) -> ClusterProblem? {
-        let down: [BackendReport] = backends.filter { $0.state == .down }
+        let down: [BackendReport] = backends.filter { $0.state == .down && !$0.isStandby || $0.downElsewhere != nil }
         if hasOnlyUnusableBackends {
             let condition: String = backends.contains { $0.state == .up } ? "is up and has a weight" : "is up"
             let text: Part = " has no backend that \(condition)\(isNoNodeReady ? ", and no node is ready" : "")"
-            return ClusterProblem(.error, [pool, text] + list(backends))
+            return ClusterProblem(.error, .poolDown, [pool, text] + list(backends))
         }
-        let failing: [BackendReport] = backends.filter { $0.state == .up && $0.failing != nil }
+        var failing: [BackendReport] = backends.filter { $0.state == .up && ($0.failing != nil || $0.hasLostWeight) }
         let failures: [Part] = failureRateClause(namesBackend: failing.isEmpty)
+        if failures.isEmpty, failing.isEmpty { failing = backends.filter { $0.state == .up && $0.failsOften } }
         let clauses: [[Part]] = [failures, clause(failing, are: "failing"), clause(down, are: "down")].filter {
             !$0.isEmpty
         }
         guard !clauses.isEmpty else { return nil }
         let isError: Bool = !failures.isEmpty || !backends.contains { $0.state == .up && $0.failing == nil }
         let separator: [Part] = ["; "]
-        return ClusterProblem(isError ? .error : .warning, Array(clauses.joined(separator: separator)))
+        let kind: ClusterProblem.Kind =
+            !failures.isEmpty ? .requestsFailing : failing.isEmpty ? .backendDown : .backendFailing
+        return ClusterProblem(isError ? .error : .warning, kind, Array(clauses.joined(separator: separator)))
     }
 
     /// Names the members that may not be using the backend of a `single_active` pool.
@@ -43,14 +46,22 @@ extension PoolReport {
         let members: [String] = (active?.disagreements ?? [:]).map { "\($0) (\($1.replacing("_", with: " ")))" }
         guard !members.isEmpty else { return nil }
         let names: Part = Part(members.sorted().joined(separator: ", "), subject: "nodes")
-        return ClusterProblem(.error, [names, " may not be using the active backend of ", pool])
+        return ClusterProblem(.error, .activeBackend, [names, " may not be using the active backend of ", pool])
+    }
+
+    /// Names a service discovery source whose last lookup failed or found nothing.
+    var backendListProblem: ClusterProblem? {
+        guard let source = discoverySources?.first(where: { $0.state == "held" || $0.state == "missing" }) else {
+            return nil
+        }
+        let reason: String = source.lastLookupError ?? "it has no entries"
+        return ClusterProblem(.warning, .backendList, [pool, " has no current list from \(source.name): \(reason)"])
     }
 
     private func failureRateClause(namesBackend: Bool) -> [Part] {
         let failures: Double = traffic.failuresPerSecond
         guard failures >= 0.1, failures > traffic.requestsPerSecond * Self.maxFailureShare else { return [] }
-        let percent: Int = Int((100 * failures / max(failures, traffic.requestsPerSecond)).rounded())
-        var parts: [Part] = ["\(percent)% of the requests to ", pool, " fail"]
+        var parts: [Part] = ["\(traffic.failurePercent)% of the requests to ", pool, " fail"]
         if namesBackend, let worstBackend { parts += [", most of them at ", part(for: worstBackend)] }
         if backends.isEmpty { parts.append(", because it has no backends") }
         return parts
@@ -77,6 +88,29 @@ extension PoolReport {
 
     private func reason(of backend: BackendReport) -> String {
         guard backend.state == .up else { return backend.downReason ?? backend.state.rawValue }
-        return backend.failing ?? "weight \(backend.weight)"
+        if let reason = backend.failing ?? backend.downElsewhere { return reason }
+        if backend.hasLostWeight { return "its weight is reduced to \(backend.weightPercent)%" }
+        return backend.failsOften
+            ? "\(backend.traffic.failurePercent)% of its requests fail" : "weight \(backend.weight)"
+    }
+}
+
+extension BackendReport {
+    /// Whether failures have cost the backend more weight than occasional errors would.
+    fileprivate var hasLostWeight: Bool { weight > 0 && weightReason == "failures" && weightPercent <= 80 }
+
+    /// Whether many of the backend's requests fail, which retries or a large pool can hide from the pool's failure rate.
+    fileprivate var failsOften: Bool { traffic.failuresPerSecond >= 0.5 && traffic.failurePercent >= 20 }
+
+    /// Why the backend is down on another member although it is up on this one.
+    fileprivate var downElsewhere: String? {
+        guard state == .up, let other = differingStates?.first(where: { $0.state == .down }) else { return nil }
+        return "\(other.reason ?? "down") (at \(other.member))"
+    }
+}
+
+extension TrafficStats {
+    fileprivate var failurePercent: Int {
+        failuresPerSecond > 0 ? Int((100 * failuresPerSecond / max(failuresPerSecond, requestsPerSecond)).rounded()) : 0
     }
 }

@@ -118,7 +118,9 @@ package enum ReportFormatter {
 
     /// Why a backend is down, and for how long; nil when it is not.
     package static func downReason(of backend: BackendReport) -> String? {
-        backend.downStatus.map { "\($0.reason), for \(formatDuration(seconds: $0.elapsedSeconds))" }
+        backend.downStatus.map {
+            "\(backend.isStandby ? "standby: " : "")\($0.reason), for \(formatDuration(seconds: $0.elapsedSeconds))"
+        }
     }
 
     /// Formats a backend's address, with a note if connections to it use TLS.

@@ -117,7 +117,7 @@ export class BackendDialog {
     setText(this.facts, [backend.state, backend.address, backend.zone && `zone ${backend.zone}`, weight,
       `${backend.in_flight_here} in flight from this node`].filter(Boolean).join(" · "));
     setText(this.reason, reasons(backend));
-    this.reason.classList.toggle("bad", backend.state === "down");
+    this.reason.classList.toggle("bad", backend.state === "down" && !backend.standby);
     for (const tile of this.tiles) tile.update(backend.traffic);
     this.foresee?.(pool, backend);
   }

@@ -82,9 +82,10 @@ function backendRow(pool, actions) {
     const why = reasons(backend);
     setText(reason, why);
     reason.hidden = !why;
-    reason.classList.toggle("bad", backend.state === "down");
-    row.dataset.state = backend.state;
-    sign.update(backend.state === "up" && (backend.failing || backend.weight_reason === "failures") ? "degraded" : backend.state);
+    reason.classList.toggle("bad", backend.state === "down" && !backend.standby);
+    const shown = backend.standby ? "standby" : backend.state;
+    row.dataset.state = shown;
+    sign.update(backend.state === "up" && (backend.failing || backend.weight_reason === "failures") ? "degraded" : shown);
     setText(weighed, weight(backend));
     showTraffic(numbers, backend.traffic, backend.in_flight_here);
     const verb = backend.drain_decision ? "Undrain" : "Drain";
@@ -121,10 +122,12 @@ function poolRows(actions) {
     button.setAttribute("aria-expanded", String(actions.isOpen(pool.name)));
     const all = Object.values(pool.states).reduce((sum, some) => sum + some, 0);
     const working = pool.states.up ?? 0;
-    const others = ["down", "draining", "unchecked"].filter((state) => pool.states[state]).map((state) => `, ${pool.states[state]} ${state}`);
+    const standby = pool.standbys ?? 0;
+    const counts = { ...pool.states, standby, down: (pool.states.down ?? 0) - standby };
+    const others = ["down", "standby", "draining", "unchecked"].filter((state) => counts[state]).map((state) => `, ${counts[state]} ${state}`);
     setText(up, `${working} of ${all} up`);
     setText(down, others.join(""));
-    states.dataset.state = working === 0 && all > 0 ? "down" : working < all ? "partly" : "up";
+    states.dataset.state = working === 0 && all > 0 ? "down" : working + standby < all ? "partly" : "up";
     charts.ariaLabel = `Charts of ${pool.name}`;
     showTraffic(numbers, pool.traffic, pool.backends?.reduce((sum, backend) => sum + backend.in_flight_here, 0));
     const found = (pool.backends ?? []).filter(actions.isWanted);

@@ -50,6 +50,16 @@ extension StatisticsSampler {
         return overview
     }
 
+    /// Builds an overview from this node's latest sample, without querying the members.
+    func localOverview(at node: LocalNode, cluster: ClusterReport?) -> ClusterOverview {
+        var overview: ClusterOverview = ClusterOverview()
+        overview.report = self.currentReport
+        overview.snapshotUnixSeconds = Double(WallClock.unixMilliseconds) / 1_000
+        overview.cluster = cluster.map { ClusterStatus($0) }
+        overview.members = cluster?.members.map { MemberReport($0) } ?? [node.standaloneMember(0)]
+        return overview
+    }
+
     private func fetchMemberReports(onlyMember member: String?, localNode: LocalNode) async
         -> MemberStatisticsCache.QueryResult
     {

@@ -158,7 +158,8 @@ final class StatisticsSampler: Service {
         }
     }
 
-    private var currentReport: NodeReport {
+    /// The latest sample, which does not make sampling faster as ``report()`` does.
+    var currentReport: NodeReport {
         let (whole, packed, rateMeter) = self.state.withLockedValue { ($0.report, $0.packedReport, $0.rateMeter) }
         var report = whole ?? Self.unpack(packed, withRatesOf: rateMeter)
         report.sourceDiagnostics = self.dynamicSourceErrors.withLockedValue { $0 }

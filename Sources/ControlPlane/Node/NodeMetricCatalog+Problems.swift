@@ -1,0 +1,21 @@
+import Control
+
+extension NodeMetricCatalog {
+    /// Counts the problems that `apus status` and the dashboard list.
+    static func families(of problems: [ClusterProblem]) -> [MetricFamily] {
+        // Each kind has a sample of 0, so that a healthy node differs from one that is not scraped.
+        var counts: [[String]: Int] = [:]
+        for kind in ClusterProblem.Kind.allCases {
+            counts[[kind.rawValue, ClusterProblem.Level.warning.rawValue, ""]] = 0
+        }
+        for problem in problems {
+            counts[[problem.kind ?? "", problem.level.rawValue, problem.pool ?? ""], default: 0] += 1
+        }
+        let samples: [([Label], Int)] = counts.sorted { $0.key.lexicographicallyPrecedes($1.key) }.map {
+            values,
+            count in
+            (zip(["kind", "level", "pool"], values).map { Label($0, $1) }, count)
+        }
+        return MetricFamily.makeFamilies([.gauge("apus_problems", "Problems that this node sees.") { $0 }], samples)
+    }
+}
