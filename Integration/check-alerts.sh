@@ -16,12 +16,12 @@ source "$APUS_ROOT/Integration/support/servers.sh"
 source "$SUPPORT/checks.sh"
 
 LISTS=(missing empty wrong)
-POOLS=(checked refusing failing drained unweighted full "${LISTS[@]}")
+POOLS=(checked refusing failing drained unweighted full zoned "${LISTS[@]}")
 
 write_node() {
     local pool
     cat <<YAML
-node: {name: a, threads: 1, state_directory: "$WORK/state"}
+node: {name: a, zone: near, threads: 1, state_directory: "$WORK/state"}
 listeners:
   web:
     address: "127.0.0.1:0"
@@ -33,6 +33,13 @@ pools:
   stream: {backends: ["$FRAGILE"], health_check: {type: tcp, interval: 500ms, unhealthy_threshold: 1}}
   refusing: {backends: ["$FRAGILE"]}
   failing: {backends: ["$STEADY"], passive_health: {consecutive_failures: 3, max_ejected_percent: 100}}
+  roles:
+    single_active: true
+    health_check: {path: /role, interval: 500ms}
+    backends: ["$STEADY", "$FRAGILE"]
+  zoned:
+    health_check: {path: /tiny, interval: 500ms}
+    backends: [{address: "$STEADY", zone: near}, {address: "$FRAGILE", zone: far}]
   drained: {backends: ["$STEADY"]}
   unweighted: {backends: ["$STEADY"]}
   full: {backends: [{address: "$STEADY", max_connections: 1}], queue: {timeout: 60s}}
@@ -72,6 +79,13 @@ knows_the_node() {
     [[ $(curl --silent "http://$PROMETHEUS/api/v1/query?query=apus_ready" | jq --raw-output '.data.result[0].value[1]') == 1 ]]
 }
 
+# Whether the query of the Grafana panel whose title starts with $1 has a result.
+panel_has_data() {
+    jq --raw-output --arg title "$1" '.panels[] | select(.title | startswith($title)) | .targets[0].expr | gsub("[$][a-z]+"; ".*")' \
+        "$APUS_ROOT/Packaging/monitoring/grafana.json" | curl --silent --data-urlencode query@- "http://$PROMETHEUS/api/v1/query" |
+        jq --exit-status '.data.result | length > 0' >/dev/null
+}
+
 ask() {
     curl --silent --max-time "${2:-5}" --output /dev/null "http://$NODE_ADDRESS/$1" || true
 }
@@ -92,9 +106,10 @@ expect_alert() {
     expect "$1: $2" wait_until 20 is_raised "$2"
 }
 
-BACKEND_LINES='location = /broken { return 500; } location = /slow { limit_rate 10; }'
+BACKEND_LINES='location = /broken { return 500; } location = /slow { limit_rate 10; } location = /role { return 200; }'
 start_backend steady
 STEADY=127.0.0.1:$PORT
+BACKEND_LINES='location = /role { return 503; }'
 start_backend fragile
 FRAGILE=127.0.0.1:$PORT FRAGILE_GROUP=$STARTED
 head -c 10000 /dev/zero >"$WORK/www/slow"
@@ -128,9 +143,20 @@ expect_alert "all backends have weight 0" 'ApusPoolDown unweighted'
 expect_alert "all backends are at their connection limit" 'ApusPoolFull full'
 for pool in "${LISTS[@]}"; do expect_alert "a backend list is $pool, so the previous one is used" "ApusListOutdated $pool"; done
 expect "  these pools stay up" not_raised 'ApusPoolDown (missing|empty|wrong)'
+expect_alert "a standby does not respond" 'ApusBackendDown roles'
+expect_alert "requests fail at a backend" 'ApusBackendFailing refusing'
+echo 'pools: nonsense' >"$WORK/a.yaml"
+expect "an invalid file is rejected" not command_node reload
+expect_alert "the node keeps its configuration" 'ApusReloadFailed '
+write_node >"$WORK/a.yaml"
+for title in Problems 'Active backend' 'Traffic share' Round-trip 'Limit mode'; do
+    expect "the panel $title has data" wait_until 20 panel_has_data "$title"
+done
 
 log "restarting the node without valid backend lists"
 kill_group "$NODE"
+expect_alert "a node is dead" 'ApusNodeDown '
+expect_alert "all nodes are dead" 'ApusDown '
 start a "$APUS" run --config "$WORK/a.yaml"
 for pool in "${LISTS[@]}"; do expect_alert "a backend list is $pool at startup" "ApusPoolDown $pool"; done
 command_node node drain

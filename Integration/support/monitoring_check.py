@@ -12,6 +12,8 @@ import urllib.parse
 import urllib.request
 
 VARIABLES = {"$__rate_interval": "10s", "$instance": ".*", "$pool": ".*"}
+# These queries have no result in a healthy cluster of simple pools, so check-alerts.sh covers them.
+CONDITIONAL = re.compile(r"absent|count_over_time|apus_(problems|backend_standby|zone_|pool_active_|pool_limit_)")
 
 
 def board_queries(path):
@@ -88,6 +90,7 @@ def main(prometheus, folder, metrics, manual):
 
     open_queries = [*board_queries(pathlib.Path(folder) / "grafana.json"), *alert_queries(prometheus)]
     expect(f"the board and the alerts have queries ({len(open_queries)})", len(open_queries) > 25)
+    open_queries = [(name, query) for name, query in open_queries if not CONDITIONAL.search(query)]
     end = time.monotonic() + 200
     while open_queries and time.monotonic() < end:
         open_queries = [(name, query) for name, query in open_queries if not numbers(prometheus, query)]
