@@ -64,11 +64,22 @@ extension BackendHealthConsensus {
         )
         guard storeIfNotFull(record) else { return .none }
         lastCheckAt = now
+        isRechecking = false
         remainingExtraHealthChecks = max(0, remainingExtraHealthChecks - 1)
         hasLocalNodeReachedBackend = hasLocalNodeReachedBackend || finding.lastCheckPassed
         hasRequestFailedSinceLastCheck = false
         markContradictedReports(by: finding)
         return recomputeHealthState(now: now)
+    }
+
+    /// Discards all results, because another process may now serve at the backend's address.
+    ///
+    /// The caller must first stop its checker, whose history and running check concern the previous process.
+    package mutating func recheck() -> Change {
+        (state, upSince, lastCheckAt, storedReports) = (.unchecked, nil, nil, [])
+        (isRechecking, isCheckingLocally) = (true, true)
+        chooseHealthCheckingMembers()
+        return Change(checkAction: .checkNow)
     }
 
     /// Records that requests to the backend succeeded, which briefly keeps peers' reports from marking it down.
@@ -119,7 +130,7 @@ extension BackendHealthConsensus {
         switch state {
         case .up: upSince
         case .down: now
-        case .unchecked: isAddedAtRuntime ? now : nil
+        case .unchecked: isAddedAtRuntime || isRechecking ? now : nil
         }
     }
 }

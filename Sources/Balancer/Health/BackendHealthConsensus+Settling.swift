@@ -15,6 +15,8 @@ extension BackendHealthConsensus {
     }
 
     private mutating func updateState(_ votes: [StoredReport], now: Duration) -> HealthCheckHistory.Transition {
+        // Peers may still be reporting on the previous process.
+        guard !isRechecking else { return .unchanged }
         let next = HealthConsensusRule.nextState(
             from: state,
             localResult: localCheckResult,

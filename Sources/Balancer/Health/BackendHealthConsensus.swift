@@ -114,6 +114,8 @@ package struct BackendHealthConsensus: Sendable, Equatable {
     package internal(set) var isCheckingLocally = false
     /// Whether this node checks the backend even if other members do.
     package var alwaysChecks: Bool = false
+    /// Whether earlier results were discarded, and only this node's next check can decide the state.
+    package internal(set) var isRechecking: Bool = false
     /// Whether no backend of the pool is up.
     package internal(set) var isPoolDown = false
     /// The timeouts and lifetimes of health reports, which a configuration reload may change.

@@ -63,6 +63,8 @@ final class HealthChecker: TimerWheelEntry, @unchecked Sendable {
     var currentCheckID: UInt64?
     /// Why the last check failed, if its outcome does not already say so.
     var failureReason: String?
+    /// Whether the backend responded to the last check, but with an unexpected status or content.
+    private(set) var wasRejected: Bool = false
     var sourceAddresses: [SocketAddress] = []
     var measuresRoundTrip: Bool = false
     /// The round-trip time of the last connection in microseconds.
@@ -182,6 +184,12 @@ final class HealthChecker: TimerWheelEntry, @unchecked Sendable {
                 self.handler?.startScript(send: connection.send)
             }
         case .conclude(let conclusion):
+            self.wasRejected =
+                switch conclusion.failure {
+                case .status: true
+                case .invalidResponse: self.handler?.mismatch != nil
+                case .connect, .timeout, nil: false
+                }
             self.suspendKeepAliveIfBlockingChecks(didRespond: conclusion.failure == nil)
             self.closeConnection()
             self.scheduleNextCheck(after: conclusion.nextCheckDelay)

@@ -83,6 +83,14 @@ extension PoolSupervisor {
         }
     }
 
+    /// Checks an undrained backend before it gets traffic, since it may run a new release.
+    func recheck(backend index: Int) {
+        guard self.backends[index].healthState != nil else { return }
+        self.perform(.stopChecking, backend: index)
+        self.backends[index].downCauses.clearCheckFailure()
+        _ = self.updateHealthState(ofBackend: index) { health, _ in health.recheck() }
+    }
+
     /// Restarts the running checks of backends whose check port or address has changed.
     func restartRetargetedChecks() {
         guard let check = self.sharedPool.configuration.healthCheck else { return }
@@ -152,6 +160,7 @@ extension PoolSupervisor {
         self.record(roundTrip: checker.roundTrip.take(), ofBackend: backend)
         checker.measuresRoundTrip = self.zoneMap != nil
         self.backends[backend].healthCheckEnded(timeoutPhase: checker.lastTimeoutPhase, now: now)
+        self.backends[backend].didRejectCheck = checker.wasRejected
         let reason = outcome.failure?.message(detail: checker.failureReason)
         if let reason { self.backends[backend].downCauses.updateCheckFailure(reason) }
         self.applyCheckHistory(checker.history, ofBackend: backend, reason: reason ?? "reported down by other members")

@@ -11,6 +11,7 @@ extension SupervisedBackend {
     /// Whether sticky sessions may continue: the backend is healthy, and has weight 0 or is draining within the
     /// deadline.
     func mayKeepStickySessions(of pool: Pool, policy: PoolPolicy, unixMilliseconds: UInt64) -> Bool {
+        if self.isRechecking { return self.keepsStickySessions }
         guard let sticky = pool.stickySessions, self.overrides.isDraining || self.weight == 0 else { return false }
         guard policy.keepsDrainingSessions else { return false }
         var condition = self.healthInputs

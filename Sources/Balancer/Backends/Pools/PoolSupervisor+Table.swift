@@ -46,7 +46,9 @@ extension PoolSupervisor {
         let isServing = self.backends.contains {
             ($0.isUsable || isSwitching && $0.state == .up) && $0.state != .unchecked && !$0.isReportedUpOnlyByPeers
         }
-        let unchecked = self.backends.count { $0.state == .unchecked || $0.state == .up && $0.isReportedUpOnlyByPeers }
+        let unchecked = self.backends.count {
+            $0.state == .unchecked && !$0.isRechecking || $0.state == .up && $0.isReportedUpOnlyByPeers
+        }
         self.sharedPool.idleFlag.markActive()
         self.sharedPool.backendStates.withLockedValue { $0 = states }
         self.sharedPool.hasReachedUsableBackend.withLockedValue { $0 = isServing }
@@ -71,7 +73,7 @@ extension PoolSupervisor {
         switch self.policy.eligibility {
         case .singleActive: self.hold = self.restrictBackends(to: self.activeGate ?? ActiveGate()) ? .all : nil
         case .strict: self.hold = self.useCheckedBackends() ? .all : nil
-        case .lenient: self.hold = self.useBackendsWithFallbacks() ? .tcp : nil
+        case .lenient: self.hold = self.useBackendsWithFallbacks()
         }
         if !self.backends.contains(where: \.isUsable) {
             self.sharedPool.outageTracker.beginOutage(now: now.nanoseconds)
@@ -93,14 +95,14 @@ extension PoolSupervisor {
         return mustWait
     }
 
-    /// Makes the backends that are up usable, and returns whether TCP clients must wait for a first check.
+    /// Makes the backends that are up usable, and returns which clients must wait for a first check.
     ///
     /// If there are none, it falls back to backends that are ejected, overloaded, newly added, or reported down only by
     /// other members.
-    private func useBackendsWithFallbacks() -> Bool {
+    private func useBackendsWithFallbacks() -> PoolSnapshot.Hold? {
         let rule = PanicThreshold(maxDownPercent: self.sharedPool.configuration.panicThresholdPercent)
         for (index, isUsable) in rule.usabilityOfBackends(in: self.backends.map(\.state)).enumerated() {
-            self.backends[index].isUsable = isUsable
+            self.backends[index].isUsable = isUsable && !self.backends[index].isRechecking
         }
         let tierInUse = self.backends.lazy.filter { $0.isUsable && $0.weight > 0 }.map(\.configuration.backupLevel)
             .min()
@@ -108,9 +110,15 @@ extension PoolSupervisor {
             let standsIn =
                 tierInUse.map(self.backends[index].isPreferredWhileUnchecked(overBackupTier:))
                 ?? self.backends[index].isUsableAsLastResort
-            if standsIn { self.backends[index].isUsable = true }
+            if standsIn, !self.backends[index].isRechecking { self.backends[index].isUsable = true }
             if self.backends[index].isUnresolved { self.backends[index].isUsable = false }
         }
-        return self.backends.contains { $0.state == .unchecked && $0.weight > 0 && ($0.isUsable || tierInUse == nil) }
+        guard
+            self.backends.contains(where: {
+                $0.state == .unchecked && $0.weight > 0 && ($0.isUsable || tierInUse == nil)
+            })
+        else { return nil }
+        let hasFallback: Bool = self.backends.contains { $0.isUsable && $0.weight > 0 }
+        return !hasFallback && self.backends.contains { $0.isRechecking && $0.weight > 0 } ? .all : .tcp
     }
 }

@@ -132,6 +132,7 @@ package final class PoolSupervisor: @unchecked Sendable {
         )
         self.weigher = previous?.weigher
         self.zoneMap = previous?.zoneMap
+        self.removedBackends = previous?.removedBackends ?? []
         self.queueOverload = previous?.queueOverload ?? QueueOverload()
         // Do not take over the health checkers yet: they keep running for the previous supervisor until this one
         // starts.
@@ -272,6 +273,7 @@ package final class PoolSupervisor: @unchecked Sendable {
         for index in self.backends.indices {
             let new = overrides?[index] ?? BackendOverrides()
             guard new != self.backends[index].overrides else { continue }
+            if self.backends[index].overrides.isDraining, !new.isDraining { self.recheck(backend: index) }
             self.backends[index].overrides = new
             isChanged = true
             let metadata: Logger.Metadata = [

@@ -21,6 +21,8 @@ package struct SupervisedBackend: Sendable {
     var overloadDetector = BackendOverloadDetector()
     /// When the backend last passed a local health check.
     @Boxed package var lastPassedCheckAt: Duration?
+    /// Whether the backend responded to its last local health check, but with an unexpected status or content.
+    var didRejectCheck: Bool = false
     package var downCauses = BackendDownReasons()
     package var overrides = BackendOverrides()
     /// The passive health check's ejection state; nil until the backend first reaches the failure threshold.
@@ -139,13 +141,19 @@ extension SupervisedBackend {
     /// Draining and ejection do not count as down.
     var isDown: Bool { self.healthState?.state == .down }
 
+    /// Whether the backend was undrained and awaits its new health check.
+    var isRechecking: Bool { self.state == .unchecked && self.healthState?.isRechecking == true }
+
+    /// Whether the backend is down although it responds, as a replica does to a check for the primary role.
+    package var failsRoleCheck: Bool { self.state == .down && self.isDown && self.didRejectCheck }
+
     /// Whether other members report the backend as down and at most one local check has confirmed it.
     var isReportedDownOnlyByPeers: Bool { self.healthState?.isDownOnlyByPeerReports ?? false }
 
     /// Whether only other members report the backend as up, as at startup.
     ///
     /// This node may be unable to reach it.
-    var isReportedUpOnlyByPeers: Bool {
+    package var isReportedUpOnlyByPeers: Bool {
         self.healthState.map { $0.state == .up && !$0.hasLocalNodeReachedBackend } ?? false
     }
 
@@ -179,7 +187,7 @@ extension SupervisedBackend {
     /// Otherwise a backup that happens to pass its first health check sooner, such as a standby database, would receive
     /// the traffic.
     func isPreferredWhileUnchecked(overBackupTier tier: Int) -> Bool {
-        self.state == .unchecked && self.joinedAt == nil && self.configuration.backupLevel < tier
+        self.state == .unchecked && self.joinedAt == nil && !self.isRechecking && self.configuration.backupLevel < tier
     }
 
     /// Whether the backend is overloaded rather than down: its health checks time out while requests still succeed.
