@@ -1,4 +1,5 @@
-import ApusConfiguration
+package import ApusConfiguration
+import Balancing
 import Base
 import EventLoops
 import Gossip
@@ -32,7 +33,18 @@ extension SupervisedBackend {
 
     /// The drain deadline, at which remaining sticky sessions and TCP streams are closed; nil if there is none.
     func sessionDrainDeadline(of pool: Pool) -> UInt64? {
-        self.drainEndUnixMilliseconds(timeout: pool.stickySessions?.drainDeadline ?? pool.drainDeadline)
+        self.drainEndUnixMilliseconds(
+            timeout: self.keepsStickySessions ? pool.stickySessions?.drainDeadline : pool.drainDeadline
+        )
+    }
+
+    /// The time at which the drain closes tunnels, or nil if it does not.
+    ///
+    /// Sticky sessions end first, since their clients would reconnect to the same backend.
+    package func tunnelDeadline(of pool: Pool) -> UInt64? {
+        guard pool.drainsTunnels, let deadline = pool.drainDeadline else { return nil }
+        let sticky: Duration? = self.keepsStickySessions ? pool.stickySessions?.drainDeadline : nil
+        return self.drainEndUnixMilliseconds(timeout: max(deadline, sticky ?? .zero))
     }
 
     /// Returns the start of the backend's drain plus `deadline`, in Unix milliseconds, or nil without a drain or
@@ -44,6 +56,22 @@ extension SupervisedBackend {
 }
 
 extension PoolSupervisor {
+    /// How often tunnels are closed again after the deadline, since an upgrade may have been in progress.
+    static let tunnelSweepInterval: Duration = .milliseconds(500)
+
+    /// The drained and removed backends that are past the deadline for tunnels, and still have something in flight.
+    var backendsPastTunnelDeadline: [SharedBackendState] {
+        guard self.sharedPool.configuration.drainsTunnels else { return [] }
+        let (pool, wall): (Pool, UInt64) = (self.sharedPool.configuration, WallClock.unixMilliseconds)
+        let drained: [SharedBackendState] = self.backends.filter { $0.tunnelDeadline(of: pool) ?? .max <= wall }.map(
+            \.sharedState
+        )
+        let removed: [SharedBackendState] = self.removedBackends.filter { $0.areStreamsClosed && !$0.isRenamed }.map(
+            \.sharedState
+        )
+        return (drained + removed).filter { $0.load.inFlight > 0 }
+    }
+
     /// Returns the monotonic time of the next backend drain deadline, or nil if there is none.
     func nextDrainDeadline(now: Duration) -> Duration? {
         let deadlines = [

@@ -14,6 +14,7 @@ extension PoolSupervisor {
         let (now, slowStart) = (self.now(), self.slowStart)
         var next: Duration? = .earlier(self.nextDrainDeadline(now: now), self.nextRemovalDeadline)
         next = .earlier(next, self.queueOverload.endsAt)
+        if !self.backendsPastTunnelDeadline.isEmpty { next = .earlier(next, now + Self.tunnelSweepInterval) }
         // Loop by index, since an iterator would copy each large record.
         for index in self.backends.indices {
             next = .earlier(next, self.backends[index].nextTimerDeadline(slowStart, now: now))
@@ -51,6 +52,7 @@ extension PoolSupervisor {
         } else {
             self.scheduleNextEvent()
         }
+        // This follows the snapshot, so that a sticky client that reconnects gets another backend.
+        for backend in self.backendsPastTunnelDeadline { self.loopCallbacks.closeTunnels(backend) }
     }
-
 }

@@ -50,6 +50,8 @@ extension PoolSupervisor {
         package var wakeQueuedRequests: () -> Void
         /// Closes the remaining TCP streams of a removed backend.
         package var closeTCPStreams: (SharedBackendState) -> Void
+        /// Closes the tunnels of a backend that is past its drain deadline.
+        package var closeTunnels: (SharedBackendState) -> Void
         /// Retires connections to addresses that a backend no longer has.
         package var onAddressesChanged: (SharedBackendState) -> Void
         /// Closes a backend's idle connections and reports on the control loop whether there were any.
@@ -59,6 +61,7 @@ extension PoolSupervisor {
             publishSnapshot: @escaping (PoolSnapshot) -> Void,
             wakeQueuedRequests: @escaping () -> Void,
             closeTCPStreams: @escaping (SharedBackendState) -> Void = { _ in },
+            closeTunnels: @escaping (SharedBackendState) -> Void = { _ in },
             onAddressesChanged: @escaping (SharedBackendState) -> Void = { _ in },
             closeIdleConnections: @escaping (SharedBackendState, @escaping @Sendable (Bool) -> Void) -> Void = {
                 $1(false)
@@ -67,6 +70,7 @@ extension PoolSupervisor {
             self.publishSnapshot = publishSnapshot
             self.wakeQueuedRequests = wakeQueuedRequests
             self.closeTCPStreams = closeTCPStreams
+            self.closeTunnels = closeTunnels
             self.onAddressesChanged = onAddressesChanged
             self.closeIdleConnections = closeIdleConnections
         }

@@ -50,6 +50,9 @@ struct PoolSupervisorFactory: Sendable {
                 closeTCPStreams: { backend in
                     for worker in workers { worker.eventLoop.execute { worker.tcpStreams.endStreams(to: backend) } }
                 },
+                closeTunnels: { backend in
+                    for worker in workers { worker.eventLoop.execute { Tunnel.closeAll(to: backend, on: worker) } }
+                },
                 onAddressesChanged: { backend in
                     for worker in workers {
                         worker.eventLoop.execute { worker.backendAddressesChanged(backend, of: shared) }

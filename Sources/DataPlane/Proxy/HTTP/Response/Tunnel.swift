@@ -92,7 +92,18 @@ enum Tunnel {
         return isBroken ? .connectionTerminated : nil
     }
 
-    /// Sends a Close frame to a WebSocket client at shutdown, unless a frame from the backend is incomplete.
+    /// Ends an event loop's tunnels to a backend that is past its drain deadline.
+    static func closeAll(to backend: SharedBackendState, on worker: Worker) {
+        func isAffected(_ connection: ClientConnection) -> Bool {
+            connection.exchange.map { $0.stateMachine.isTunnel && $0.isInFlight(at: backend) } ?? false
+        }
+        for connection in worker.clients.connections(where: isAffected) where isAffected(connection) {
+            self.sendWebSocketGoingAway(on: connection)
+            connection.exchange?.finish(.backendWithdrawn, now: worker.now)
+        }
+    }
+
+    /// Sends a Close frame to a WebSocket client, unless a frame from the backend is incomplete.
     static func sendWebSocketGoingAway(on connection: ClientConnection) {
         guard let exchange = connection.exchange, exchange.stateMachine.response == .tunnel,
             exchange.responseBodyReader.canInsertCloseFrame
