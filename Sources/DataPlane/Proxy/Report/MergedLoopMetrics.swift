@@ -19,6 +19,8 @@ struct MergedLoopMetrics: Sendable {
     var tcpTotalsByListenerName: [String: TCPStreamTotals] = [:]
     var inFlightCount = 0
 
+    init() {}
+
     /// Collects the counters from all event loops concurrently.
     init(of workers: [Worker], only selection: MetricsSelection) async {
         let parts = workers.map { worker in worker.eventLoop.submit { PerLoopMetricsSnapshot(worker, only: selection) }

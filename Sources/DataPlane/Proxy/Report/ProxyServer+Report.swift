@@ -32,8 +32,13 @@ extension ProxyServer {
         let zones: [ZoneStatus]
         let active: ActiveBackendReport?
         var limitFallbackReason: String?
+        let pool: Pool
+        /// Whether the pool has a drain deadline, and TCP or UDP listeners to which it applies.
+        let endsStreams: Bool
 
-        init(_ supervisor: PoolSupervisor, withBackends: Bool = true) {
+        init(_ supervisor: PoolSupervisor, of server: ProxyServer, withBackends: Bool = true) {
+            self.pool = supervisor.sharedPool.configuration
+            self.endsStreams = self.pool.drainDeadline != nil && server.hasLayer4Listener(forPool: self.pool.name)
             self.backendList = supervisor.backendList
             self.backends = withBackends ? supervisor.backends : []
             self.removedBackendHealthCheckCounts = supervisor.removedBackendCheckCounts
@@ -128,7 +133,7 @@ extension ProxyServer {
                 let pool = supervisor.sharedPool.configuration
                 let isWanted =
                     includesAllBackends || pool.origin == nil || pool.healthCheck != nil || used.contains(pool.name)
-                var state = SupervisorState(supervisor, withBackends: isWanted)
+                var state = SupervisorState(supervisor, of: self, withBackends: isWanted)
                 state.limitFallbackReason = self.clusterBridge.approximateLimitReason(ofPool: pool.name)
                 return state
             }
@@ -145,7 +150,7 @@ extension ProxyServer {
     package func report(ofBackend name: String, inPool poolName: String) async -> [BackendReport]? {
         let supervisors = self.state.withLockedValue { $0.supervisors }
         guard let supervisor = supervisors.first(where: { $0.sharedPool.settings.name == poolName }),
-            let supervision = try? await self.controlLoop.submit({ SupervisorState(supervisor) }).get()
+            let supervision = try? await self.controlLoop.submit({ SupervisorState(supervisor, of: self) }).get()
         else { return nil }
         func matches(_ backend: Pool.Backend) -> Bool { backend.name == name || backend.parentEntryName == name }
         let backendList = supervision.backendList
@@ -157,6 +162,36 @@ extension ProxyServer {
             only: MetricsSelection(poolNames: [poolName], backendIDs: Set(matching))
         )
         return Self.backendReports(counts, supervision, where: matches)
+    }
+
+    /// Reports the states of a pool's backends without their counters, or returns nil if the pool does not exist.
+    ///
+    /// A backend counts as unchecked until this node has reached it. Call this on the control loop.
+    package func stateOnControlLoop(ofPool name: String) -> PoolReport? {
+        let supervisor: PoolSupervisor? = self.state.withLockedValue { state in
+            state.poolIndices[name].map { state.supervisors[$0] }
+        }
+        guard let supervisor else { return nil }
+        var pool: PoolReport = Self.poolReport(
+            supervisor.sharedPool,
+            MergedLoopMetrics(),
+            SupervisorState(supervisor, of: self)
+        )
+        for (index, backend) in supervisor.backends.enumerated()
+        where backend.state == .up && backend.isReportedUpOnlyByPeers {
+            pool.backends[index].state = .unchecked
+        }
+        return pool
+    }
+
+    private func hasLayer4Listener(forPool name: String) -> Bool {
+        self.state.withLockedValue { state in
+            guard let index = state.poolIndices[name] else { return false }
+            return state.configuration.listeners.contains { listener in
+                listener.tcpRoutes?.contains { $0.poolIndex == index } == true
+                    || listener.udpSessionLimits != nil && listener.routes.contains { $0.target == .pool(index) }
+            }
+        }
     }
 
     /// Returns the number of exchanges in flight, without building a full report.
@@ -213,6 +248,7 @@ extension ProxyServer {
             pool.approximateLimitReason = supervisorState.limitFallbackReason
         }
         pool.active = supervisorState.active
+        pool.hasHealthCheck = sharedPool.configuration.healthCheck != nil
         if !supervisorState.zones.isEmpty {
             pool.zones = supervisorState.zones.map { zone in
                 PoolReport.Zone(
@@ -237,6 +273,9 @@ extension ProxyServer {
         let (backendList, now) = (supervisorState.backendList, WallClock.unixMilliseconds)
         // The wall-clock time at which the monotonic clock was 0.
         let origin = WallClock.unixNanoseconds &- NIODeadline.now().uptimeNanoseconds
+        // A check that several backends pass does not test for a role.
+        let hasStandbys: Bool =
+            supervisorState.pool.singleActive != nil && supervisorState.backends.count { $0.state == .up } == 1
         let current = supervisorState.backends.indices.filter { isIncluded(backendList.configuredBackends[$0]) }.map {
             index in
             var backend = BackendReport(backendList.configuredBackends[index], backendList.backends[index])
@@ -263,7 +302,13 @@ extension ProxyServer {
             backend.failing = known.failureDescription
             backend.servesStickySessions = known.keepsStickySessions
             if known.keepsStickySessions { backend.recentStickySessions = sum?.stickySessionCount }
-            backend.drainDeadlineUnixSeconds = known.drainDeadlineMilliseconds.map { Int(clamping: $0 / 1_000) }
+            if known.keepsStickySessions || supervisorState.endsStreams {
+                backend.drainDeadlineUnixSeconds = known.drainDeadlineMilliseconds.map { Int(clamping: $0 / 1_000) }
+            }
+            backend.tunnelDeadlineUnixSeconds = known.tunnelDeadline(of: supervisorState.pool).map {
+                Int(clamping: $0 / 1_000)
+            }
+            backend.isStandby = hasStandbys && known.failsRoleCheck
             backend.downStatus = known.downCauses.primaryCause.map { cause in
                 .init(reason: cause.message, elapsedSeconds: max(.zero, PoolSupervisor.now - cause.since) / .seconds(1))
             }
@@ -312,6 +357,9 @@ extension BackendReport {
         self.configuredEntryName = configured.parentEntryName
         let own = configured.parentEntryName == nil ? nil : configured.resolvedAddresses.first
         self.address = (own ?? configured.address).text
+        if case .host = configured.address {
+            self.otherAddresses = (own == nil ? configured.resolvedAddresses : [configured.address]).map(\.text)
+        }
         self.zone = configured.zone
         self.configuredWeight = configured.weight
         let inFlight = shared.load.inFlight
