@@ -44,7 +44,11 @@ struct AdminCommandBodyCodecTests {
             ("{}", "the body must have exactly one of 'weight' and 'drain'"),
             (#"{"expires": "1h"}"#, "the body must have exactly one of 'weight' and 'drain'"),
             (#"{"weight": 1, "drain": true}"#, "the body must have exactly one of 'weight' and 'drain'"),
-            (#"{"wieght": 1, "drain": true}"#, #"unknown key "wieght"; known keys are weight, drain, expires, keep"#),
+            (
+                #"{"wieght": 1, "drain": true}"#,
+                #"unknown key "wieght"; known keys are weight, drain, expires, keep, min_up"#
+            ),
+            (#"{"drain": false, "min_up": 1}"#, "min_up must be a number of backends, and requires drain: true"),
             (#"{"weight": -1}"#, "weight must be 0 to 256, or null for the configured one"),
             (#"{"weight": 257}"#, "weight must be 0 to 256, or null for the configured one"),
             (#"{"weight": 1.5}"#, "weight must be 0 to 256, or null for the configured one"),

@@ -67,6 +67,25 @@ struct ClusterProblemTests {
         )
     }
 
+    @Test("a standby is no problem, but a backend that is sick or down on one member is")
+    func backends() {
+        var overview = overview([.up, .down])
+        overview.report.pools[0].backends[1].isStandby = true
+        #expect(lines(overview) == [])
+        var other = overview.report
+        other.pools[0].backends[0].state = .down
+        other.pools[0].backends[0].downReason = "refused"
+        var total = overview
+        total.report.add(other, fromMember: "lb-2")
+        #expect(lines(total) == ["warning: b0 of api is down: refused (at lb-2)"])
+        overview.report.pools[0].backends[0].traffic = TrafficStats(requests: 600, failures: 300, inFlight: 0)
+        #expect(lines(overview) == ["warning: b0 of api is failing: 50% of its requests fail"])
+        overview.report.pools[0].backends[0].weightReason = "failures"
+        overview.report.pools[0].backends[0].weightPercent = 25
+        #expect(lines(overview) == ["warning: b0 of api is failing: its weight is reduced to 25%"])
+        #expect(overview.findProblems().map { [$0.kind, $0.pool] } == [["backend_failing", "api"]])
+    }
+
     @Test("a pool without a usable backend says why each is unused")
     func unused() {
         var overview = overview([.up, .draining])

@@ -174,4 +174,11 @@ import Testing
         #expect(all.prefix(2).map(\.match.path) == [.regex("/old/(.*)"), .exact("/old")])
         #expect(try routes(redirect).all.first?.match.path == .prefix("/old"))
     }
+
+    @Test("access_log off applies to its own locations")
+    func quietLocation() throws {
+        let site = "server { location /ping { access_log off; return 204; } location / { return 200; } }"
+        #expect(try nginx("access_log /a.log; \(site)").yaml.ranges(of: "access_log: ").count == 1)
+        #expect(try !nginx(site).yaml.contains("access_log: "))
+    }
 }

@@ -302,4 +302,18 @@ struct AccessLogTests {
             #expect(try directory.text(of: "access.log").contains(log.expected))
         }
     }
+
+    @Test("a route can turn the log off, also if it is chosen by the body")
+    func quietRoute() async throws {
+        let routes =
+            "routes: [{match: {path: /quiet}, pool: main, access_log: off}, "
+            + "{match: {body: {prefix: x}}, respond: {status: 200}, access_log: off}, {pool: main}]"
+        let lines = try await lines(Backend.responding(), routes: routes) { node in
+            let client = try node.client()
+            _ = try client.get("/quiet")
+            _ = try client.exchange(Request.with("POST", body: "x"))
+            _ = try client.get("/loud")
+        }
+        #expect(lines.map(\.target) == ["/loud"])
+    }
 }

@@ -19,6 +19,19 @@ struct FirstCheckTests {
         return supervisor
     }
 
+    @Test("other members' reports do not bring an undrained backend up")
+    func recheck() throws {
+        let supervisor = try self.supervisor()
+        defer { supervisor.stop() }
+        _ = supervisor.backends[0].healthState?.recheck()
+        for (backend, member) in [(0, "a"), (0, "b"), (1, "a"), (1, "b")] {
+            let isUp = BackendHealthConsensus.Observation(isUp: true, consecutiveResults: 9, age: .zero)
+            _ = supervisor.receive(isUp, aboutBackend: backend, from: member)
+        }
+        supervisor.publishSnapshot()
+        #expect(supervisor.backends.map(\.isUsable) == [false, true])
+    }
+
     @Test("local results are awaited even if other members report the backends as up")
     func awaited() throws {
         let supervisor = try self.supervisor()

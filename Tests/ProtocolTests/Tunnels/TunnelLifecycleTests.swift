@@ -59,6 +59,21 @@ struct TunnelLifecycleTests {
         }
     }
 
+    @Test("drain_tunnels sends Close 1001 at the deadline, also if a reload enables it")
+    func drainDeadline() async throws {
+        let backend = try HealthCheckedBackend()
+        try await serve(yaml: yaml([backend]), stopping: [backend.backend]) { node in
+            try await node.untilReady()
+            let client = try node.client()
+            let socket = try client.webSocket("/ws")
+            #expect(try await node.put("/v1/pools/main/backends/b0", #"{"drain": true}"#).status == 200)
+            try await node.reload(yaml([backend]) + "\n    drain_deadline: 0s\n    drain_tunnels: true")
+            #expect(try socket.next().payload == [0x03, 0xE9])
+            #expect(try client.hasEnded())
+            try await node.until(#"apus_backend_in_flight{pool="main",backend="b0"}"#, is: 0)
+        }
+    }
+
     @Test("a backend that goes down loses its tunnels, also those from before a reload, and no other does")
     func backendDown() async throws {
         let backends = [try HealthCheckedBackend(), try HealthCheckedBackend()]
