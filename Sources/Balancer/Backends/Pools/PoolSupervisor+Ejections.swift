@@ -1,0 +1,96 @@
+import ApusConfiguration
+import Base
+import Gossip
+import Health
+import Logging
+
+/// Passive health checks, which eject a backend after consecutive failures.
+extension PoolSupervisor {
+    /// Handles a backend that has reached the threshold of consecutive failures.
+    package func failureThresholdReached(backend backendState: SharedBackendState, lastFailure: BackendFailure) {
+        guard let backend = self.backendList.index(of: backendState) else { return }
+        // Trigger an active check to see whether the backend fails for all requests.
+        _ = self.updateHealthState(ofBackend: backend) { $0.recordFailureThresholdReached(now: $1) }
+        guard let limits = self.ejectionLimits else { return }
+        let now = self.now()
+        let ejected = self.backends.count(where: \.isEjected)
+        let isAllowed = ejected < limits.maxEjected(of: self.backends.count)
+        var ejection = self.backends[backend].ejection ?? PassiveEjection()
+        let outcome = ejection.handleFailureThreshold(
+            limits,
+            mayEject: isAllowed,
+            cause: lastFailure.ejectionCause,
+            lastSuccessAt: self.backends[backend].healthState?.lastRequestSuccessAt,
+            now: now
+        )
+        self.backends[backend].ejection = ejection
+        switch outcome {
+        case .ejected(let until):
+            self.backends[backend].checkCounts.ejections &+= 1
+            let seconds = (until - now).nanoseconds / 1_000_000_000
+            let metadata: Logger.Metadata = ["seconds": "\(seconds)", "reason": "\(lastFailure.message)"]
+            self.log(backendIndex: backend, "backend ejected: too many consecutive failures", metadata, level: .warning)
+            let count = self.backendList.passiveHealthRules?.consecutiveFailureThreshold ?? 0
+            self.backends[backend].downCauses.recordEjection(
+                "\(count) consecutive failures, last: \(lastFailure.message)",
+                now: now
+            )
+            self.scheduleSnapshotUpdate(isUrgent: true)
+        case .limitReached:
+            guard self.ejectionLimitLog.allow(self.backendList.gossipIDs[backend], at: now) else { break }
+            self.log(
+                backendIndex: backend,
+                "failing backend not ejected: ejection limit reached",
+                ["reason": "\(lastFailure.message)", "remedy": "repair the backends, or raise max_ejected_percent"],
+                level: .warning
+            )
+        case .alreadyEjected:
+            break
+        }
+    }
+
+    /// The limits on ejections; nil where no backend may be ejected.
+    private var ejectionLimits: PassiveEjection.Limits? {
+        guard self.backendList.canEjectBackends, let health = self.sharedPool.configuration.passiveHealth else {
+            return nil
+        }
+        return PassiveEjection.Limits(
+            baseDuration: health.baseEjectionTime,
+            maxDuration: health.maxEjectionTime,
+            maxEjectedPercent: health.maxEjectedPercent
+        )
+    }
+
+    /// Ends expired ejections and returns whether there were any.
+    func endExpiredEjections(now: Duration) -> Bool {
+        var isChanged = false
+        for index in self.backends.indices where self.backends[index].ejection?.endIfExpired(now: now) == true {
+            self.ejectionEnded(forBackend: index)
+            isChanged = true
+        }
+        return isChanged
+    }
+
+    /// Ends an ejection early if a passed health check proves recovery.
+    ///
+    /// Returns whether it did.
+    func endEjectionIfRecovered(ofBackend backendIndex: Int) -> Bool {
+        guard !self.backends[backendIndex].isDown,
+            self.backends[backendIndex].ejection?.endEjectionOnPassingCheck(now: self.now()) == true
+        else {
+            return false
+        }
+        self.forgetFailures(ofBackend: backendIndex)
+        self.ejectionEnded(forBackend: backendIndex)
+        return true
+    }
+
+    /// Resets a backend's failure streak after its ejection.
+    func ejectionEnded(forBackend backendIndex: Int) {
+        self.backends[backendIndex].sharedState.failureStreak.recordSuccess()
+        // Resetting the failure streak with `recordSuccess()` also flags a successful request. Clear that flag, since there was none.
+        _ = self.backends[backendIndex].sharedState.failureStreak.takeSucceededSinceLastCall()
+        self.backends[backendIndex].downCauses.clearEjection()
+        self.log(backendIndex: backendIndex, "backend ejection ended", [:])
+    }
+}
