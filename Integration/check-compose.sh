@@ -77,6 +77,8 @@ broken_drain() {
     esac
     exec /usr/bin/apus "$@"'
 }
+# The health check passes on the broken release.
+broken_deploy() { configuration 's|path: /health|path: /vital|'; }
 broken_weight() { broken_drain; }
 # Backend selection ignores in-flight requests.
 broken_uneven_front() { configuration '/^  work:/,/^  vital:/s/least_connections/round_robin/'; }

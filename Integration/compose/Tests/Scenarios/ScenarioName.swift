@@ -13,6 +13,7 @@ enum ScenarioName: String, CaseIterable {
     case sickBackend = "sick-backend"
     case zones = "zones"
     case drain = "drain"
+    case deploy = "deploy"
     case weight = "weight"
     case unevenFront = "uneven-front"
     case exactLimits = "exact-limits"
