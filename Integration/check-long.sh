@@ -56,6 +56,7 @@ step "documented limits" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-scale.sh
 step "other CAs and DNS updates" "$APUS_ROOT/Integration/check-certificates.sh" caddy vault updates
 step "OIDC with Glewlwyd" "$APUS_ROOT/Integration/checks/glewlwyd/check.sh"
 step "database failovers" "$APUS_ROOT/Integration/checks/databases/check.sh"
+step "application deploys" "$APUS_ROOT/Integration/checks/deploys/check.sh"
 step "large rollout over a slow network" "$APUS_ROOT/Integration/check-large-rollout.sh"
 step "tracing" "$APUS_ROOT/Integration/check-traces.sh"
 step "alert rules" "$APUS_ROOT/Integration/check-alerts.sh"
