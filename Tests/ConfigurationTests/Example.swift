@@ -153,7 +153,8 @@ enum Example {
             deduplicationWindow: .seconds(300),
             baseEjectionTime: .seconds(1),
             maxEjectionTime: .seconds(60),
-            maxEjectedPercent: 100
+            maxEjectedPercent: 100,
+            hasExplicitTimes: true
         ),
         maxIdleConnections: 0,
         timeouts: .init(connect: .seconds(1), response: .seconds(3_600), idle: .seconds(86_400)),

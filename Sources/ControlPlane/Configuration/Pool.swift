@@ -295,4 +295,6 @@ package struct PassiveHealth: Sendable, Equatable {
     ///
     /// One backend can always be ejected, unless this is 0 or it is the only one. Default 50.
     package var maxEjectedPercent: Int
+    /// Whether the configuration sets an ejection time, which then holds however busy the pool is.
+    package var hasExplicitTimes: Bool = false
 }

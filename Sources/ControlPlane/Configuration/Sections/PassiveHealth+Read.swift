@@ -18,6 +18,7 @@ extension PassiveHealth {
         passive.baseEjectionTime = section.duration("base_ejection") ?? passive.baseEjectionTime
         passive.maxEjectionTime =
             section.duration("max_ejection") ?? max(passive.maxEjectionTime, passive.baseEjectionTime)
+        passive.hasExplicitTimes = section.field("base_ejection") != nil || section.field("max_ejection") != nil
         passive.maxEjectedPercent = section.integer("max_ejected_percent") ?? passive.maxEjectedPercent
         if passive.maxEjectionTime < passive.baseEjectionTime, let field = section.field("max_ejection") {
             field.reportError(
