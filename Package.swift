@@ -397,10 +397,13 @@ let package = Package(
         ),
         .testTarget(
             name: "Simulation",
-            dependencies: [
-                "ApusConfiguration", "Balancing", "Base", "ClientLimits", "ClusterLimits", "Gossip", "Health",
-                "HTTPWire", "Routing", "SharedTables", "Statistics",
-            ]
+            dependencies: modules(
+                [
+                    "ApusConfiguration", "Backends", "Balancing", "Base", "ClientLimits", "ClusterLimits", "Gossip",
+                    "Health", "HTTPWire", "Routing", "SharedTables", "Statistics",
+                ],
+                and: nio + nioEmbedded + logging
+            )
         ),
         .testTarget(name: "TidyTests"),
         .testTarget(
