@@ -49,27 +49,26 @@ import Testing
     }
 
     /// Describes a pick: the backend's index, or why there is none.
-    private func text(_ pick: borrowing BackendPickResult) -> String {
+    private func text(_ pick: borrowing AdmissionResult) -> String {
         switch pick {
-        case .backend(let lease): "\(lease.backend.indexInPool ?? -1)"
-        case .full: "full"
-        case .awaitingGrant: "awaiting grant"
-        case .none: "none"
+        case .lease(let lease): "\(lease.backend.indexInPool ?? -1)"
+        case .wait(let reason): "\(reason)"
+        case .rejected: "rejected"
         }
     }
 
     /// Picks a backend and describes the result.
     private func pickResult(_ pool: PerLoopPoolState, tried: TriedBackends = TriedBackends()) -> String {
-        self.text(pool.acquireBackend(hashKey: 0, tried: tried, now: 0))
+        self.text(pool.admission.admit(.request, BackendPickContext(triedBackends: tried), now: 0))
     }
 
-    /// Picks a sticky session's backend and describes the result.
+    /// Picks for a client that is pinned to a backend, and describes the result.
     private func pickResult(
         _ pool: PerLoopPoolState,
         at backend: PerLoopBackendState,
         tried: TriedBackends = TriedBackends()
     ) -> String {
-        self.text(pool.acquireStickyBackend(backend, tried: tried, now: 0))
+        self.text(pool.admission.admit(.request, BackendPickContext(triedBackends: tried), pinned: backend, now: 0))
     }
 
     private func report(_ supervisor: PoolSupervisor, _ inFlight: Int, from member: String) {
@@ -97,13 +96,13 @@ import Testing
         let pool = self.loopPool(supervisor)
         #expect(supervisor.backendList.hasConnectionLimits)
         let first = pool.backends[0]
-        let pick = pool.acquireBackend(hashKey: 0, tried: TriedBackends(), now: 0)
-        let second = pool.acquireBackend(hashKey: 0, tried: TriedBackends(), now: 0)
-        let third = pool.acquireBackend(hashKey: 0, tried: TriedBackends(), now: 0)
+        let pick = pool.admission.admit(.request, BackendPickContext(), now: 0)
+        let second = pool.admission.admit(.request, BackendPickContext(), now: 0)
+        let third = pool.admission.admit(.request, BackendPickContext(), now: 0)
         let texts = [self.text(pick), self.text(second), self.text(third)]
-        #expect(!texts.contains("full"))
-        #expect(self.pickResult(pool) == "full")
-        #expect(self.pickResult(pool, at: first) == "full")
+        #expect(!texts.contains("capacity"))
+        #expect(self.pickResult(pool) == "capacity")
+        #expect(self.pickResult(pool, at: first) == "capacity")
         _ = consume pick
         #expect(self.pickResult(pool, at: first) == "0")
         withExtendedLifetime(second) {}
@@ -115,8 +114,8 @@ import Testing
         let pool = self.loopPool(supervisor)
         var tried = TriedBackends()
         for backend in pool.backends { tried.insert(backend) }
-        #expect(self.pickResult(pool, tried: tried) == "none")
-        #expect(self.pickResult(pool, at: pool.backends[1], tried: tried) == "none")
+        #expect(self.pickResult(pool, tried: tried) == "recovery")
+        #expect(self.pickResult(pool, at: pool.backends[1], tried: tried) == "recovery")
         #expect(supervisor.sharedPool.requestSlots?.count == 0)
     }
 
@@ -149,13 +148,13 @@ import Testing
     @Test func in_flight_requests_still_count_after_a_reload() throws {
         let before = try self.supervisor("max_connections: 2")
         let old = self.loopPool(before)
-        let pick = old.acquireBackend(hashKey: 0, tried: TriedBackends(), now: 0)
+        let pick = old.admission.admit(.request, BackendPickContext(), now: 0)
         let found = self.text(pick)
-        #expect(found != "full")
+        #expect(found != "capacity")
         let after = try self.supervisor("max_connections: 1, keepalive: 0", previous: before)
         let new = self.loopPool(after)
-        #expect(self.pickResult(new) == "full")
+        #expect(self.pickResult(new) == "capacity")
         _ = consume pick
-        #expect(self.pickResult(new) != "full")
+        #expect(self.pickResult(new) != "capacity")
     }
 }

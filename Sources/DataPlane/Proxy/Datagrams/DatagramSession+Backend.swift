@@ -112,8 +112,8 @@ extension DatagramSession {
             self.releaseBackend(now: now)
             self.backend = nil
         }
+        if pool !== self.pool.successor { self.triedBackends = TriedBackends() }
         self.pool = pool
-        self.triedBackends = TriedBackends()
     }
 
     /// Whether the backend address was removed from DNS and has either stopped responding or outlived its grace period.
@@ -143,8 +143,9 @@ extension DatagramSession {
     private func connectToBackend(mayRetryFailedBackends: Bool, now: UInt64) -> DeliveryResult? {
         var mayRetryFailedBackends = mayRetryFailedBackends && !self.triedBackends.isEmpty
         while true {
-            switch self.pool.acquireBackend(hashKey: self.loadBalancingHashKey, tried: self.triedBackends, now: now) {
-            case .backend(let lease):
+            switch self.pool.admission.admit(.udpSession, self.pickContext, now: now) {
+            case .lease(let lease):
+                self.pool = lease.pool
                 let backend = lease.backend
                 if self.backend !== backend { self.failedBackendAddressCount = 0 }
                 self.backend = backend
@@ -159,11 +160,10 @@ extension DatagramSession {
                     self.pool.recordFailure(.backendUnreachable, backend: backend)
                     guard self.triedBackends.insert(backend) else { return .undeliverable(.noBackend) }
                 }
-            case .full:
-                return .undeliverable(.backendsFull)
-            case .awaitingGrant:
+            case .wait:
                 return .awaitingGrant
-            case .none:
+            case .rejected(let reason):
+                guard reason == .recovery else { return .undeliverable(.backendsFull) }
                 guard mayRetryFailedBackends else { return .undeliverable(.noBackend) }
                 mayRetryFailedBackends = false
                 self.triedBackends = TriedBackends()
@@ -209,14 +209,11 @@ extension DatagramSession {
         self.backendAddress = address
     }
 
-    /// The key for hash-based load balancing.
-    ///
-    /// UDP always hashes the client's address and ignores the pool's `hash_key`.
-    private var loadBalancingHashKey: UInt64 {
-        if case .none = self.pool.settings.hashKeySource {
-            0
-        } else {
-            HashKeySource.clientAddressHashKey(self.addressPair.client.address)
-        }
+    /// Hash algorithms use the client's address, regardless of the pool's `hash_key`.
+    private var pickContext: BackendPickContext {
+        BackendPickContext(
+            hashKey: HashKeySource.clientAddressHashKey(self.addressPair.client.address),
+            triedBackends: self.triedBackends
+        )
     }
 }

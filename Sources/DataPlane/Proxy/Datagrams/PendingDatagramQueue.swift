@@ -45,10 +45,6 @@ extension DatagramSession {
         } onFailure: {
             self.end(.backendsFull, now: self.listener.worker.now)
         }
-        held.quotaWaiter?.onReload = { successor in
-            self.move(to: successor, now: successor.worker.now)
-            self.queueAwaitingConnectionQuota([], now: successor.worker.now)
-        }
         if held.quotaWaiter == nil { self.end(.backendsFull, now: now) }
     }
 
@@ -68,7 +64,9 @@ extension DatagramSession {
         while let datagram = self.pendingDatagrams?.datagrams.first {
             switch self.sendWithFailover(datagram, now: now) {
             case .awaitingGrant:
-                guard self.pendingDatagrams?.quotaWaiter?.triedBackends.indices != self.triedBackends.indices else {
+                let pool: PerLoopPoolState = self.pool.current
+                let triedBefore: TriedBackends? = self.pendingDatagrams?.quotaWaiter?.triedBackends
+                guard triedBefore?.indices(in: pool) != self.triedBackends.indices(in: pool) else {
                     return false
                 }
                 // A backend refused the datagram. Re-enter the pool's queue, so that the session waits for quota under

@@ -20,7 +20,7 @@ extension Exchange {
 
     func upstreamConnected(_ upstream: UpstreamConnection) {
         guard let pool = self.pool else { return }
-        pool.markBackendReachable()
+        pool.admission.connectSucceeded()
         pool.observeRoundTrip(of: upstream.transport, to: upstream.backend)
         self.attach(upstream, pool: pool, now: self.worker.now)
     }

@@ -153,33 +153,35 @@ final class Exchange {
 
     /// Sends the request to a backend, or queues it, or fails with `reason` if no backend is left.
     func pickBackend(from pool: PerLoopPoolState, orFailWith reason: LocalResponseReason = .noBackend, now: UInt64) {
-        // A first attempt must wait behind the requests already queued for a backend. A retry skips the queue.
-        if self.pickContext.triedBackends.isEmpty, pool.hasQueuedRequests {
-            if let lease = self.pickContext.acquireStickyOnlyBackend(from: pool, now: now) {
-                self.sendRequest(using: lease, of: pool, now: now)
-            } else {
-                QueuedRequest.findOrCreate(for: self).enterQueue(of: pool, now: now)
-            }
-            return
-        }
-        switch self.pickContext.acquireBackend(from: pool, for: self.connection, now: now) {
-        case .backend(let lease): self.sendRequest(using: lease, of: pool, now: now)
-        case .none: QueuedRequest.findOrCreate(for: self).handleNoBackend(in: pool, because: reason, now: now)
-        default: QueuedRequest.findOrCreate(for: self).enterQueue(of: pool, after: reason, now: now)
+        switch pool.admission.admit(.request, self.pickContext, pinned: self.pinnedBackend(in: pool), now: now) {
+        case .lease(let lease): self.sendRequest(using: lease, of: pool, now: now)
+        case .wait(let wait): QueuedRequest.findOrCreate(for: self).wait(for: wait, in: pool, after: reason, now: now)
+        case .rejected: self.respond(reason, now: now)
         }
     }
 
-    /// Moves an exchange with no active attempt to the pool that replaced its pool in a reload.
-    func changePool(to successor: PerLoopPoolState) {
-        self.pool = successor
-        self.pickContext.move(to: successor)
-        self.backend = nil
+    /// Returns the backend to which NTLM or similar authentication has pinned the client, if any.
+    func pinnedBackend(in pool: PerLoopPoolState) -> PerLoopBackendState? {
+        pool.mayHavePerClientOrHostConnections ? self.connection.pinnedConnections?.pinnedBackend(in: pool) : nil
+    }
+
+    /// Moves an exchange with no current attempt to another configuration of its pool.
+    func changePool(to pool: PerLoopPoolState) {
+        guard self.pool !== pool else { return }
+        self.pool = pool
+        self.pickContext.move(to: pool)
+        self.backend = self.backend.flatMap(pool.index(of:)).map { pool.backends[$0] }
     }
 
     // MARK: Send
 
     /// Sends the request to the selected backend, on a pooled connection if possible.
     func sendRequest(using lease: consuming BackendLease, of pool: PerLoopPoolState, now: UInt64) {
+        guard lease.pool === pool else {
+            let successor: PerLoopPoolState = lease.pool
+            self.changePool(to: successor)
+            return self.sendRequest(using: lease, of: successor, now: now)
+        }
         let backend = lease.backend
         self.backend = backend
         self.attempt = UpstreamAttempt(lease)

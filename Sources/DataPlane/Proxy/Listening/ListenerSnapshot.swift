@@ -36,7 +36,7 @@ final class ListenerSnapshot {
     var poolNames: [String] { self.pools.map(\.settings.name) }
 
     /// Returns the pool that a route refers to, with its current backends and their health.
-    func pool(at index: Int) -> PerLoopPoolState { self.pools[index].replacementOrSelf }
+    func pool(at index: Int) -> PerLoopPoolState { self.pools[index].current }
 
     func with(_ policy: PeerPolicy) -> ListenerSnapshot {
         var settings: ListenerSettings = self.settings

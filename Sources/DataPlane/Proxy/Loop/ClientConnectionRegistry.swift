@@ -100,13 +100,13 @@ final class ClientConnectionRegistry {
     }
 
     /// Fails over the exchanges still awaiting a response from a backend that is down, and closes its tunnels.
-    func failOverExchanges(from backend: PerLoopBackendState, of pool: PerLoopPoolState, now: UInt64) {
+    func failOverExchanges(from backend: PerLoopBackendState, now: UInt64) {
         // Identify the backend by its ``SharedBackendState``, since a tunnel opened before a reload holds a different
         // ``PerLoopBackendState`` for it.
         let down = backend.shared
         for connection in self.connections(where: { $0.exchange?.isInFlight(at: down) == true }) {
             guard let exchange = connection.exchange, exchange.isInFlight(at: down) else { continue }
-            exchange.perform(BackendFailover.backendWentDown(exchange, backend, of: pool, now: now), now: now)
+            exchange.perform(BackendFailover.backendWentDown(exchange, now: now), now: now)
         }
     }
 

@@ -254,13 +254,13 @@ final class Worker: @unchecked Sendable {
 
     /// Dispatches the requests in a pool's wait queue if its backends have capacity.
     func dispatchQueuedRequests(in sharedPool: SharedPoolState) {
-        self.perLoopState(of: sharedPool)?.dispatchQueuedRequests()
+        self.perLoopState(of: sharedPool)?.admission.dispatchQueuedRequests()
     }
 
     /// Wakes another event loop to dispatch its queued requests for a pool.
     func wakeQueuedRequests(in sharedPool: SharedPoolState, onLoop loopIndex: Int) {
         let other = self.allWorkers[loopIndex]
-        other.eventLoop.execute { other.perLoopState(of: sharedPool)?.dispatchQueueOrWakeOtherLoop() }
+        other.eventLoop.execute { other.perLoopState(of: sharedPool)?.admission.dispatchQueueOrWakeOtherLoop() }
     }
 
     /// Calls the event source's `iterationEnded()` at the end of the current event loop iteration.

@@ -17,12 +17,11 @@ struct BackendLease: ~Copyable {
         self.acquiredAt = now
     }
 
-    deinit { self.pool.leaseEnded(at: self.backend, acquiredAt: self.acquiredAt) }
+    deinit { self.pool.admission.leaseEnded(at: self.backend, acquiredAt: self.acquiredAt) }
 
     /// Transfers this in-flight request to the pool and backend objects that replace the current ones after a reload.
     mutating func move(to replacementPool: PerLoopPoolState, backend: PerLoopBackendState) {
-        replacementPool.inFlightCounter.acquireSlotIgnoringLimit()
-        self.pool.inFlightCounter.releaseSlot()
+        self.pool.admission.leaseMoved(to: replacementPool)
         self.pool = replacementPool
         self.backend = backend
     }

@@ -32,19 +32,8 @@ final class PerLoopPoolState: @unchecked Sendable {
     /// While they stay so, updates skip the search for connections to close and requests to fail over.
     private var areAllBackendsInService = false
     var metrics: PoolMetrics
-    let inFlightCounter: PerLoopPoolInFlightCounter
-    let waitQueue = PoolWaitQueue()
-    var awaitedBackends: AwaitedBackends = AwaitedBackends()
-    /// The queued requests whose backend accepts only existing sticky sessions.
-    ///
-    /// They may overtake older requests.
-    var waitersForStickyOnlyBackends: [any PoolWaiter] = []
-    /// The number of queued UDP sessions, mirrored requests and retries that await a share of a cluster-wide connection limit.
-    var clusterQuotaWaiterCount: Int = 0
-    /// The rank time of the queued request that is being dispatched, or nil if the queue is not being dispatched.
-    var dispatchingRequestArrivalTime: UInt64?
-    /// The requests waiting for a backend to recover; created on first use.
-    var recoveryQueue: RecoveryQueue?
+    let admissionState: PoolAdmission.State
+    var admission: PoolAdmission { PoolAdmission(self) }
     /// Sends requests mirrored to this pool; created on first use.
     private var mirrorSender: MirrorSender?
     /// The HTTP/2 connections, or nil if the pool uses only HTTP/1.1.
@@ -57,8 +46,11 @@ final class PerLoopPoolState: @unchecked Sendable {
     ///
     /// It finishes its requests and keeps no idle connections.
     private(set) var isReplacedByReload = false
-    /// Whether a timer is set to dispatch the queue of this removed pool.
-    var isPollingQueue: Bool = false
+    /// The pool that has this one's name after a reload; nil if this one is still in use or was removed.
+    @inline(__always)
+    var successor: PerLoopPoolState? { self.isReplacedByReload ? self.findSuccessor() : nil }
+    /// This pool, or the one that a reload has put in its place.
+    var current: PerLoopPoolState { self.successor ?? self }
 
     /// Creates a pool, carrying over the metrics of the `previous` pool of that name.
     init(worker: Worker, shared: SharedPoolState, snapshot: PoolSnapshot, previous: PerLoopPoolState? = nil) {
@@ -74,13 +66,22 @@ final class PerLoopPoolState: @unchecked Sendable {
         self.perLoopBackendList = previous?.perLoopBackendList.map {
             PerLoopBackendList(snapshot.backendList, previous: $0)
         }
-        self.inFlightCounter = previous?.inFlightCounter ?? PerLoopPoolInFlightCounter()
-        self.inFlightCounter.applyReloadedLimit(of: shared)
-        self.waitQueue.isNewestFirst = snapshot.servesNewestFirst
+        self.admissionState = PoolAdmission.State(shared, snapshot, previous: previous?.admissionState)
         self.metrics = previous?.metrics ?? PoolMetrics()
         if shared.settings.isHTTP2 || shared.settings.negotiatesProtocol {
             self.http2Pool = HTTP2ConnectionPool(pool: self)
         }
+    }
+
+    private func findSuccessor() -> PerLoopPoolState? {
+        self.worker.pools.first { $0.settings.name == self.settings.name && !$0.isReplacedByReload }
+    }
+
+    /// Returns the index of a backend that may come from before a reload, or nil if the pool no longer has it.
+    func index(of backend: PerLoopBackendState) -> Int? {
+        let list: [SharedBackendState] = self.backendList.backends
+        if let index = backend.indexInPool, index < list.count, list[index] === backend.shared { return index }
+        return self.backendList.index(of: backend.shared)
     }
 
     /// The current backends, in order.
@@ -93,7 +94,7 @@ final class PerLoopPoolState: @unchecked Sendable {
     private func makePerLoopBackendList() -> PerLoopBackendList {
         let loopBackends = PerLoopBackendList(self.snapshot.backendList)
         // A request that began before a reload counts in the metrics of the current pool.
-        if self.isReplacedByReload, let current = self.replacementPool, !current.isReplacedByReload {
+        if let current = self.successor {
             loopBackends.shareCounters(of: current.perLoopBackendList ?? current.makePerLoopBackendList())
         }
         for (index, backend) in loopBackends.backends.enumerated() {
@@ -115,23 +116,17 @@ final class PerLoopPoolState: @unchecked Sendable {
         let backendList = self.snapshot.backendList
         self.snapshot = snapshot
         self.hasConnectionLimits = snapshot.backendList.hasConnectionLimits
+        self.admissionState.apply(snapshot)
         if snapshot.backendList !== backendList {
             for backend in self.perLoopBackendList?.updateReturningRemoved(to: snapshot.backendList) ?? [] {
                 self.cleanUpRemovedBackend(backend)
             }
             if self.hasConnectionLimits { self.closeExcessConnections() }
         }
-        self.awaitedBackends = AwaitedBackends()
         let wasSteady = self.areAllBackendsInService
         self.areAllBackendsInService = snapshot.areAllBackendsInService
         if !wasSteady || !self.areAllBackendsInService { self.moveTrafficOffOutOfServiceBackends() }
-        self.waitQueue.isNewestFirst = snapshot.servesNewestFirst
-        if self.waitQueue.first != nil {
-            self.shared.setFirstRank(self.waitQueue.firstRank, loop: self.worker.index)
-            self.publishQueuedRequestDemand()
-        }
-        self.dispatchQueueOrWakeOtherLoop()
-        if snapshot.isUsableByBackend.contains(true) { self.recoveryQueue?.retryOldestRequest() }
+        self.admission.snapshotChanged()
     }
 
     /// Closes the idle connections and TCP streams of out-of-service backends and fails over their requests, as needed.
@@ -170,7 +165,7 @@ final class PerLoopPoolState: @unchecked Sendable {
             let isLeft = self.snapshot.shouldFailOver(fromBackend: index)
             let isNew = isLeft && !backend.didFailOverRequests
             backend.didFailOverRequests = isLeft
-            if isNew { self.worker.clients.failOverExchanges(from: backend, of: self, now: self.worker.now) }
+            if isNew { self.worker.clients.failOverExchanges(from: backend, now: self.worker.now) }
         }
     }
 
@@ -178,10 +173,7 @@ final class PerLoopPoolState: @unchecked Sendable {
     func retire(successor: PerLoopPoolState?) {
         self.isReplacedByReload = true
         self.closeAllIdleConnections()
-        self.continueQueues(in: successor)
-        // Wake queued requests in the replacement pool. Other event loops may have switched to it earlier, and were not
-        // notified of requests that finished in the old pool since.
-        successor?.backendSlotFreed()
+        self.admission.continueQueues(in: successor)
     }
 
     // MARK: Connections

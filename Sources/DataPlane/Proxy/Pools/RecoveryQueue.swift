@@ -50,26 +50,3 @@ final class RecoveryQueue: TimerWheelEntry {
         worker.timers.setDeadline(self, now: worker.now, after: Self.retryInterval)
     }
 }
-
-extension PerLoopPoolState {
-    /// Queues a request until a backend recovers.
-    ///
-    /// Returns false if the queue is full or the outage has lasted longer than a backend restart would.
-    func enqueueUntilBackendRecovers(_ waiter: any PoolWaiter, hasWaitedBefore: Bool, now: UInt64) -> Bool {
-        let outage = self.shared.outageTracker
-        outage.beginOutage(now: now)
-        guard hasWaitedBefore || outage.isWithinRestartGracePeriod(now: now),
-            outage.tryAddWaiter(limit: self.settings.maxQueuedRequests - self.shared.queuedRequestCount)
-        else { return false }
-        let queue = self.recoveryQueue ?? RecoveryQueue(of: self)
-        self.recoveryQueue = queue
-        queue.insert(waiter)
-        return true
-    }
-
-    /// Records that a backend connection succeeded, so that the requests waiting for a recovery can be retried.
-    func markBackendReachable() {
-        self.shared.outageTracker.endOutage()
-        self.recoveryQueue?.didLastConnectSucceed = true
-    }
-}

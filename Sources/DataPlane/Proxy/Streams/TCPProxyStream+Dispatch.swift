@@ -27,16 +27,7 @@ extension TCPProxyStream {
             self.end(.noRoute)
             return
         }
-        self.assignPool(snapshot.pool(at: index), now: now)
-    }
-
-    /// Assigns the TCP stream to a pool and starts backend selection.
-    private func assignPool(_ pool: PerLoopPoolState, now: UInt64) {
-        self.pool = pool
-        // TCP streams always hash the client's address, regardless of the pool's `hash_key`.
-        let isHashed = if case .none = pool.settings.hashKeySource { false } else { true }
-        self.hashKey = isHashed ? HashKeySource.clientAddressHashKey(self.clientInfo.address) : 0
-        self.connectOrQueue(in: pool, now: now)
+        self.connectOrQueue(in: snapshot.pool(at: index), now: now)
     }
 
     /// Connects to a backend, or queues the stream, or ends it with `reason` if no backend is left.
@@ -45,86 +36,59 @@ extension TCPProxyStream {
         orFailWith reason: LocalResponseReason = .noBackend,
         now: UInt64
     ) {
-        // A replaced pool no longer learns of health checks or switches.
-        if pool.isReplacedByReload, let successor = pool.replacementPool, successor.shared.configuration.isStrict {
-            (self.triedBackends, self.backend) = (TriedBackends(), nil)
-            self.assignPool(successor, now: now)
-            return
-        }
-        // A new TCP stream must not overtake those already queued. A retry skips the queue, since it has had its turn.
-        if self.triedBackends.isEmpty, pool.hasQueuedRequests {
-            self.enterQueue(pool, now: now)
-            return
-        }
-        switch self.pickBackend(in: pool, now: now) {
-        case .backend(let lease): self.connect(lease, of: pool, now: now)
-        case .none: self.end(reason)
-        default: self.enterQueue(pool, now: now)
+        let pool: PerLoopPoolState = pool.current
+        self.pool = pool
+        switch pool.admission.admit(.tcpStream, self.pickContext, now: now) {
+        case .lease(let lease): self.connect(lease, now: now)
+        case .wait:
+            pool.admission.enqueue(self) { self.setDeadline(.queue, now: now, after: pool.settings.queueTimeout) }
+        case .rejected: self.end(reason)
         }
     }
 
-    private func pickBackend(in pool: PerLoopPoolState, now: UInt64) -> BackendPickResult {
-        guard pool.snapshot.hold == nil, pool.snapshot.activeGate?.isExpired(now: .nanoseconds(now)) != true else {
-            return .full
-        }
-        return pool.acquireBackend(hashKey: self.hashKey, tried: self.triedBackends, now: now)
+    /// Hash algorithms use the client's address, regardless of the pool's `hash_key`.
+    private var pickContext: BackendPickContext {
+        BackendPickContext(
+            hashKey: HashKeySource.clientAddressHashKey(self.clientInfo.address),
+            triedBackends: self.triedBackends
+        )
     }
 
     // MARK: Waiting
 
-    private func enterQueue(_ pool: PerLoopPoolState, now: UInt64) {
-        guard pool.enqueue(self) else {
-            self.end(.queueFull)
-            return
-        }
-        self.setDeadline(.queue, now: now, after: pool.settings.queueTimeout)
-        if pool.isReplacedByReload {
-            pool.continueQueues(in: pool.replacementPool)
-            return
-        }
-        // A backend may have gained capacity just before this stream was queued, and nothing else would wake the
-        // stream.
-        pool.dispatchQueuedRequests()
-    }
-
     func retryBackendPick() -> Bool {
         guard let pool = self.pool, self.isQueued else { return true }
         let now = self.worker.now
-        switch self.pickBackend(in: pool, now: now) {
-        case .backend(let lease):
+        switch pool.admission.admit(.tcpStream, self.pickContext, isQueued: true, now: now) {
+        case .lease(let lease):
             if self.clientSide?.connection.hasPeerClosed == true { self.observeWastedWait(now: now) }
-            pool.dequeue(self)
-            self.connect(lease, of: pool, now: now)
-            return true
-        case .full: return false
-        case .awaitingGrant: return false
-        case .none:
-            self.end(.noBackend)
-            return true
+            pool.admission.dequeue(self)
+            self.connect(lease, now: now)
+        case .wait: return false
+        case .rejected: self.end(.noBackend)
         }
+        return true
     }
 
     var preferredBackend: PerLoopBackendState? { nil }
 
     func rejectAsQueueFull() {
-        self.pool?.dequeue(self)
+        self.pool?.admission.dequeue(self)
         self.end(.queueFull)
     }
 
     func move(to replacementPool: PerLoopPoolState) {
         guard let pool = self.pool, self.isQueued else { return }
-        pool.dequeue(self)
-        self.triedBackends = TriedBackends()
-        self.backend = nil
-        self.assignPool(replacementPool, now: self.worker.now)
+        pool.admission.dequeue(self)
+        self.connectOrQueue(in: replacementPool, now: self.worker.now)
     }
 
     // MARK: Connecting
 
     /// Opens a connection to the backend that was selected for this stream.
-    private func connect(_ lease: consuming BackendLease, of pool: PerLoopPoolState, now: UInt64) {
-        let backend = lease.backend
-        self.backend = backend
+    private func connect(_ lease: consuming BackendLease, now: UInt64) {
+        let (pool, backend): (PerLoopPoolState, PerLoopBackendState) = (lease.pool, lease.backend)
+        (self.pool, self.backend) = (pool, backend)
         self.lease = consume lease
         self.stateMachine.connectStarted()
         guard let failover = BackendAddressFailover(backend.shared, timeout: pool.settings.connectTimeout) else {

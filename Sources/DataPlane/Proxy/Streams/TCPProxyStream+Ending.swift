@@ -181,7 +181,7 @@ extension TCPProxyStream {
         guard self.stateMachine.phase != .finished else { return }
         self.stateMachine.markFinished()
         self.stats.failureReason = self.stats.failureReason ?? reason
-        if self.isQueued { self.pool?.dequeue(self) }
+        if self.isQueued { self.pool?.admission.dequeue(self) }
         if sendReset { self.clientSide?.connection.reset() } else { self.clientSide?.connection.close() }
         self.backendSide?.connection.reset()
     }
@@ -198,7 +198,7 @@ extension TCPProxyStream {
         guard !self.stats.isLoggedAndCounted else { return }
         self.stats.isLoggedAndCounted = true
         self.worker.timers.remove(self)
-        if self.isQueued { self.pool?.dequeue(self) }
+        if self.isQueued { self.pool?.admission.dequeue(self) }
         self.releaseLease()
         if self.backend == nil, self.stats.failureReason == .queueTimeout || self.stats.failureReason == .clientGone {
             self.observeWastedWait(now: now)

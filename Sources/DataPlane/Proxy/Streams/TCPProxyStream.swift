@@ -72,7 +72,6 @@ final class TCPProxyStream: TimerWheelEntry, PoolWaiter {
     /// The backend addresses being tried; nil once connecting has succeeded or failed.
     var addressFailover: BackendAddressFailover?
     var triedBackends = TriedBackends()
-    var hashKey: UInt64 = 0
 
     var stats = TCPStreamStats()
     /// Whether the stream counts as in flight, which starts with backend selection.

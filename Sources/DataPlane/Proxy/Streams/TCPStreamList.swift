@@ -95,7 +95,6 @@ extension TCPProxyStream {
         self.lease?.move(to: successor, backend: backend)
         self.pool = successor
         self.backend = backend
-        self.triedBackends = TriedBackends()
         if successor.shouldCloseTCPStreams(at: backend), self.stateMachine.phase == .open {
             self.end(.backendWithdrawn)
         }

@@ -39,21 +39,27 @@ final class MirrorSender {
     ///
     /// Returns false if it must first wait for quota under a cluster-wide connection limit.
     private func sendOrDropUnlessAwaitingQuota(_ requestCopy: MirrorRequestBuffer, now: UInt64) -> Bool {
-        guard self.inFlightCount < Self.maxInFlight, !self.pool.isReplacedByReload else {
+        if let successor = self.pool.successor {
+            return successor.ensureMirrorSender().sendOrDropUnlessAwaitingQuota(requestCopy, now: now)
+        }
+        // The copy's PROXY header was written for the pool as it was when the request began.
+        guard self.inFlightCount < Self.maxInFlight, !self.pool.isReplacedByReload,
+            self.pool.settings.proxyProtocolVersion == requestCopy.pool.settings.proxyProtocolVersion
+        else {
             self.drop(requestCopy)
             return true
         }
-        switch self.pool.acquireBackend(hashKey: requestCopy.hashKey, tried: TriedBackends(), now: now) {
-        case .backend(let lease): self.startSending(requestCopy, lease, now: now)
-        case .awaitingGrant: return false
-        default: self.drop(requestCopy)
+        switch self.pool.admission.admit(.mirror, BackendPickContext(hashKey: requestCopy.hashKey), now: now) {
+        case .lease(let lease): self.startSending(requestCopy, lease, now: now)
+        case .wait: return false
+        case .rejected: self.drop(requestCopy)
         }
         return true
     }
 
     private func drop(_ requestCopy: MirrorRequestBuffer) {
         self.pool.worker.requestBufferUsage.bufferedBytes -= requestCopy.bufferedBytes
-        self.pool.metrics.droppedMirrorRequests &+= 1
+        self.pool.current.metrics.droppedMirrorRequests &+= 1
     }
 
     private func startSending(_ requestCopy: MirrorRequestBuffer, _ lease: consuming BackendLease, now: UInt64) {

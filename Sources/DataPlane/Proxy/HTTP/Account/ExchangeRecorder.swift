@@ -106,7 +106,7 @@ enum ExchangeRecorder {
             return
         }
         // If a reload replaced the pool, count the request in the new one, since only current pools appear in metrics.
-        let pool = own.replacementOrSelf
+        let pool = own.current
         if let reason { pool.metrics.errorsByReason.increment(Int(reason.rawValue)) }
         if let errorDetail, reason?.timeoutCause == nil {
             pool.metrics.invalidResponsesByViolation[errorDetail.violatedRule, default: 0] &+= 1

@@ -14,7 +14,7 @@ final class QueuedRequest: PoolWaiter {
     /// It is kept while backend selection is retried.
     private(set) var recoveryWait: BackendRecoveryWait?
     /// Why earlier attempts failed before the request was queued.
-    private var failureBeforeQueueing: LocalResponseReason?
+    private var failureBeforeQueueing: LocalResponseReason = .noBackend
     private var queuedAt: UInt64 = 0
     private var hasUnreportedWait: Bool = false
 
@@ -42,25 +42,23 @@ final class QueuedRequest: PoolWaiter {
         }
         if self.hasClientDisconnected(now: now) {
             self.observeWastedWait(now: now)
-            pool.dequeue(self)
+            pool.admission.dequeue(self)
             self.exchange.abort(.clientGone, now: now)
             return true
         }
         if !self.triedBackends.isEmpty { self.allowRetryOnRecoveredBackends(of: pool) }
-        switch self.exchange.pickContext.acquireBackend(from: pool, for: self.exchange.connection, now: now) {
-        case .backend(let lease):
-            pool.dequeue(self)
+        let pinned: PerLoopBackendState? = self.exchange.pinnedBackend(in: pool)
+        switch pool.admission.admit(.request, self.exchange.pickContext, pinned: pinned, isQueued: true, now: now) {
+        case .lease(let lease):
+            pool.admission.dequeue(self)
             self.exchange.sendRequest(using: lease, of: pool, now: now)
-            return true
-        case .awaitingGrant:
-            return false
-        case .full:
-            return false
-        case .none:
-            pool.dequeue(self)
-            self.handleNoBackend(in: pool, because: self.failureBeforeQueueing ?? .noBackend, now: now)
-            return true
+        case .wait(let wait):
+            guard wait == .recovery else { return false }
+            pool.admission.dequeue(self)
+            self.wait(for: wait, in: pool, after: self.failureBeforeQueueing, now: now)
+        case .rejected: self.exchange.respond(self.failureBeforeQueueing, now: now)
         }
+        return true
     }
 
     /// Removes recovered backends from a queued request's list of tried backends, so that its retry may use them again.
@@ -70,14 +68,14 @@ final class QueuedRequest: PoolWaiter {
         guard self.exchange.stateMachine.canWaitForBackendRecovery else { return }
         let isChanged = self.exchange.pickContext.triedBackends.removeAll { backend in
             backend.counts.lastSuccessTime > self.queuedAt
-                || backend.indexInPool.map { pool.snapshot.isDownByBackend[$0] } == true
+                || pool.index(of: backend).map { pool.snapshot.isDownByBackend[$0] } == true
         }
-        if isChanged { pool.publishQueuedRequestDemand() }
+        if isChanged { pool.admission.publishQueuedRequestDemand() }
     }
 
     var preferredBackend: PerLoopBackendState? {
         self.exchange.pickContext.stickySession?.stickyBackend
-            ?? self.exchange.pool.flatMap { self.exchange.connection.pinnedConnections?.pinnedBackend(in: $0) }
+            ?? self.exchange.pool.flatMap { self.exchange.pinnedBackend(in: $0) }
     }
 
     /// Whether the request is queued for lack of a free backend, and not just awaiting its share of a cluster-wide limit.
@@ -121,39 +119,33 @@ final class QueuedRequest: PoolWaiter {
 
     func move(to replacementPool: PerLoopPoolState) {
         guard self.isQueued else { return }
+        if self.isWaitingForBackendRecovery { self.exchange.pickContext.triedBackends = TriedBackends() }
         self.leaveQueue()
         let now = self.exchange.worker.now
         self.exchange.changePool(to: replacementPool)
         self.exchange.stateMachine.upstreamDetached()
-        self.exchange.pickBackend(from: replacementPool, now: now)
+        self.exchange.pickBackend(from: replacementPool, orFailWith: self.failureBeforeQueueing, now: now)
     }
 
-    /// Queues the request, or rejects it if the queue is full.
+    /// Queues the request in the current pool, or ends it if it cannot wait.
     ///
     /// `reason` is why earlier attempts failed.
-    func enterQueue(of pool: PerLoopPoolState, after reason: LocalResponseReason = .noBackend, now: UInt64) {
-        guard !self.exchange.connection.input.isHalfClosed || pool.shared.queuedDemand.isAwaitingClusterConnectionSlot
-        else {
-            self.exchange.abort(.clientGone, now: now)
-            return
+    func wait(for wait: AdmissionResult.Wait, in pool: PerLoopPoolState, after reason: LocalResponseReason, now: UInt64)
+    {
+        let pool: PerLoopPoolState = pool.current
+        self.exchange.changePool(to: pool)
+        guard wait != .recovery else { return self.handleNoBackend(in: pool, because: reason, now: now) }
+        guard !self.exchange.connection.input.isHalfClosed || wait == .quota else {
+            return self.exchange.abort(.clientGone, now: now)
         }
-        guard pool.enqueue(self) else {
-            self.exchange.respond(.queueFull, now: now)
-            return
+        pool.admission.enqueue(self) {
+            self.recoveryWait = nil
+            self.queuedAt = now
+            self.hasUnreportedWait = true
+            if reason != .noBackend { self.failureBeforeQueueing = reason }
+            self.exchange.stateMachine.requestQueued()
+            self.exchange.connection.setDeadline(.exchange, now: now, after: pool.settings.queueTimeout)
         }
-        self.recoveryWait = nil
-        self.queuedAt = now
-        self.hasUnreportedWait = true
-        if reason != .noBackend { self.failureBeforeQueueing = reason }
-        self.exchange.stateMachine.requestQueued()
-        self.exchange.connection.setDeadline(.exchange, now: now, after: pool.settings.queueTimeout)
-        if pool.isReplacedByReload {
-            pool.continueQueues(in: pool.replacementPool)
-            return
-        }
-        // A backend may have gained capacity just before this request was queued, and nothing else would wake the
-        // request.
-        pool.dispatchQueuedRequests()
     }
 
     // MARK: Waiting for recovery when all backends are down or refuse connections
@@ -169,14 +161,14 @@ final class QueuedRequest: PoolWaiter {
     var isWaitingForBackendRecovery: Bool { self.isQueued && self.recoveryWait != nil }
 
     /// Waits for a backend to recover if that is possible; otherwise sends an error response.
-    func handleNoBackend(in pool: PerLoopPoolState, because latestReason: LocalResponseReason, now: UInt64) {
+    private func handleNoBackend(in pool: PerLoopPoolState, because latestReason: LocalResponseReason, now: UInt64) {
         let awaited = self.recoveryWait
         // The last connect error is more informative than "no backend".
         let reason = latestReason == .noBackend ? awaited?.reason ?? latestReason : latestReason
         guard pool.snapshot.hasRecoverableBackend || latestReason != .noBackend,
             let until = awaited?.deadline ?? self.recoveryDeadline(in: pool, after: reason, now: now), until > now,
             self.exchange.stateMachine.canWaitForBackendRecovery, !self.exchange.connection.input.isHalfClosed,
-            pool.enqueueUntilBackendRecovers(self, hasWaitedBefore: awaited != nil, now: now)
+            pool.admission.enqueueUntilBackendRecovers(self, hasWaitedBefore: awaited != nil, now: now)
         else {
             self.exchange.respond(reason, now: now)
             return
@@ -184,7 +176,6 @@ final class QueuedRequest: PoolWaiter {
         self.recoveryWait = BackendRecoveryWait(deadline: until, reason: reason)
         self.exchange.stateMachine.backendRecoveryWaitBegan()
         self.exchange.connection.setDeadline(.exchange, now: now, after: until - now)
-        if pool.isReplacedByReload { pool.continueQueues(in: pool.replacementPool) }
     }
 
     /// Returns the deadline for a backend to recover after this failure, or nil if waiting cannot help.
@@ -209,9 +200,9 @@ final class QueuedRequest: PoolWaiter {
 
     func leaveQueue() {
         if self.isWaitingForBackendRecovery {
-            self.exchange.pool?.recoveryQueue?.remove(self)
+            self.exchange.pool?.admission.endRecoveryWait(of: self)
         } else {
-            self.exchange.pool?.dequeue(self)
+            self.exchange.pool?.admission.dequeue(self)
         }
     }
 }

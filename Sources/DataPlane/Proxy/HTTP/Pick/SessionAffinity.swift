@@ -65,47 +65,15 @@ final class SessionAffinity {
         }
     }
 
-    /// Selects the sticky session's backend if it is available, or else another.
-    ///
-    /// `hashKey` chooses that other backend if the pool uses hash-based load balancing.
-    func acquireBackend(from pool: PerLoopPoolState, hashKey: UInt64, tried: TriedBackends, now: UInt64)
-        -> BackendPickResult
-    {
-        if let stickyBackend = self.stickyBackend {
-            switch pool.acquireStickyBackend(stickyBackend, tried: tried, now: now) {
-            case .backend(let lease):
-                self.cookieState.routingResult = .kept
-                return .backend(lease)
-            // The whole pool is full, so no other backend has a slot either; wait for the session's backend.
-            case .full: return .full
-            case .awaitingGrant: return .awaitingGrant
-            case .none: self.cookieState.routingResult = pool.stickyMissReason(stickyBackend, tried: tried)
-            }
-        }
-        if let substitute = self.cookieState.fallbackHashKey {
-            return pool.acquireFallbackBackend(hashKey: substitute, tried: tried, now: now)
-        }
-        return pool.acquireBackend(hashKey: hashKey, tried: tried, now: now)
-    }
-
-    /// Selects the sticky session's backend if that backend accepts only existing sessions.
-    ///
-    /// Other queued requests cannot use such a backend, so this request may bypass the queue.
-    func acquireStickyOnlyBackend(from pool: PerLoopPoolState, tried: TriedBackends, now: UInt64) -> BackendLease? {
-        guard let stickyBackend = self.stickyBackend, let index = stickyBackend.indexInPool,
-            !pool.snapshot.selectionTable.acceptsNewRequests(index),
-            case .backend(let lease) = pool.acquireStickyBackend(stickyBackend, tried: tried, now: now)
-        else { return nil }
-        self.cookieState.routingResult = .kept
-        return lease
-    }
+    /// Records whether the session got its backend, or why not.
+    func record(_ result: StickySession.Result) { self.cookieState.routingResult = result }
 
     /// Moves the sticky session to the pool that replaced its pool in a reload.
     ///
     /// That pool must also be sticky.
     func move(to replacementPool: PerLoopPoolState) {
         guard let stickyBackend = self.stickyBackend else { return }
-        self.stickyBackend = replacementPool.backends.first { $0.shared === stickyBackend.shared }
+        self.stickyBackend = replacementPool.index(of: stickyBackend).map { replacementPool.backends[$0] }
         if self.stickyBackend == nil { self.cookieState.routingResult = .removed }
     }
 

@@ -115,7 +115,7 @@ enum BackendFailover {
             pool.worker.unloggedFailures.add(.closedOnReuse(pool: pool.settings.name))
         }
         exchange.cancelAttempt()
-        pool.recoveryQueue?.didLastConnectSucceed = false
+        pool.admission.attemptFailed()
         // Do not count connect errors again for a request that is already waiting for a backend to recover.
         let isKnown =
             exchange.extras?.queuedRequest?.recoveryWait != nil
@@ -164,23 +164,13 @@ enum BackendFailover {
     ///
     /// A tunnel is closed so that its client reconnects; otherwise a tunnel to a dead host would hang until its
     /// timeout.
-    static func backendWentDown(
-        _ exchange: Exchange,
-        _ downBackend: PerLoopBackendState,
-        of pool: PerLoopPoolState,
-        now: UInt64
-    ) -> Step {
+    static func backendWentDown(_ exchange: Exchange, now: UInt64) -> Step {
         if exchange.stateMachine.isTunnel { return .finish(.backendDown) }
-        guard let exchangePool = exchange.pool, exchange.attempt != nil, !exchange.hasPartialResponse,
+        guard let pool = exchange.pool, exchange.attempt != nil, !exchange.hasPartialResponse,
             !RequestHedging.fallBackToEarlierAttempt(exchange, after: .connection(.backendDown), now: now),
             exchange.stateMachine.tryFailOverFromDownBackend()
         else { return .wait }
-        self.abandonBackend(exchange, exchangePool, after: .connection(.backendDown))
-        if exchangePool !== pool {
-            // A reload has replaced the pool in which the exchange began.
-            exchange.changePool(to: pool)
-            exchange.pickContext.triedBackends.insert(downBackend)
-        }
+        self.abandonBackend(exchange, pool, after: .connection(.backendDown))
         return .pick(pool, orFailWith: .connectionTerminated)
     }
 
@@ -258,7 +248,7 @@ extension Exchange {
         case .reconnect(let backend, let pool): self.connect(to: backend, of: pool, now: now)
         case .pick(let pool, let reason): self.pickBackend(from: pool, orFailWith: reason, now: now)
         case .noBackend(let pool, let reason):
-            QueuedRequest.findOrCreate(for: self).handleNoBackend(in: pool, because: reason, now: now)
+            QueuedRequest.findOrCreate(for: self).wait(for: .recovery, in: pool, after: reason, now: now)
         case .finish(let reason): self.finish(reason, now: now)
         case .fail(let reason): self.fail(reason, now: now)
         }

@@ -181,6 +181,7 @@ enum RequestHedging {
     private static func restoreEarlierAttempt(_ exchange: Exchange) {
         guard let extras = exchange.extras, let earlier = extras.hedgedFirstAttempt.take() else { return }
         exchange.releaseBackends()
+        exchange.changePool(to: earlier.lease.pool)
         exchange.backend = earlier.backend
         exchange.stats.requestSentAt = earlier.requestSentAt
         exchange.attempt = consume earlier

@@ -66,22 +66,13 @@ enum RetryHandler {
         }
         guard let tried = self.excludedBackendsIfRetryAllowed(of: exchange, pool: pool, now: now) else { return nil }
         switch self.acquireUntriedBackend(for: exchange, tried: tried, pool: pool, now: now) {
-        case .backend(let lease): return .send(lease, pool)
-        case .awaitingGrant:
-            // A slot of the pool's own limit may be the one that this response occupies.
-            if pool.inFlightCounter.requestSlots != nil,
-                !pool.backendList.configuredBackends.contains(where: { $0.maxConnections != nil })
-            {
-                break
-            }
+        case .lease(let lease): return .send(lease, pool)
+        case .wait(let reason):
+            if pool.admission.lacksOnlyPoolSlot(reason, tried: tried) { break }
             guard self.holdResponse(of: exchange, tried: tried, pool: pool, now: now) else { return nil }
             return .wait
-        default:
-            // Retry anyway if only the pool-wide concurrency limit is in the way, since discarding this response frees
-            // the capacity needed.
-            guard pool.inFlightCounter.requestSlots?.hasFreeSlot == false, !pool.hasQueuedRequests,
-                pool.snapshot.selectionTable.hasFreeSlot(tried: tried.indices)
-            else { return nil }
+        case .rejected(let reason):
+            guard pool.admission.lacksOnlyPoolSlot(reason, tried: tried) else { return nil }
         }
         exchange.pickContext.triedBackends = tried
         return .pick(pool, orFailWith: .noBackend)
@@ -95,9 +86,9 @@ enum RetryHandler {
         func tryAcquire() -> Bool {
             if exchange.extras?.heldResponse === held {
                 switch self.acquireUntriedBackend(for: exchange, tried: tried, pool: pool, now: pool.worker.now) {
-                case .backend(let lease): held.lease = consume lease
-                case .awaitingGrant: return false
-                default: break
+                case .lease(let lease): held.lease = consume lease
+                case .wait: return false
+                case .rejected: break
                 }
             }
             held.release()
@@ -150,10 +141,10 @@ enum RetryHandler {
             let tried = self.excludedBackendsIfRetryAllowed(of: exchange, pool: pool, now: now)
         {
             switch self.acquireUntriedBackend(for: exchange, tried: tried, pool: pool, now: now) {
-            case .backend(let lease): return self.startNextAttempt(of: exchange, lease, isHedge: hedges, pool: pool)
-            case .awaitingGrant:
+            case .lease(let lease): return self.startNextAttempt(of: exchange, lease, isHedge: hedges, pool: pool)
+            case .wait:
                 self.retryWhenClusterQuotaGranted(exchange, tried: tried, isHedge: hedges, pool: pool, now: now)
-            default: break
+            case .rejected: break
             }
         }
         exchange.connection.setDeadline(.exchange, now: now, after: whole - waited)
@@ -194,10 +185,10 @@ enum RetryHandler {
             else { return true }
             let now: UInt64 = pool.worker.now
             switch self.acquireUntriedBackend(for: exchange, tried: tried, pool: pool, now: now) {
-            case .backend(let lease):
+            case .lease(let lease):
                 exchange.perform(self.startNextAttempt(of: exchange, lease, isHedge: isHedge, pool: pool), now: now)
-            case .awaitingGrant: return false
-            default: break
+            case .wait: return false
+            case .rejected: break
             }
             return true
         }
@@ -209,7 +200,7 @@ enum RetryHandler {
     {
         var tried: TriedBackends = exchange.pickContext.triedBackends
         guard exchange.stateMachine.canFailOver, let backend = exchange.backend, tried.insert(backend),
-            pool.snapshot.selectionTable.hasUntriedBackend(excluding: tried.indices),
+            pool.admission.hasUntriedBackend(excluding: tried),
             self.acquireRetryPermit(for: exchange, pool: pool, now: now)
         else { return nil }
         return tried
@@ -224,18 +215,16 @@ enum RetryHandler {
         pool: PerLoopPoolState,
         now: UInt64
     )
-        -> BackendPickResult
+        -> AdmissionResult
     {
-        var kept: TriedBackends = exchange.pickContext.triedBackends
-        exchange.pickContext.triedBackends = tried
-        defer { exchange.pickContext.triedBackends = kept }
-        switch exchange.pickContext.acquireBackend(from: pool, for: exchange.connection, now: now) {
-        case .backend(let lease):
-            kept = tried
-            return .backend(lease)
-        case .awaitingGrant: return .awaitingGrant
-        case .full: return .full
-        case .none: return .none
+        var context: BackendPickContext = exchange.pickContext
+        context.triedBackends = tried
+        switch pool.admission.admit(.extraAttempt, context, pinned: exchange.pinnedBackend(in: pool), now: now) {
+        case .lease(let lease):
+            exchange.pickContext.triedBackends = tried
+            return .lease(lease)
+        case .wait(let reason): return .wait(reason)
+        case .rejected(let reason): return .rejected(reason)
         }
     }
 }

@@ -1,24 +1,7 @@
+import Backends
 import Balancing
 
-/// The result of picking a backend.
-enum BackendPickResult: ~Copyable {
-    case backend(BackendLease)
-    /// All eligible backends are at their connection limits, so the request may be queued.
-    case full
-    /// The request must wait for this node to be granted a larger share of a cluster-wide connection limit.
-    case awaitingGrant
-    /// No backend is eligible for the request, so queueing for capacity would not help.
-    case none
-
-    var isAwaitingClusterQuota: Bool {
-        switch self {
-        case .awaitingGrant: true
-        default: false
-        }
-    }
-}
-
-/// The backends that a request has tried, which retries avoid.
+/// The backends that a request has tried, which retries avoid even after a reload.
 struct TriedBackends {
     /// The tried backends.
     ///
@@ -45,12 +28,20 @@ struct TriedBackends {
         return self.backends.count < count
     }
 
-    func contains(_ backend: PerLoopBackendState) -> Bool { self.backends.contains { $0 === backend } }
+    private func contains(_ backend: PerLoopBackendState) -> Bool {
+        self.backends.contains { $0.load === backend.load }
+    }
 
-    /// The current indices of the tried backends that are still in the pool.
-    var indices: TriedBackendIndices {
+    /// Returns the indices of the tried backends that the pool has.
+    @inline(__always)
+    func indices(in pool: PerLoopPoolState) -> TriedBackendIndices {
         var tried = TriedBackendIndices()
-        for backend in self.backends { if let index = backend.indexInPool { tried.insertIfNotFull(index) } }
+        for backend in self.backends {
+            // A renamed backend keeps the in-flight counter of its server.
+            let index: Int? =
+                pool.index(of: backend) ?? pool.backendList.backends.firstIndex { $0.load === backend.load }
+            if let index { tried.insertIfNotFull(index) }
+        }
         return tried
     }
 }

@@ -1,0 +1,573 @@
+import ApusConfiguration
+import Backends
+import Balancing
+import Health
+import NIOCore
+
+/// The only way to get a backend from a pool, and the queues of those who wait for one.
+///
+/// It is a view of a ``PerLoopPoolState``, so it needs no reference counting of its own. Confined to its event loop.
+struct PoolAdmission {
+    /// The state that a pool stores for its admission.
+    final class State {
+        fileprivate let inFlight: PerLoopPoolInFlightCounter
+        fileprivate let queue: PoolWaitQueue = PoolWaitQueue()
+        /// The requests waiting for a backend to recover; created on first use.
+        fileprivate var recoveryQueue: RecoveryQueue?
+        fileprivate var awaitedBackends: AwaitedBackends = AwaitedBackends()
+        /// The queued requests whose backend accepts only existing sticky sessions, which may overtake older ones.
+        fileprivate var stickyOnlyWaiters: [any PoolWaiter] = []
+        /// The number of queued ``QuotaWaiter``s.
+        fileprivate var quotaWaiterCount: Int = 0
+        /// The arrival time of the waiter that is being dispatched, or nil if the queue is not being dispatched.
+        fileprivate var dispatchedArrivalTime: UInt64?
+        /// Whether a timer is set to dispatch the queue of this removed pool.
+        fileprivate var isPolling: Bool = false
+        /// Whether the snapshot has a hold or a gate; requests read this without retaining the shared snapshot.
+        fileprivate var mayHold: Bool = false
+
+        /// Creates the state of a pool, whose limit also counts the running requests of the `previous` one.
+        init(_ shared: SharedPoolState, _ snapshot: PoolSnapshot, previous: State?) {
+            self.inFlight = previous?.inFlight ?? PerLoopPoolInFlightCounter()
+            self.inFlight.applyReloadedLimit(of: shared)
+            self.apply(snapshot)
+        }
+
+        /// Adopts a new snapshot, which must happen before the next pick.
+        func apply(_ snapshot: PoolSnapshot) {
+            self.awaitedBackends = AwaitedBackends()
+            self.queue.isNewestFirst = snapshot.servesNewestFirst
+            self.mayHold = snapshot.hold != nil || snapshot.activeGate != nil
+        }
+    }
+
+    /// The index of a backend that already counts the request, or the reason why there is none.
+    private enum Pick: Equatable {
+        case backend(Int)
+        case blocked(AdmissionResult.Wait)
+    }
+
+    private let pool: PerLoopPoolState
+    private var state: State { self.pool.admissionState }
+    private var shared: SharedPoolState { self.pool.shared }
+    private var snapshot: PoolSnapshot { self.pool.snapshot }
+    private var worker: Worker { self.pool.worker }
+
+    init(_ pool: PerLoopPoolState) { self.pool = pool }
+
+    /// Chooses a backend of the current pool and counts the caller as in flight there.
+    ///
+    /// `pinned` is the backend with which the client has authenticated a connection. `isQueued` is true for a waiter
+    /// whose turn has come.
+    func admit(
+        _ caller: AdmissionCaller,
+        _ context: BackendPickContext,
+        pinned: PerLoopBackendState? = nil,
+        isQueued: Bool = false,
+        now: UInt64
+    ) -> AdmissionResult {
+        // A replaced pool no longer learns of health checks, drains or switches.
+        if let successor = self.pool.successor {
+            return successor.admission.admit(caller, context, pinned: pinned, now: now)
+        }
+        let pick: Pick =
+            if self.state.mayHold, self.holds(caller, now: now) {
+                .blocked(self.holdReason)
+            } else if self.hasQueuedRequests, !isQueued, context.triedBackends.isEmpty, caller.mayWait(for: .capacity) {
+                // Only first attempts line up, since a retry has had its turn.
+                self.pickPastQueue(for: context.stickySession, now: now)
+            } else {
+                self.pick(context, pinned: pinned, now: now)
+            }
+        switch pick {
+        case .backend(let index): return .lease(BackendLease(self.pool.backends[index], of: self.pool, now: now))
+        case .blocked(let reason):
+            if caller.mayWait(for: reason) { return .wait(reason) }
+            return .rejected(reason)
+        }
+    }
+
+    /// Whether the current pool has a backend for a retry, even if that one is full.
+    func hasUntriedBackend(excluding tried: TriedBackends) -> Bool {
+        let pool: PerLoopPoolState = self.pool.current
+        return pool.snapshot.selectionTable.hasUntriedBackend(excluding: tried.indices(in: pool))
+    }
+
+    /// Whether a retry lacks only a slot of the pool's own limit, which ending the running attempt would free.
+    func lacksOnlyPoolSlot(_ reason: AdmissionResult.Wait, tried: TriedBackends) -> Bool {
+        let pool: PerLoopPoolState = self.pool.current
+        guard let slots = pool.shared.requestSlots else { return false }
+        switch reason {
+        case .quota: return !pool.backendList.configuredBackends.contains { $0.maxConnections != nil }
+        case .capacity:
+            return !slots.hasFreeSlot && !pool.admission.hasQueuedRequests
+                && pool.snapshot.selectionTable.hasFreeSlot(tried: tried.indices(in: pool))
+        case .firstCheck, .switchover, .recovery: return false
+        }
+    }
+
+    // MARK: Picking
+
+    /// Whether the caller must wait even if the selection table has a backend for it.
+    private func holds(_ caller: AdmissionCaller, now: UInt64) -> Bool {
+        self.snapshot.activeGate?.isExpired(now: .nanoseconds(now)) == true
+            || self.snapshot.hold != nil && caller.avoidsUncheckedBackends
+    }
+
+    private var holdReason: AdmissionResult.Wait {
+        switch self.pool.settings.policy.eligibility {
+        case .lenient, .strict: .firstCheck
+        case .singleActive: .switchover
+        }
+    }
+
+    /// Picks the backend of the sticky session, or else the pinned one, or else by the algorithm.
+    @inline(__always)
+    private func pick(_ context: BackendPickContext, pinned: PerLoopBackendState?, now: UInt64) -> Pick {
+        let tried: TriedBackendIndices = context.triedBackends.indices(in: self.pool)
+        if let pinned, context.stickySession?.stickyBackend == nil, let index = self.pool.index(of: pinned) {
+            let pick: Pick = self.pick(preferred: index, tried: tried, now: now)
+            if pick == .backend(index) || pick == .blocked(.quota) { return pick }
+        }
+        if let session = context.stickySession, let pick = self.pick(for: session, tried: tried, now: now) {
+            return pick
+        }
+        guard self.acquirePoolSlot() else { return self.poolLimitReached() }
+        if !self.state.awaitedBackends.indices.isEmpty, let index = self.acquireAwaitedBackend(tried: tried) {
+            let pick: Pick = self.confirm(.backend(index), now: now)
+            if pick != .blocked(.quota) { self.snapshot.selectionTable.skipTierTurn() }
+            return pick
+        }
+        let choice: BalancingAlgorithmResult = self.snapshot.selectionTable.acquire(
+            key: context.hashKey,
+            random: &self.worker.random,
+            tried: tried
+        )
+        let pick: Pick = self.confirm(choice, now: now)
+        if case .blocked = pick, case .backend(let index) = choice {
+            self.snapshot.selectionTable.undoSelection(ofBackend: index, key: context.hashKey, tried: tried)
+        }
+        return pick
+    }
+
+    /// Picks a session's backend or the substitute on which all nodes agree; nil leaves the choice to the algorithm.
+    private func pick(for session: SessionAffinity, tried: TriedBackendIndices, now: UInt64) -> Pick? {
+        guard let cookies = self.pool.backendList.stickyTable else { return nil }
+        if let backend = session.stickyBackend {
+            let index: Int? = self.pool.index(of: backend)
+            let pick: Pick = index.map { self.pick(preferred: $0, tried: tried, now: now) } ?? .blocked(.recovery)
+            if case .backend = pick { session.record(.kept) }
+            guard pick == .blocked(.recovery) else { return pick }
+            session.record(self.stickyMissReason(at: index, tried: tried))
+        }
+        guard let key = session.cookieState.fallbackHashKey else { return nil }
+        guard self.acquirePoolSlot() else { return self.poolLimitReached() }
+        let table: BackendSelectionTable = self.snapshot.selectionTable
+        return self.confirm(
+            table.acquire(hashKey: key, backendNameHashes: cookies.backendNameHashes, tried: tried),
+            now: now
+        )
+    }
+
+    private func stickyMissReason(at index: Int?, tried: TriedBackendIndices) -> StickySession.Result {
+        guard let index else { return .removed }
+        if tried.contains(index) { return .failed }
+        if self.snapshot.keepsIdleConnectionsByBackend[index] { return .full }
+        return self.snapshot.isDrainingByBackend[index] ? .drained : .down
+    }
+
+    /// Picks a session's backend if that accepts only existing sessions, and so is of no use to the queued requests.
+    private func pickPastQueue(for session: SessionAffinity?, now: UInt64) -> Pick {
+        guard let session, let index = session.stickyBackend.flatMap(self.pool.index(of:)),
+            !self.snapshot.selectionTable.acceptsNewRequests(index),
+            case .backend = self.pick(preferred: index, tried: TriedBackendIndices(), now: now)
+        else { return .blocked(self.shared.queuedDemand.isAwaitingClusterConnectionSlot ? .quota : .capacity) }
+        session.record(.kept)
+        return .backend(index)
+    }
+
+    /// Picks one particular backend; the reason is `recovery` if only another backend can serve the request.
+    private func pick(preferred index: Int, tried: TriedBackendIndices, now: UInt64) -> Pick {
+        guard self.acquirePoolSlot() else { return self.poolLimitReached() }
+        let table: BackendSelectionTable = self.snapshot.selectionTable
+        if table.acquire(stickyBackend: index, tried: tried) { return self.confirm(.backend(index), now: now) }
+        let mayWait: Bool =
+            !tried.contains(index) && self.snapshot.keepsIdleConnectionsByBackend[index]
+            && table.mayGetShare(ofBackend: index)
+        return self.confirm(mayWait ? .awaitingShare : .none, now: now)
+    }
+
+    /// Repeats the pick of a queued request unless that backend is full, since a random algorithm would pick another.
+    private func acquireAwaitedBackend(tried: TriedBackendIndices) -> Int? {
+        let table: BackendSelectionTable = self.snapshot.selectionTable
+        guard self.state.dispatchedArrivalTime != nil, table.algorithm.comparesLoad else { return nil }
+        return self.state.awaitedBackends.indices.first {
+            table.acceptsNewRequests($0) && table.acquire(stickyBackend: $0, tried: tried)
+        }
+    }
+
+    // MARK: Limits
+
+    /// Takes a slot in this node's part of the pool's `max_connections`.
+    private func acquirePoolSlot() -> Bool { self.state.inFlight.requestSlots?.tryAcquire() ?? true }
+
+    private func poolLimitReached() -> Pick {
+        let mayGetShare: Bool = self.shared.queuedDemand.mayGetPoolShare
+        self.shared.queuedDemand.markSaturated()
+        self.shared.queuedDemand.isAwaitingClusterConnectionSlot = mayGetShare
+        return .blocked(mayGetShare ? .quota : .capacity)
+    }
+
+    /// Counts the table's choice against the cluster's quotas, or gives back the pool slot that the caller holds.
+    private func confirm(_ choice: BalancingAlgorithmResult, now: UInt64) -> Pick {
+        guard case .backend(let index) = choice,
+            !self.shared.isClustered || self.acquireClusterQuota(at: self.pool.backends[index], now: now)
+        else {
+            defer { self.state.inFlight.requestSlots?.release() }
+            return .blocked(self.recordMiss(choice, now: now))
+        }
+        if !self.state.awaitedBackends.indices.isEmpty { self.state.awaitedBackends.remove(index) }
+        self.state.inFlight.leaseCount += 1
+        self.pool.idleFlag.markActive()
+        self.pool.inFlightChangeSignal.raise()
+        return .backend(index)
+    }
+
+    /// Tells the control plane what a request without a lease is lacking, and returns that.
+    private func recordMiss(_ choice: BalancingAlgorithmResult, now: UInt64) -> AdmissionResult.Wait {
+        switch choice {
+        case .backend(let index):
+            self.pool.backends[index].load.decrementInFlight()
+            if self.snapshot.selectionTable.backendCount > AwaitedBackends.maxSmallPool,
+                self.state.awaitedBackends.insert(index), self.state.queue.first != nil
+            {
+                self.publishQueuedRequestDemand()
+            }
+            fallthrough
+        case .awaitingShare:
+            self.shared.queuedDemand.isAwaitingClusterConnectionSlot = true
+            return .quota
+        case .full:
+            self.shared.queuedDemand.markSaturated()
+            if !self.state.awaitedBackends.indices.isEmpty {
+                self.state.awaitedBackends = AwaitedBackends()
+                self.publishQueuedRequestDemand()
+            }
+            // The backends are full, so stop waiting for a larger share of the cluster-wide limit. Skip this for a
+            // retry that bypassed the queue, since queued requests may use backends that it has already tried.
+            if self.state.dispatchedArrivalTime != nil || !self.hasQueuedRequests {
+                self.shared.queuedDemand.isAwaitingClusterConnectionSlot = false
+            }
+            return .capacity
+        case .none:
+            if self.pool.backendList.mayBeMissingBackends { self.shared.requestDNSLookup(now: now) }
+            return self.snapshot.hold == .all ? self.holdReason : .recovery
+        }
+    }
+
+    /// Counts a request against this node's share of both the backend's and the pool's cluster-wide limits.
+    ///
+    /// Returns false and counts nothing if either share is exhausted.
+    private func acquireClusterQuota(at backend: PerLoopBackendState, now: UInt64) -> Bool {
+        let rank: UInt64 = self.state.queue.rank(arrivedAt: self.state.dispatchedArrivalTime ?? now)
+        guard let poolQuota = self.state.inFlight.clusterQuota else {
+            return backend.load.connectionQuota.acquire(rank: rank)
+        }
+        guard poolQuota.admits(rank: rank), backend.load.connectionQuota.acquire(rank: rank) else { return false }
+        if poolQuota.acquire(rank: rank) { return true }
+        if backend.load.connectionQuota.release() { self.shared.queuedDemand.changeSignal.raise() }
+        return false
+    }
+
+    /// Stops counting a request as in flight at a backend; only ``BackendLease`` calls this.
+    func leaseEnded(at backend: PerLoopBackendState, acquiredAt: UInt64) {
+        let load: BackendLoad = backend.load
+        var isWantedElsewhere: Bool = self.shared.isClustered && load.connectionQuota.release()
+        if self.state.inFlight.releaseSlot() { isWantedElsewhere = true }
+        if self.pool.backendList.usesClusterWideLoad {
+            let now: UInt64 = self.worker.now
+            load.recordCompletion(nanoseconds: now > acquiredAt ? now - acquiredAt : 0)
+        } else {
+            load.decrementInFlight()
+        }
+        if let successor = self.pool.successor { successor.admission.slotFreed() } else { self.slotFreed() }
+        if isWantedElsewhere { self.pool.current.shared.queuedDemand.changeSignal.raise() }
+        self.pool.inFlightChangeSignal.raise()
+    }
+
+    /// Counts a running request against another pool's limit instead; only ``BackendLease`` calls this.
+    func leaseMoved(to other: PerLoopPoolState) {
+        other.admissionState.inFlight.acquireSlotIgnoringLimit()
+        self.state.inFlight.releaseSlot()
+    }
+
+    // MARK: Queueing
+
+    /// Whether any event loop has a request queued for a slot of this pool.
+    var hasQueuedRequests: Bool { self.pool.hasConnectionLimits && self.shared.queuedRequestCount > 0 }
+
+    /// Queues a request or TCP stream, or rejects it if the queue is full.
+    ///
+    /// The waiter may be dispatched before this returns, so it starts its timeout in `onQueued`.
+    func enqueue(_ waiter: any PoolWaiter, onQueued: () -> Void) {
+        guard self.insert(waiter) else { return waiter.rejectAsQueueFull() }
+        onQueued()
+        // A slot may have been freed just before the waiter was queued, and nothing else would wake it.
+        if self.pool.isReplacedByReload {
+            self.continueQueues(in: self.pool.successor)
+        } else {
+            self.dispatchQueuedRequests()
+        }
+    }
+
+    /// Queues a waiter without calling it back yet, or returns false if the queue is full or the pool was removed.
+    func enqueueForQuota(_ waiter: QuotaWaiter) -> Bool {
+        guard !self.pool.isReplacedByReload, self.insert(waiter) else { return false }
+        // The quota may have grown just before the waiter was queued.
+        self.worker.eventLoop.execute { self.dispatchQueuedRequests() }
+        return true
+    }
+
+    private func insert(_ waiter: any PoolWaiter) -> Bool {
+        guard
+            self.shared.tryEnterQueue(
+                loopIndex: self.worker.index,
+                rank: self.state.queue.rank(arrivedAt: waiter.arrivalTime)
+            )
+        else {
+            return false
+        }
+        self.state.queue.insert(waiter)
+        if type(of: waiter) == QuotaWaiter.self { self.state.quotaWaiterCount += 1 }
+        if self.shared.isClustered, self.stickyOnlyBackendIndex(of: waiter) != nil {
+            self.state.stickyOnlyWaiters.append(waiter)
+            self.shared.queuedDemand.stickyRequestsAllowedToSkipQueue.forceAcquire()
+        }
+        self.publishQueuedRequestDemand()
+        return true
+    }
+
+    /// Removes a request or TCP stream from the pool's wait queue.
+    func dequeue(_ waiter: any PoolWaiter) {
+        guard self.state.queue.remove(waiter) else { return }
+        if type(of: waiter) == QuotaWaiter.self { self.state.quotaWaiterCount -= 1 }
+        if let position = self.state.stickyOnlyWaiters.firstIndex(where: { $0 === waiter }) {
+            self.state.stickyOnlyWaiters.remove(at: position)
+            self.shared.queuedDemand.stickyRequestsAllowedToSkipQueue.release()
+        }
+        self.shared.leaveQueue(loop: self.worker.index, firstRank: self.state.queue.firstRank)
+        if self.state.dispatchedArrivalTime == nil { self.publishQueuedRequestDemand() }
+    }
+
+    /// Returns the index of a queued request's sticky backend if that backend accepts only its existing sticky
+    /// sessions.
+    private func stickyOnlyBackendIndex(of waiter: any PoolWaiter) -> Int? {
+        guard waiter.triedBackends.isEmpty, let index = waiter.preferredBackend?.indexInPool else { return nil }
+        return self.snapshot.keepsIdleConnectionsByBackend[index]
+            && !self.snapshot.selectionTable.acceptsNewRequests(index)
+            ? index : nil
+    }
+
+    /// Publishes which backends the first queued requests could use, for sharing connection limits across the cluster.
+    func publishQueuedRequestDemand() {
+        guard self.shared.isClustered else { return }
+        var demand: [QueuedRequestBackendDemand.Waiter] = []
+        var candidate: (any PoolWaiter)? = self.state.queue.first
+        while let waiter = candidate {
+            let tried: TriedBackendIndices = waiter.triedBackends.indices(in: self.pool)
+            let preferred: Int? = waiter.preferredBackend?.indexInPool.flatMap {
+                self.snapshot.keepsIdleConnectionsByBackend[$0] && !tried.contains($0) ? $0 : nil
+            }
+            if !demand.contains(where: { $0.triedBackends == tried && $0.stickyBackendIndex == preferred }) {
+                demand.append(
+                    .init(
+                        rank: self.state.queue.rank(arrivedAt: waiter.arrivalTime),
+                        triedBackends: tried,
+                        stickyBackendIndex: preferred
+                    )
+                )
+            }
+            // Stop at the first queued request that is not a retry. A retry avoids the backends that it has tried, so
+            // the requests behind it may need backends that it does not.
+            candidate = waiter.triedBackends.isEmpty ? nil : self.state.queue.next(after: waiter)
+        }
+        for waiter in self.state.stickyOnlyWaiters {
+            guard let index = self.stickyOnlyBackendIndex(of: waiter),
+                !demand.contains(where: { $0.stickyBackendIndex == index })
+            else { continue }
+            demand.append(
+                .init(
+                    rank: self.state.queue.rank(arrivedAt: waiter.arrivalTime),
+                    triedBackends: TriedBackendIndices(),
+                    stickyBackendIndex: index
+                )
+            )
+        }
+        if demand.isEmpty { self.state.awaitedBackends = AwaitedBackends() }
+        self.shared.queuedDemand.publish(
+            demand,
+            only: self.state.awaitedBackends.selection(waiters: self.shared.queuedRequestCount),
+            loop: self.worker.index,
+            snapshot: self.snapshot
+        )
+    }
+
+    // MARK: Waiting for recovery
+
+    /// Queues a request until a backend recovers.
+    ///
+    /// Returns false if the queue is full or the outage has lasted longer than a backend restart would.
+    func enqueueUntilBackendRecovers(_ waiter: any PoolWaiter, hasWaitedBefore: Bool, now: UInt64) -> Bool {
+        let outage: PoolOutageTracker = self.shared.outageTracker
+        outage.beginOutage(now: now)
+        guard hasWaitedBefore || outage.isWithinRestartGracePeriod(now: now),
+            outage.tryAddWaiter(limit: self.pool.settings.maxQueuedRequests - self.shared.queuedRequestCount)
+        else { return false }
+        let queue: RecoveryQueue = self.state.recoveryQueue ?? RecoveryQueue(of: self.pool)
+        self.state.recoveryQueue = queue
+        queue.insert(waiter)
+        return true
+    }
+
+    func endRecoveryWait(of waiter: any PoolWaiter) { self.state.recoveryQueue?.remove(waiter) }
+
+    /// Records that a backend connection succeeded, so that all requests waiting for a recovery may try again.
+    func connectSucceeded() {
+        self.shared.outageTracker.endOutage()
+        self.state.recoveryQueue?.didLastConnectSucceed = true
+    }
+
+    func attemptFailed() { self.state.recoveryQueue?.didLastConnectSucceed = false }
+
+    // MARK: Changes of the pool
+
+    /// Lets the waiters pick from a new snapshot.
+    func snapshotChanged() {
+        if self.state.queue.first != nil {
+            self.shared.setFirstRank(self.state.queue.firstRank, loop: self.worker.index)
+            self.publishQueuedRequestDemand()
+        }
+        self.dispatchQueueOrWakeOtherLoop()
+        if self.snapshot.isUsableByBackend.contains(true) { self.state.recoveryQueue?.retryOldestRequest() }
+    }
+
+    /// Moves a retired pool's waiters to its successor; without one, they keep waiting for this pool's backends.
+    func continueQueues(in successor: PerLoopPoolState?) {
+        if let successor {
+            // Appending to a queue is cheapest in arrival order.
+            self.state.queue.isNewestFirst = false
+            while let waiter = self.state.queue.first ?? self.state.recoveryQueue?.oldestWaiter {
+                waiter.move(to: successor)
+            }
+            // Other event loops may have switched earlier, and have not heard of the slots freed in this pool since.
+            return successor.admission.slotFreed()
+        }
+        if self.state.quotaWaiterCount > 0 { self.rejectClusterQuotaWaiters() }
+        guard self.state.queue.first != nil, !self.state.isPolling else { return }
+        // Neither the cluster nor other event loops wake a removed pool when a slot becomes free.
+        self.state.isPolling = true
+        self.worker.eventLoop.assumeIsolated().scheduleTask(in: .milliseconds(10)) {
+            self.state.isPolling = false
+            self.dispatchQueueOrWakeOtherLoop()
+            self.continueQueues(in: self.pool.successor)
+        }
+    }
+
+    // MARK: Dispatching
+
+    private func slotFreed() {
+        if self.pool.hasConnectionLimits, self.shared.hasWaitersAfterSlotRelease() { self.dispatchQueuedRequests() }
+    }
+
+    /// Makes the event loop that has the pool's first queued request retry that request's backend pick.
+    func dispatchQueuedRequests() {
+        guard let loop = self.shared.loopWithFirstWaiter(preferring: self.worker.index) else { return }
+        if loop == self.worker.index {
+            self.dispatchQueueOrWakeOtherLoop()
+        } else {
+            self.worker.wakeQueuedRequests(in: self.shared, onLoop: loop)
+        }
+    }
+
+    /// Dispatches this loop's queued requests, and wakes another loop if backend capacity may remain.
+    ///
+    /// Capacity can remain because the queued requests have been canceled or have already tried the free backend.
+    func dispatchQueueOrWakeOtherLoop() {
+        // Prevent reentrant dispatch. Capacity freed by an attempt that fails immediately is reused by the dispatch
+        // already running.
+        guard self.state.dispatchedArrivalTime == nil else { return }
+        let (hasDispatched, mayHaveFreeSlots) = self.dispatchThisLoopsQueuedRequests()
+        if hasDispatched { self.publishQueuedRequestDemand() }
+        if self.state.quotaWaiterCount > 0, !mayHaveFreeSlots,
+            !self.shared.queuedDemand.isAwaitingClusterConnectionSlot
+        {
+            self.rejectClusterQuotaWaiters()
+        }
+        while self.isQueueOverLimit, let last = self.state.queue.last { last.rejectAsQueueFull() }
+        guard self.shared.queuedRequestCount > 0 else { return }
+        // This loop's next request is waiting for a share of a cluster-wide connection limit. Wake the loop with the
+        // first queued request, for which this node's current share may suffice.
+        if hasDispatched, self.shared.queuedDemand.isAwaitingClusterConnectionSlot,
+            let loop = self.shared.loopWithFirstWaiter(preferring: self.worker.index), loop != self.worker.index
+        {
+            self.worker.wakeQueuedRequests(in: self.shared, onLoop: loop)
+        } else if mayHaveFreeSlots || self.isQueueOverLimit
+            || self.shared.queuedDemand.stickyRequestsAllowedToSkipQueue.count > 0,
+            let loop = self.shared.nextLoopWithWaiters(after: self.worker.index)
+        {
+            self.worker.wakeQueuedRequests(in: self.shared, onLoop: loop)
+        }
+    }
+
+    /// Rejects the queued UDP sessions, mirrored requests and retries once the pool is full.
+    ///
+    /// They wait for this node's share of a cluster-wide connection limit to grow, but never for other requests to
+    /// finish.
+    private func rejectClusterQuotaWaiters() {
+        guard let first = self.state.queue.first else { return }
+        let rejected: [QuotaWaiter] = sequence(first: first) { self.state.queue.next(after: $0) }.compactMap {
+            $0 as? QuotaWaiter
+        }
+        for waiter in rejected where waiter.isQueued { waiter.rejectAsQueueFull() }
+    }
+
+    /// Whether the pool is full and its queue exceeds `queue.limit`.
+    ///
+    /// Requests can enter the queue beyond that limit while the node waits for quota under a cluster-wide limit.
+    private var isQueueOverLimit: Bool {
+        self.shared.queuedRequestCount > self.pool.settings.maxQueuedRequests
+            && !self.shared.queuedDemand.isAwaitingClusterConnectionSlot
+    }
+
+    /// Dispatches queued requests in order until the pool is full.
+    private func dispatchThisLoopsQueuedRequests() -> (hasDispatched: Bool, mayHaveFreeSlots: Bool) {
+        defer { self.state.dispatchedArrivalTime = nil }
+        var hasDispatched: Bool = false
+        for waiter in self.state.stickyOnlyWaiters where waiter.isQueued {
+            guard self.stickyOnlyBackendIndex(of: waiter) != nil,
+                waiter.preferredBackend?.shared.load.connectionQuota.admits(
+                    rank: self.state.queue.rank(arrivedAt: waiter.arrivalTime)
+                )
+                    == true
+            else { continue }
+            self.state.dispatchedArrivalTime = waiter.arrivalTime
+            if waiter.retryBackendPick() { hasDispatched = true }
+        }
+        var candidate = self.state.queue.first
+        while let waiter = candidate {
+            self.state.dispatchedArrivalTime = waiter.arrivalTime
+            if waiter.retryBackendPick() {
+                (candidate, hasDispatched) = (self.state.queue.first, true)
+            } else if waiter.triedBackends.isEmpty {
+                return (
+                    hasDispatched,
+                    waiter !== self.state.queue.first && self.shared.queuedDemand.isAwaitingClusterConnectionSlot
+                )
+            } else {
+                // This request has already tried the backends with free slots, but later requests may use them.
+                candidate = self.state.queue.next(after: waiter)
+            }
+        }
+        return (hasDispatched, true)
+    }
+}
