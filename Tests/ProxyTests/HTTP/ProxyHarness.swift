@@ -170,11 +170,11 @@ final class ProxyHarness {
     }
 
     /// Refuses the oldest pending backend connection.
-    func refuse() {
+    func refuse(errno: CInt = ECONNREFUSED) {
         guard !self.connector.pendingConnects.isEmpty else { return }
         let wire = self.connector.pendingConnects.removeFirst().wire
         self.wires.append(wire)
-        wire.fail(IOError(errnoCode: 111, reason: "connect"))
+        wire.fail(IOError(errnoCode: errno, reason: "connect"))
         self.settle()
     }
 

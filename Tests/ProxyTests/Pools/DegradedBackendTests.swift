@@ -1,3 +1,5 @@
+import Glibc
+import NIOCore
 import TestTraits
 import Testing
 
@@ -119,7 +121,8 @@ import Testing
         for backend in backends { backend.send("HTTP/1.1 204 No Content\r\n\r\n") }
         harness.settle()
         #expect(backends.count { $0.isClosed } == 1)
-        harness.worker.resourcesExhausted(now: harness.worker.now)
+        let error = IOError(errnoCode: EMFILE, reason: "socket")
+        harness.worker.relieveShortage(after: error, at: harness.pool.backends[0], now: harness.worker.now)
         harness.settle()
         #expect(backends.count { $0.isClosed } == 3)
     }

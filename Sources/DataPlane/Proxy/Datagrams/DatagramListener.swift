@@ -211,7 +211,10 @@ final class DatagramListener: SocketEventSource, @unchecked Sendable {
     /// Returns whether a socket error means resource exhaustion, and logs it if so.
     func logIfResourceExhaustion(_ failure: DatagramSocket.Failure) -> Bool {
         // EAGAIN: no ephemeral port is left. ENOSPC: the user's epoll watch limit is reached.
-        guard IOError.resourceExhaustionCodes.contains(failure.errno) || [EAGAIN, ENOSPC].contains(failure.errno) else {
+        // For UDP, EADDRNOTAVAIL only means that this host has no address from which to reach the backend.
+        guard failure.errno != EADDRNOTAVAIL,
+            IOError.resourceExhaustionCodes.contains(failure.errno) || [EAGAIN, ENOSPC].contains(failure.errno)
+        else {
             return false
         }
         self.errorLogger.logFailure(IOError(errnoCode: failure.errno, reason: "cannot open UDP backend socket"))

@@ -32,6 +32,7 @@ extension Exchange {
             // refused rather than as a connect failure.
             self.perform(BackendFailover.attemptFailed(self, .refused, pool: pool, now: now), now: now)
         } else {
+            if let backend = self.backend { self.worker.relieveShortage(after: error, at: backend, now: now) }
             self.perform(
                 BackendFailover.connectFailed(self, LocalResponseReason(connectError: error), now: now),
                 now: now

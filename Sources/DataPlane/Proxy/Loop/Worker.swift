@@ -3,6 +3,7 @@ import Backends
 import Balancing
 import Base
 import EventLoops
+import Glibc
 import HTTPWire
 import NIOCore
 import Routing
@@ -66,6 +67,8 @@ final class Worker: @unchecked Sendable {
     var idleBudget: IdleBudget = IdleBudget()
     /// When this loop may next ask all loops to close their idle connections.
     private var nextShedAt: UInt64 = 0
+    /// The same for the connections to one backend.
+    private var nextBackendShedAt: UInt64 = 0
     var requestBufferUsage = PerLoopRequestBufferUsage()
     private(set) var allWorkers: [Worker] = []
     private var wallClock = WallClock()
@@ -231,19 +234,25 @@ final class Worker: @unchecked Sendable {
         return count
     }
 
-    /// Closes the backend connections that have been idle for at least this long, to free resources.
-    func shedIdleConnections(idleFor nanoseconds: UInt64) {
+    /// Closes the connections to one or all backends that have been idle for at least this long, to free resources.
+    func shedIdleConnections(idleFor nanoseconds: UInt64, to endpoint: Endpoint? = nil) {
         let cutoff: UInt64 = self.now - min(self.now, nanoseconds)
-        for pool in self.pools where self.idleBudget.idleCount > 0 { pool.shedIdleConnections(usedBefore: cutoff) }
+        for pool in self.pools where self.idleBudget.idleCount > 0 {
+            pool.shedIdleConnections(usedBefore: cutoff, to: endpoint)
+        }
     }
 
-    /// Closes the idle backend connections of all loops, because descriptors, ports or memory have run out.
-    func resourcesExhausted(now: UInt64) {
-        guard now >= self.nextShedAt else { return }
-        self.nextShedAt = now + 100_000_000
-        self.shedIdleConnections(idleFor: 0)
+    /// Closes idle backend connections on all loops if a connect error shows that they hold what has run out.
+    func relieveShortage(after error: any Error, at backend: PerLoopBackendState, now: UInt64) {
+        guard let code = (error as? IOError)?.errnoCode, IOError.resourceExhaustionCodes.contains(code) else { return }
+        // Descriptors and memory run out for the whole node, but ports only for one destination.
+        let endpoint: Endpoint? = code == EADDRNOTAVAIL ? backend.shared.endpoint : nil
+        guard now >= (endpoint == nil ? self.nextShedAt : self.nextBackendShedAt) else { return }
+        self.nextBackendShedAt = now + 100_000_000
+        if endpoint == nil { self.nextShedAt = self.nextBackendShedAt }
+        self.shedIdleConnections(idleFor: 0, to: endpoint)
         for other in self.allWorkers where other !== self {
-            other.eventLoop.execute { other.shedIdleConnections(idleFor: 0) }
+            other.eventLoop.execute { other.shedIdleConnections(idleFor: 0, to: endpoint) }
         }
     }
 

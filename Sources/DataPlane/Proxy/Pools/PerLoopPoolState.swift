@@ -265,8 +265,8 @@ final class PerLoopPoolState: @unchecked Sendable {
     }
 
     /// Closes idle connections, except those pinned to a client.
-    func shedIdleConnections(usedBefore cutoff: UInt64) {
-        for backend in self.backendsIfCreated {
+    func shedIdleConnections(usedBefore cutoff: UInt64, to endpoint: Endpoint?) {
+        for backend in self.backendsIfCreated where endpoint == nil || backend.shared.endpoint == endpoint {
             while let upstream = self.takeIdleConnection(
                 backend: backend,
                 where: { $0.pinnedConnectionSet == nil && $0.lastExchangeEndedAt <= cutoff }

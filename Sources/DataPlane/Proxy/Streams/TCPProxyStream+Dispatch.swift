@@ -144,6 +144,7 @@ extension TCPProxyStream {
             self.connect(rest, of: pool, now: now)
             return nil
         case .exhausted(let reason):
+            if let backend = self.backend { self.worker.relieveShortage(after: reason, at: backend, now: now) }
             return reason
         }
     }
@@ -232,7 +233,6 @@ extension TCPProxyStream {
     func backendFailed(_ reason: LocalResponseReason, now: UInt64) {
         guard let pool = self.pool, let failed = self.backend else { return }
         self.releaseLease()
-        if reason == .resourcesExhausted { self.worker.resourcesExhausted(now: now) }
         if reason.isBackendFailure { pool.recordFailure(reason, backend: failed) }
         let rules: RetryRules = pool.settings.retryPolicy?.rules ?? RetryRules()
         guard self.stateMachine.canRetry(under: rules), self.triedBackends.insert(failed) else {

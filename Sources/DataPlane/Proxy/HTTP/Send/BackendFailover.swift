@@ -32,7 +32,6 @@ enum BackendFailover {
     static func connectFailed(_ exchange: Exchange, _ reason: LocalResponseReason, now: UInt64) -> Step {
         guard let pool = exchange.pool else { return .wait }
         exchange.backend?.counts.connectFailures &+= 1
-        if reason == .resourcesExhausted { pool.worker.resourcesExhausted(now: now) }
         return self.attemptFailed(exchange, .connect(reason), pool: pool, now: now)
     }
 
