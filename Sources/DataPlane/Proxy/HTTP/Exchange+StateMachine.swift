@@ -199,6 +199,14 @@ struct ExchangeStateMachine {
         self.mayHaveReachedBackend = true
     }
 
+    /// Forgets an attempt that wrote nothing to the backend, or returns false if the request cannot be repeated.
+    mutating func tryUndoUnsentAttempt() -> Bool {
+        guard self.isReplayable else { return false }
+        self.attemptCount -= 1
+        if self.attemptCount == 0 { self.mayHaveReachedBackend = false }
+        return true
+    }
+
     /// Whether the request may wait for an unreachable backend to recover.
     var canWaitForBackendRecovery: Bool {
         !self.mayHaveReachedBackend && self.response == .pending && self.retryRules.retriesOnConnectFailure

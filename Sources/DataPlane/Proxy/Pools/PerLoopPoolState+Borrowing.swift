@@ -152,7 +152,7 @@ extension PerLoopPoolState {
         upstream.detachTransport()
         return moved
             ?? .relay(
-                (connection as? RelayedConnection)?.detach() ?? ConnectionRelay(connection, on: self.worker.eventLoop),
+                upstream.relayed.take()?.detach() ?? ConnectionRelay(connection, on: self.worker.eventLoop),
                 isStream: false
             )
     }
@@ -196,7 +196,9 @@ extension PerLoopPoolState {
             guard !self.worker.isStopped else { return relay.perform { $0.close() } }
             upstream.isHTTP2Stream = isStream
             if self.settings.negotiatesProtocol { upstream.backend.negotiatedHTTP1 = !isStream }
-            upstream.attach(RelayedConnection(relay, on: self.worker.eventLoop))
+            let connection: RelayedConnection = RelayedConnection(relay, on: self.worker.eventLoop)
+            upstream.relayed = connection
+            upstream.attach(connection)
         }
         (upstream.address, upstream.announcedTimeout, upstream.isReused) = (loan.address, loan.announcedTimeout, true)
         if !upstream.isHTTP2Stream {

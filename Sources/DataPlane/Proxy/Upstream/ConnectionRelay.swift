@@ -1,10 +1,13 @@
 import EventLoops
 import Multiplexing
 import NIOCore
+import Synchronization
 
 /// Performs the I/O of a ``RelayedConnection`` on the event loop that owns the real connection, and is confined to it.
 final class ConnectionRelay: ConnectionDelegate, @unchecked Sendable {
     enum Event: Sendable {
+        /// The connection was fit for the request, so the following events belong to it.
+        case started
         case bytes(ByteBuffer)
         case neverIndexed([[UInt8]])
         case accepted(Int)
@@ -13,10 +16,16 @@ final class ConnectionRelay: ConnectionDelegate, @unchecked Sendable {
     }
 
     let eventLoop: any EventLoop
+    /// The number of inputs, data or a close, that no borrower has taken as part of a response; used from any thread.
+    let unreadInputs: Atomic<Int> = Atomic(0)
+    /// Whether the backend has closed the connection; used from any thread.
+    let hasPeerClosed: Atomic<Bool> = Atomic(false)
     private var connection: Connection?
     private var borrower: RelayedConnection?
     private var events: [Event] = []
     private var unacceptedBytes: Int = 0
+    /// Whether ``Event/started`` must precede the next event; sending it alone would needlessly wake the borrower.
+    private var isStartUnreported: Bool = false
 
     init(_ connection: Connection, on eventLoop: any EventLoop) {
         (self.connection, self.eventLoop) = (connection, eventLoop)
@@ -30,14 +39,22 @@ final class ConnectionRelay: ConnectionDelegate, @unchecked Sendable {
 
     func attach(_ borrower: RelayedConnection) {
         (self.borrower, self.unacceptedBytes) = (borrower, 0)
-        // What a backend sent before the new borrower's request must not become its response.
-        let hasInput: Bool = self.events.contains { if case .bytes = $0 { true } else { false } }
-        if hasInput {
-            self.events = []
-            self.connection.take()?.close()
-        }
         if self.connection == nil { self.events.append(.ended(nil)) }
         self.sendEvents()
+    }
+
+    /// Writes the first bytes of a request, or ends the connection if the backend has sent or closed before it.
+    ///
+    /// Only this thread can tell, since the borrower's view of the connection is always slightly out of date.
+    func start(_ buffers: [ByteBuffer]) {
+        guard let connection = self.connection else { return }
+        guard self.unreadInputs.load(ordering: .relaxed) == 0, !connection.hasUnreadInput else {
+            connection.delegate = nil
+            connection.close()
+            return self.connectionEnded(nil)
+        }
+        self.isStartUnreported = true
+        self.write(buffers)
     }
 
     func write(_ buffers: [ByteBuffer]) {
@@ -53,8 +70,10 @@ final class ConnectionRelay: ConnectionDelegate, @unchecked Sendable {
 
     /// Queues an event, so that everything from one read reaches the borrower together.
     func add(_ event: Event) {
+        let isFirst: Bool = self.events.isEmpty
+        if exchange(&self.isStartUnreported, with: false) { self.events.append(.started) }
         self.events.append(event)
-        if self.events.count == 1 { self.eventLoop.execute { self.sendEvents() } }
+        if isFirst { self.eventLoop.execute { self.sendEvents() } }
     }
 
     private func sendEvents() {
@@ -63,13 +82,23 @@ final class ConnectionRelay: ConnectionDelegate, @unchecked Sendable {
         if self.connection == nil { self.borrower = nil }
     }
 
-    func received(_ bytes: ByteBuffer) { self.add(.bytes(bytes)) }
+    func received(_ bytes: ByteBuffer) {
+        self.unreadInputs.add(1, ordering: .relaxed)
+        self.add(.bytes(bytes))
+    }
+
+    func inputEnded() {
+        self.unreadInputs.add(1, ordering: .relaxed)
+        self.hasPeerClosed.store(true, ordering: .relaxed)
+        self.add(.inputEnded)
+    }
+
     func readCompleted() { self.add(.readCompleted) }
-    func inputEnded() { self.add(.inputEnded) }
     func becameWritable() { self.add(.accepted(exchange(&self.unacceptedBytes, with: 0))) }
 
     func connectionEnded(_ error: (any Error)?) {
         self.connection = nil
+        self.hasPeerClosed.store(true, ordering: .relaxed)
         self.add(.ended(error))
     }
 }

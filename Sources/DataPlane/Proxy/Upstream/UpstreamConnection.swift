@@ -21,6 +21,8 @@ final class UpstreamConnection: TimerWheelEntry, @unchecked Sendable {
     let dedicatedSNIHost: String?
     /// The underlying transport; nil before connecting and after closing.
     private(set) var transport: Connection?
+    /// The transport, if another event loop performs its I/O.
+    var relayed: RelayedConnection?
     /// The connect attempt in progress.
     ///
     /// Nil once the connection is established, and for an HTTP/2 stream.
@@ -147,6 +149,7 @@ final class UpstreamConnection: TimerWheelEntry, @unchecked Sendable {
     private func returnToPool() {
         guard self.isReturningToPool else { return }
         self.isReturningToPool = false
+        self.relayed?.becameIdle()
         if self.pinnedConnectionSet?.isClosed == true
             || (self.proxyHeader != nil && self.clientAwaitingReturnToPool?.isDisconnected != false)
         {

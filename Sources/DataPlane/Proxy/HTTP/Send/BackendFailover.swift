@@ -13,7 +13,7 @@ enum BackendFailover {
         case wait
         /// Send the request to the selected backend.
         case send(BackendLease, PerLoopPoolState)
-        /// Retry on a new HTTP/1.1 connection to the same backend, which does not support upgrades over HTTP/2.
+        /// Continue on a new connection to the same backend, because the last one could not carry the request.
         case reconnect(PerLoopBackendState, PerLoopPoolState)
         /// Pick a backend again, and fail with this reason if none is left.
         case pick(PerLoopPoolState, orFailWith: LocalResponseReason)
@@ -43,6 +43,10 @@ enum BackendFailover {
         now: UInt64
     ) -> Step {
         guard let pool = exchange.pool else { return .wait }
+        if error is RelayedConnection.NotSent, exchange.stateMachine.tryUndoUnsentAttempt() {
+            exchange.needsNewUpstreamConnection = true
+            return .reconnect(upstream.backend, pool)
+        }
         if exchange.stateMachine.isTunnel { return .finish(Tunnel.backendClosed(of: exchange, error: error)) }
         if exchange.stateMachine.response == .receivingBody {
             return self.closedDuringResponse(exchange, upstream, error: error)

@@ -53,12 +53,14 @@ enum RequestBodyForwarder {
 
     /// Buffers the first body chunk for retries.
     ///
-    /// A second chunk makes the request non-replayable.
+    /// A second chunk makes the request non-replayable, unless a relayed connection may yet refuse it.
     private static func bufferForReplay(_ chunk: ByteBuffer, of exchange: Exchange) {
         guard exchange.stateMachine.isReplayable else { return }
         // An HTTP/2 backend may refuse a stream unprocessed, which makes any request safe to retry.
         if exchange.replayBody == nil, exchange.stateMachine.isTreatedAsIdempotent || exchange.pool?.http2Pool != nil {
             exchange.replayBody = chunk
+        } else if exchange.upstream?.relayed?.mayRefuseRequest == true {
+            exchange.replayBody.setOrWriteImmutableBuffer(chunk)
         } else {
             exchange.replayBody = nil
             exchange.stateMachine.markBodyNotReplayable()
