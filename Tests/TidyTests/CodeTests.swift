@@ -37,6 +37,18 @@ struct CodeTests {
         #expect(offences(in: requestCode) { $0.contains("listener.current") || $0.contains("worker.pools") } == [])
     }
 
+    @Test("only the admission type acquires from a selection table or creates a lease")
+    func oneWayIntoAPool() {
+        let calls = [
+            "electionTable.acquire(", "acquire(stickyBackend:", "acquire(key:", "acquire(hashKey:", "BackendLease(",
+        ]
+        let users = tree.sources.filter { file in
+            !file.path.contains("/Balancing/")
+                && file.swift.code.contains { line in calls.contains { line.contains($0) } }
+        }
+        #expect(users.map(\.path) == ["Sources/DataPlane/Proxy/Pools/PoolAdmission.swift"])
+    }
+
     @Test("blocking work uses the queue of its resource", arguments: ["NIOThreadPool.singleton", "global().async {"])
     func noSharedThreadPool(call: String) {
         #expect(offences(in: tree.sources) { $0.contains(call) } == [])

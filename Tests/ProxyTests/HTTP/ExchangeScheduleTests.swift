@@ -6,13 +6,14 @@ import TestTraits
 import Testing
 
 @testable import ApusConfiguration
+@testable import Backends
 @testable import EventLoops
 @testable import Proxy
 
 /// Runs exchanges under random schedules of client, backend, timer and operator events.
 ///
 /// Invariants: each backend slot is released once, no request gets two responses, none is lost while its client waits,
-/// and only retriable requests reach two backends.
+/// only retriable requests reach two backends, and no attempt starts at a backend that is down or draining.
 @Suite(.sockets, DedicatedThreadsTrait.cpuBound) struct ExchangeScheduleTests {
     private static let pools = [
         "",
@@ -21,6 +22,8 @@ import Testing
         ", retries: {on: [503, connect_failure, reset], per_try_timeout: 1s, hedge: true}",
         ", retries: {on: [503], per_try_timeout: 1s}, abort_on_close: true",
         ", request_buffering: true, timeouts: {response: 3s, idle: 5s, keepalive: 1s}",
+        ", strict_health: true, health_check: {path: /}, request_buffering: true",
+        ", strict_health: true, health_check: {path: /}, max_connections: 2, retries: {on: [503, connect_failure]}",
     ]
 
     @Test(arguments: 0..<24)
@@ -72,23 +75,39 @@ import Testing
 
         mutating func run() throws {
             for _ in 0..<40 {
-                try self.step()
-                self.harness.settle()
-                self.collectBackendRequests()
+                // Reloads matter most when another change follows while the same requests are running.
+                for _ in 0..<(self.random.chance(8) ? 3 : 0) { try self.checkingAttempts { try $0.operatorActs() } }
+                try self.checkingAttempts { try $0.step() }
             }
             try self.finish()
             self.check()
         }
 
+        /// Runs one action, and checks that it starts no attempt at a backend that the current pool excludes.
+        private mutating func checkingAttempts(of action: (inout Self) throws -> Void) throws {
+            let (inFlight, connects) = (self.harness.inFlight, self.harness.connector.pendingConnects)
+            try action(&self)
+            self.harness.settle()
+            self.collectBackendRequests()
+            let opened = self.harness.connector.pendingConnects.filter { new in
+                !connects.contains { $0.wire === new.wire }
+            }
+            for (index, backend) in self.harness.supervisor().backends.enumerated()
+            where backend.isDown || backend.overrides.isDraining {
+                if self.harness.inFlight[index] > inFlight[index] || opened.contains(where: { $0.port == index + 1 }) {
+                    self.violations.append("an attempt started at backend \(index), which is \(backend.state)")
+                }
+            }
+        }
+
         private mutating func step() throws {
-            switch self.random.nextIntBelow(20) {
+            switch self.random.nextIntBelow(19) {
             case 0..<3: self.clients.append(Client(wire: try self.harness.client()))
             case 3..<8: self.clientActs()
             case 8..<11: if let wire = try self.harness.accept() { self.backends.append(Backend(wire: wire)) }
             case 11: self.harness.refuse()
             case 12..<17: self.backendActs()
-            case 17, 18: self.harness.advanceTime(.milliseconds(self.random.nextIntBelow(1_500)))
-            default: try self.operatorActs()
+            default: self.harness.advanceTime(.milliseconds(self.random.nextIntBelow(1_500)))
             }
         }
 
@@ -156,8 +175,8 @@ import Testing
         private mutating func operatorActs() throws {
             switch self.random.nextIntBelow(3) {
             case 0: try self.harness.reload(self.random.element(self.pools))
-            case 1: self.harness.publish(down: [self.random.nextIntBelow(3)])
-            default: self.harness.publish(down: [])
+            case 1: self.harness.publish(down: Set((0..<3).filter { _ in self.random.chance(30) }))
+            default: self.harness.drain((0..<3).filter { _ in self.random.chance(30) })
             }
         }
 
@@ -180,6 +199,7 @@ import Testing
             for client in self.clients { client.wire.resume() }
             for backend in self.backends { backend.wire.resume() }
             self.harness.publish(down: [])
+            self.harness.drain([])
             for _ in 0..<8 {
                 while let wire = try self.harness.accept() { self.backends.append(Backend(wire: wire)) }
                 self.collectBackendRequests()

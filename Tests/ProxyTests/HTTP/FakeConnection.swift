@@ -141,6 +141,8 @@ final class FakeConnection: Connection {
     override func read() { self.isReadRequested = true }
 
     override var mayHaveMoreInput: Bool { false }
+    override var hasPeerClosed: Bool { self.hasFinished }
+    override var hasUnreadInput: Bool { self.hasFinished || !self.waiting.isEmpty }
 
     override func endOutput() {
         self.flush()

@@ -1,5 +1,8 @@
 import Balancing
+import Base
 import Glibc
+import Gossip
+import Health
 import Logging
 import NIOConcurrencyHelpers
 import NIOCore
@@ -67,7 +70,7 @@ final class ProxyHarness {
         return try Configuration.load(yaml: yaml, file: "test.yaml") { _ in nil }
     }
 
-    init(_ configuration: Configuration, listenerKeys: String = "") throws {
+    init(_ configuration: Configuration, listenerKeys: String = "", workers: Int = 1) throws {
         self.listenerKeys = listenerKeys
         let (loop, shared) = (self.loop, SharedState())
         self.clock = shared.clock
@@ -77,16 +80,17 @@ final class ProxyHarness {
             configuration: configuration,
             nodeName: "lb-1",
             workerFactory: WorkerFactory { log, responses, random in
-                let worker = Worker(
-                    index: 0,
-                    eventLoop: loop,
-                    seed: random.next(),
-                    accessLog: log.map { PerLoopAccessLogBuffer($0) },
-                    errorResponseWriter: responses,
-                    wallClock: shared.clock,
-                    connector: shared.connector
-                )
-                return [worker]
+                (0..<workers).map { index in
+                    Worker(
+                        index: index,
+                        eventLoop: loop,
+                        seed: random.next(),
+                        accessLog: log.map { PerLoopAccessLogBuffer($0) },
+                        errorResponseWriter: responses,
+                        wallClock: shared.clock,
+                        connector: shared.connector
+                    )
+                }
             },
             controlLoop: loop,
             logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() }),
@@ -123,7 +127,7 @@ final class ProxyHarness {
                 limits: self.server.listenerResources.sharedResources(slots),
                 loopIdentity: self.server.listenerResources.cdnLoopID
             )
-            self.worker.add(PerLoopListenerState(ListenerSnapshot(settings)))
+            for worker in self.server.workers { worker.add(PerLoopListenerState(ListenerSnapshot(settings))) }
             let open = OpenListener(
                 name: listener.name,
                 configuration: listener,
@@ -140,16 +144,17 @@ final class ProxyHarness {
     // MARK: Actions
 
     /// Connects a client.
-    func client(to listener: Int = 0) throws -> FakeConnection {
-        let (wire, listener) = (FakeConnection(), self.worker.listeners[listener])
+    func client(to listener: Int = 0, worker: Int = 0) throws -> FakeConnection {
+        let worker = self.server.workers[worker]
+        let (wire, listener) = (FakeConnection(), worker.listeners[listener])
         if let router = listener.current.settings.tcpRouter {
             TCPProxyStream.begin(
                 on: wire,
-                dispatcher: ConnectionDispatcher(worker: self.worker, listener: listener),
+                dispatcher: ConnectionDispatcher(worker: worker, listener: listener),
                 router: router
             )
         } else {
-            ClientConnection(worker: self.worker, listener: listener).begin(on: wire)
+            ClientConnection(worker: worker, listener: listener).begin(on: wire)
         }
         self.wires.append(wire)
         wire.open()
@@ -208,22 +213,41 @@ final class ProxyHarness {
         self.settle()
     }
 
-    /// Marks the backends with these indices down, and all others up.
+    /// Tells the supervisor that only the backends with these indices fail their checks, until a reload changes the pool.
     func publish(down: Set<Int>, of pool: Int = 0) {
-        let supervisor = self.server.state.withLockedValue { $0.supervisors[pool] }
-        let present = supervisor.snapshot
-        let isUsable = present.isUsableByBackend.indices.map { !down.contains($0) }
-        let snapshot = PoolSnapshot(
-            backendList: present.backendList,
-            selectionTable: present.selectionTable,
-            isUsableByBackend: isUsable,
-            acceptsNewTrafficByBackend: isUsable,
-            isDownByBackend: isUsable.map { !$0 },
-            keepsIdleConnectionsByBackend: isUsable,
-            isDrainingByBackend: present.isDrainingByBackend,
-            shouldCloseTCPStreamsByBackend: present.shouldCloseTCPStreamsByBackend
+        let supervisor = self.supervisor(of: pool)
+        let now = supervisor.now()
+        var history = HealthCheckHistory(healthyThreshold: 1, unhealthyThreshold: 1)
+        _ = history.record(isSuccess: false)
+        var failing = BackendHealthConsensus(
+            nodeName: "lb-1",
+            timing: .init(interval: .seconds(86_400), timeout: .seconds(1)),
+            state: .unchecked,
+            isAddedAtRuntime: false,
+            now: now
         )
-        self.worker.publish(snapshot, for: supervisor.sharedPool)
+        _ = failing.setCheckerCandidates(to: ["lb-1"], now: now)
+        _ = failing.recordCheck(history, now: now)
+        for index in supervisor.backends.indices {
+            supervisor.backends[index].healthState = down.contains(index) ? failing : nil
+        }
+        supervisor.publishSnapshot()
+        self.settle()
+    }
+
+    /// Drains only these backends of the first pool, as if the operator had done so `age` ago.
+    func drain(_ indices: [Int], age: Duration = .zero) {
+        let backends = self.pool.backendList.backends
+        self.server.clusterBridge.apply(
+            indices.map {
+                BackendOverride(
+                    subject: .init(pool: backends[$0].poolName, backend: backends[$0].name, property: .drain),
+                    value: 1,
+                    time: HybridTime(milliseconds: WallClock.unixMilliseconds - age.nanoseconds / 1_000_000),
+                    originNodeName: "lb-1"
+                )
+            }
+        )
         self.settle()
     }
 
@@ -255,6 +279,8 @@ final class ProxyHarness {
 
     var worker: Worker { self.server.workers[0] }
 
+    func supervisor(of pool: Int = 0) -> PoolSupervisor { self.server.state.withLockedValue { $0.supervisors[pool] } }
+
     /// Requests in flight in the first pool, by backend.
     var inFlight: [Int] { self.worker.pools[0].backends.map(\.shared.load.inFlight) }
 
@@ -264,7 +290,7 @@ final class ProxyHarness {
     /// Shuts down the node and all its connections.
     func end() {
         for supervisor in self.server.state.withLockedValue({ $0.supervisors }) { supervisor.stop() }
-        self.worker.stop()
+        for worker in self.server.workers { worker.stop() }
         self.wires += self.connector.pendingConnects.map(\.wire)
         self.connector.pendingConnects = []
         for wire in self.wires { wire.close() }
