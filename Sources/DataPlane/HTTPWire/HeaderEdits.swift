@@ -222,6 +222,18 @@ package final class UpstreamRequestChanges: Sendable {
         self.query = changes?.query
     }
 
+    /// Returns the same changes with another Host value.
+    package func withHost(_ host: String) -> UpstreamRequestChanges {
+        let prefix: String = String(decoding: self.strippedPrefix, as: UTF8.self)
+        return UpstreamRequestChanges(
+            headers: self.headerEdits,
+            host: host,
+            path: self.pathRewrite,
+            strippedPrefix: prefix,
+            query: self.query
+        )
+    }
+
     /// Whether the named header (case-insensitive) is replaced.
     package func replacesHeader(_ name: String) -> Bool { self.headerEdits?.replacesHeader(name) == true }
 

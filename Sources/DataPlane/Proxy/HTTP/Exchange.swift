@@ -185,6 +185,10 @@ final class Exchange {
         let backend = lease.backend
         self.backend = backend
         self.attempt = UpstreamAttempt(lease)
+        if self.routeSettings?.usesBackendHost == true, let head = self.requestHead.take() {
+            self.requestHead = BackendHost.head(head, for: backend, in: pool)
+            self.worker.buffers.recycle(head)
+        }
         while !self.needsNewUpstreamConnection {
             let pooled =
                 pool.mayHavePerClientOrHostConnections

@@ -67,7 +67,12 @@ final class MirrorSender {
         self.pool.metrics.mirroredRequests &+= 1
         let backend = lease.backend
         backend.counts.requests &+= 1
-        let request = MirrorRequest(requestCopy, lease)
+        var head: ByteBuffer = requestCopy.head
+        if BackendHost.isUnexpanded(in: head) {
+            head = BackendHost.head(head, for: backend, in: self.pool)
+            self.pool.worker.requestBufferUsage.bufferedBytes += head.readableBytes - requestCopy.head.readableBytes
+        }
+        let request = MirrorRequest(requestCopy, head: head, lease)
         if let connection = backend.idleMirrorConnections.popLast() {
             self.pool.worker.idleBudget.release()
             connection.begin(request, now: now)
@@ -205,8 +210,8 @@ struct MirrorRequest: ~Copyable {
     let usesConnectionAuth: Bool
     let lease: BackendLease
 
-    init(_ copy: MirrorRequestBuffer, _ lease: consuming BackendLease) {
-        var bytes = copy.head
+    init(_ copy: MirrorRequestBuffer, head: ByteBuffer, _ lease: consuming BackendLease) {
+        var bytes = head
         bytes.writeImmutableBuffer(copy.body)
         self.bytes = bytes
         self.method = copy.method

@@ -24,6 +24,9 @@ enum LocationRewriter {
         else { return nil }
         var context = ResponseURLRewrite.RequestContext()
         context.changes = exchange.requestChanges
+        if exchange.routeSettings?.usesBackendHost == true, let backend = exchange.backend {
+            context.changes = context.changes?.withHost(BackendHost.value(of: backend, in: pool))
+        }
         context.clientUsesTLS = exchange.connection.client.isSecure
         context.backendUsesTLS = pool.shared.tls != nil
         let hosts = exchange.requestHead?.withUnsafeReadableBytes {
