@@ -56,6 +56,24 @@ struct UndrainTests {
         }
     }
 
+    @Test(
+        "a drain pauses a pool that sets retries.wait",
+        arguments: ["", "retries: {attempts: 2}", "retries: {attempts: 1, wait: 60s}"]
+    )
+    func pause(route: String) async throws {
+        let backend = try Backend.responding()
+        try await serve(yaml: yaml([backend], "\(Self.check), retries: {wait: 60s}", route: route), stopping: [backend])
+        { node async throws in
+            try await node.untilReady()
+            try await drain(true, at: node)
+            let client = try node.client()
+            try client.send(Request.with("POST", body: "order"))
+            try await node.until(Self.waiting, is: 1)
+            try await drain(false, at: node)
+            #expect(try client.response().status == 200)
+        }
+    }
+
     @Test("sticky sessions stay during the check")
     func sticky() async throws {
         let status = Monitor<String?>("200 OK")

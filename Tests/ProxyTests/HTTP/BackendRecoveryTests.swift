@@ -157,6 +157,20 @@ struct BackendRecoveryTests {
         }
     }
 
+    @Test("a drained pool holds new requests for as long as its explicit wait")
+    func pause() throws {
+        try self.runScript(", retries: {wait: 30s}") { harness in
+            harness.drain([0])
+            harness.advanceTime(.seconds(20))
+            let held = try self.sendRequest(harness)
+            harness.advanceTime(.seconds(11))
+            #expect(try self.sendRequest(harness).takeText().hasPrefix("HTTP/1.1 503 "))
+            harness.drain([])
+            _ = try self.serve(harness)
+            #expect(held.takeText().hasPrefix("HTTP/1.1 200 "))
+        }
+    }
+
     @Test("a request that reached a backend is not resent to it", arguments: ["GET", "POST"])
     func sent(method: String) throws {
         try self.runScript { harness in

@@ -28,9 +28,9 @@ package final class PoolOutageTracker: Sendable {
         if self.startedAt.load(ordering: .relaxed) != 0 { self.startedAt.store(0, ordering: .relaxed) }
     }
 
-    /// Whether the outage is recent enough to be a backend restart.
-    package func isWithinRestartGracePeriod(now: UInt64) -> Bool {
-        now < self.startedAt.load(ordering: .relaxed) &+ Self.backendRestartGracePeriod
+    /// Whether the outage is recent enough to be a backend restart, which may take as long as requests `wait`.
+    package func isWithinRestartGracePeriod(wait: UInt64, now: UInt64) -> Bool {
+        now < self.startedAt.load(ordering: .relaxed) &+ max(wait, Self.backendRestartGracePeriod)
     }
 
     /// Counts a waiting request; returns false if that would exceed `limit`.

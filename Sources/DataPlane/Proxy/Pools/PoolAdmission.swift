@@ -417,10 +417,11 @@ struct PoolAdmission {
     /// Queues a request until a backend recovers.
     ///
     /// Returns false if the queue is full or the outage has lasted longer than a backend restart would.
-    func enqueueUntilBackendRecovers(_ waiter: any PoolWaiter, hasWaitedBefore: Bool, now: UInt64) -> Bool {
+    func enqueueUntilBackendRecovers(_ waiter: any PoolWaiter, wait: UInt64, hasWaitedBefore: Bool, now: UInt64) -> Bool
+    {
         let outage: PoolOutageTracker = self.shared.outageTracker
         outage.beginOutage(now: now)
-        guard hasWaitedBefore || outage.isWithinRestartGracePeriod(now: now),
+        guard hasWaitedBefore || outage.isWithinRestartGracePeriod(wait: wait, now: now),
             outage.tryAddWaiter(limit: self.pool.settings.maxQueuedRequests - self.shared.queuedRequestCount)
         else { return false }
         let queue: RecoveryQueue = self.state.recoveryQueue ?? RecoveryQueue(of: self.pool)

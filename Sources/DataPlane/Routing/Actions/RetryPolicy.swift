@@ -10,6 +10,8 @@ package final class RetryPolicy: Sendable {
     package let isHedgingEnabled: Bool
     /// Nanoseconds that a request waits for a backend to come back when none can be reached.
     package let backendRecoveryTimeout: UInt64
+    /// Nanoseconds that a request waits for a drained backend; nil unless `wait` is set explicitly.
+    package let undrainTimeout: UInt64?
     /// The default time that a request waits for a reachable backend, in nanoseconds.
     package static let defaultBackendRecoveryTimeout = RetrySettings.defaults.backendRecoveryTimeout.nanoseconds
     private let retriableStatuses: [Int]
@@ -25,6 +27,7 @@ package final class RetryPolicy: Sendable {
         self.perTryTimeout = retries.perTryTimeout?.nanoseconds
         self.isHedgingEnabled = retries.hedgesOnPerTryTimeout
         self.backendRecoveryTimeout = retries.backendRecoveryTimeout.nanoseconds
+        self.undrainTimeout = retries.waitsForUndrain ? self.backendRecoveryTimeout : nil
         self.retriableStatuses = retries.retriableStatuses
     }
 

@@ -134,7 +134,9 @@ final class QueuedRequest: PoolWaiter {
     {
         let pool: PerLoopPoolState = pool.current
         self.exchange.changePool(to: pool)
-        guard wait != .recovery else { return self.handleNoBackend(in: pool, because: reason, now: now) }
+        // A paused request keeps its deadline during the check that follows an undrain.
+        let isPaused: Bool = wait == .firstCheck && self.recoveryWait != nil && self.undrainTimeout(in: pool) > 0
+        guard wait != .recovery, !isPaused else { return self.handleNoBackend(in: pool, because: reason, now: now) }
         guard !self.exchange.connection.input.isHalfClosed || wait == .quota else {
             return self.exchange.abort(.clientGone, now: now)
         }
@@ -165,10 +167,21 @@ final class QueuedRequest: PoolWaiter {
         let awaited = self.recoveryWait
         // The last connect error is more informative than "no backend".
         let reason = latestReason == .noBackend ? awaited?.reason ?? latestReason : latestReason
-        guard pool.snapshot.hasRecoverableBackend || latestReason != .noBackend,
+        let isPaused: Bool = self.undrainTimeout(in: pool) > 0 && pool.snapshot.isDrainingByBackend.contains(true)
+        // Waiting for a first attempt is no retry, so an explicit `wait` applies even with `attempts: 1`.
+        let awaitsFirstAttempt: Bool =
+            reason == .noBackend && self.exchange.stats.retries == 0
+            && RetryHandler.policy(for: self.exchange, pool)?.undrainTimeout != nil
+        guard pool.snapshot.hasRecoverableBackend || isPaused || latestReason != .noBackend,
             let until = awaited?.deadline ?? self.recoveryDeadline(in: pool, after: reason, now: now), until > now,
-            self.exchange.stateMachine.canWaitForBackendRecovery, !self.exchange.connection.input.isHalfClosed,
-            pool.admission.enqueueUntilBackendRecovers(self, hasWaitedBefore: awaited != nil, now: now)
+            self.exchange.stateMachine.canWaitForBackendRecovery || awaitsFirstAttempt,
+            !self.exchange.connection.input.isHalfClosed,
+            pool.admission.enqueueUntilBackendRecovers(
+                self,
+                wait: self.recoveryTimeout(in: pool),
+                hasWaitedBefore: awaited != nil,
+                now: now
+            )
         else {
             self.exchange.respond(reason, now: now)
             return
@@ -178,13 +191,20 @@ final class QueuedRequest: PoolWaiter {
         self.exchange.connection.setDeadline(.exchange, now: now, after: until - now)
     }
 
+    /// The nanoseconds of the route's or else the pool's explicit `retries.wait`, or 0 if neither sets it.
+    private func undrainTimeout(in pool: PerLoopPoolState) -> UInt64 {
+        self.exchange.routeSettings?.retryPolicy?.undrainTimeout ?? pool.settings.retryPolicy?.undrainTimeout ?? 0
+    }
+
+    private func recoveryTimeout(in pool: PerLoopPoolState) -> UInt64 {
+        let timeout: UInt64? = RetryHandler.policy(for: self.exchange, pool)?.backendRecoveryTimeout
+        return max(timeout ?? RetryPolicy.defaultBackendRecoveryTimeout, self.undrainTimeout(in: pool))
+    }
+
     /// Returns the deadline for a backend to recover after this failure, or nil if waiting cannot help.
     private func recoveryDeadline(in pool: PerLoopPoolState, after reason: LocalResponseReason, now: UInt64) -> UInt64?
     {
-        let end =
-            now
-            &+ (RetryHandler.policy(for: self.exchange, pool)?.backendRecoveryTimeout
-                ?? RetryPolicy.defaultBackendRecoveryTimeout)
+        let end: UInt64 = now &+ self.recoveryTimeout(in: pool)
         switch reason {
         case .noBackend, .connectionRefused, .backendUnreachable: return end
         // Shorten the wait by the connect timeout that has already elapsed.
