@@ -154,12 +154,12 @@ extension NginxImporter {
 
     /// The name of the pool for a `proxy_pass` target: the upstream of that name, or a new pool.
     ///
-    /// Nil if the target has no address.
-    func findOrCreatePool(for target: NginxProxyPassTarget, in scope: NginxScope) -> String? {
+    /// Nil if the target has no address. Callers that pass different values of `variant` get separate pools.
+    func findOrCreatePool(for target: NginxProxyPassTarget, in scope: NginxScope, variant: String = "") -> String? {
         let kind = (target.usesTLS ? "s" : "") + (target.isGRPC ? "c" : "")
         let source: Setting? = sourceAddress(scope.lastDirective(target.isGRPC ? "grpc_bind" : "proxy_bind"), in: scope)
         let tls: Setting? = target.usesTLS ? .mapping(backendTLSSettings(in: scope, target: target)) : nil
-        let key: String = ([kind, source?.text ?? ""] + (tls?.allStrings ?? [])).joined(separator: "|")
+        let key: String = ([kind, variant, source?.text ?? ""] + (tls?.allStrings ?? [])).joined(separator: "|")
         let upstream = poolNamesByUpstream[target.authority]
         if let name = poolNamesByTarget[target.authority]?[key] {
             reportConflicts(inPool: upstream ?? name, with: scope)

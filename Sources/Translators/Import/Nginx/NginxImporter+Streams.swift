@@ -57,13 +57,15 @@ extension NginxImporter {
         }
         var steps = denySteps(in: scope)
         if scope.isOn("ssl_verify_client") { steps = [.route(.constant(true), .responding(withStatus: 403))] }
+        let sendsProxyHeader: Bool = kind == .tcp && scope.isOn("proxy_protocol")
+        let retries: Bool = kind != .tcp || scope.isOn("proxy_next_upstream", default: true)
         for directive in scope.enclosingBlocks.last ?? [] where directive.name == "proxy_pass" {
             directive.receipt.consume()
             steps += scope.possibleExpansions(of: directive.firstArgument).map { possible in
                 var target = NginxProxyPassTarget("tcp://" + possible.text, isGRPC: false)
                 target?.usesTLS = scope.isOn("proxy_ssl")
                 guard !possible.when.hasUnknownCondition, let target,
-                    let pool = findOrCreatePool(for: target, in: scope)
+                    let pool = findOrCreatePool(for: target, in: scope, variant: "\(sendsProxyHeader) \(retries)")
                 else {
                     diagnostics.add(
                         .notImported,
@@ -73,10 +75,10 @@ extension NginxImporter {
                     )
                     return .route(.constant(false), .responding(withStatus: 403))
                 }
-                importedConfig.pools[importedConfig.findOrAddPool(named: pool)].applyStreamSettings(
-                    of: scope,
-                    kind: kind
-                )
+                let index: Int = importedConfig.findOrAddPool(named: pool)
+                importedConfig.pools[index].applyStreamSettings(of: scope, kind: kind)
+                importedConfig.pools[index].settings["send_proxy"] = sendsProxyHeader ? "v1" : nil
+                importedConfig.pools[index].settings["retries"] = retries ? nil : "off"
                 return .route(possible.when, .proxying(toPool: pool))
             }
         }
@@ -101,8 +103,5 @@ extension ImportedConfig.Pool {
             settings[key] = nil
         }
         if scope.isOn("health_check") { settings["health_check.type"] = .text(kind.rawValue) }
-        guard kind == .tcp else { return }
-        if scope.isOn("proxy_protocol") { settings["send_proxy"] = "v1" }
-        if !scope.isOn("proxy_next_upstream", default: true) { settings["retries"] = "off" }
     }
 }
