@@ -38,6 +38,10 @@ import Testing
             ("SERVER_A", "strict_health: true"),
             ("SERVER_A port 2|SERVER_B port 3", "check_port: 3"),
             ("default-server port 2|SERVER_A|default-server port 3|SERVER_B", "check_port: 2"),
+            ("server a 10.0.0.1:2 track web/a|backend web|option httpchk /up|SERVER_A", "check_port: 1"),
+            ("server a 10.0.0.1:2 track web/a|backend web|SERVER_A port 3", "check_port: 3"),
+            ("server a 10.0.0.3:2 track web/b|backend web|SERVER_A|server b 10.0.0.4:1 track a", "check_address"),
+            ("server a 10.0.0.1:2 ssl verify none track web/a|backend web|SERVER_A", "tls: off"),
             ("SERVER_A addr 10.0.9.1", "10.0.9.1:1"),
             ("SERVER_A check-ssl verify none", "tls: {verify: false}"),
             ("SERVER_A ssl verify none no-check-ssl", "tls: off"),
@@ -79,6 +83,10 @@ import Testing
             "option external-check|SERVER_A",
             "SERVER_A agent-check agent-port 2",
             "server a 10.0.0.1:1 track other/a",
+            "server a 10.0.0.1:1 track a",
+            "server a 10.0.0.1:1 track web/b|backend web|option external-check|SERVER_B",
+            "server a 10.0.0.1:1 track web/b|backend web|SERVER_B send-proxy",
+            "server a 10.0.0.1:1 track web/b|backend web|server b b.test:1 check",
             "option tcp-check|tcp-check expect ! string slave|SERVER_A",
             "option tcp-check|tcp-check connect|tcp-check connect port 2|SERVER_A",
             "option tcp-check|tcp-check send \"AUTH $UNSET_PASSWORD\"|SERVER_A",
@@ -168,5 +176,16 @@ import Testing
     func sections(kind: String) throws {
         let remarks = try haproxy("\(kind) a\nmystery 1").remarks
         #expect(remarks.contains("2 notImported mystery 1") || remarks.contains("1 notImported \(kind) a"))
+    }
+
+    @Test(
+        "stream servers that share an upstream keep their own PROXY setting",
+        arguments: [["on", "off"], ["off", "on"]]
+    )
+    func sharedUpstream(values: [String]) throws {
+        let blocks = values.enumerated().map { "server { listen 8\($0); proxy_pass a; proxy_protocol \($1); }" }
+        let yaml = try servers("stream { upstream a { server 10.0.0.1:1; } \(blocks.joined(separator: " ")) }").yaml
+        let pools = yaml.split(separator: "\n  a-2:")
+        #expect(pools.map { $0.contains("send_proxy") ? "on" : "off" } == values, "\(yaml)")
     }
 }

@@ -117,8 +117,8 @@ import Testing
             let imported = try site("tcp-request \(rule) if { src 10.9.0.0/16 }")
             #expect(imported.yaml.contains("match: {client: 10.9.0.0/16}\n        respond: {status: 403}"), "\(rule)")
         }
-        let unknown = try site("tcp-request content lua.look")
-        #expect(unknown.remarks == ["4 notImported tcp-request content lua.look"])
+        let unknown = try site("tcp-request content look")
+        #expect(unknown.remarks == ["4 notImported tcp-request content look"])
     }
 
     @Test("global TLS options apply to each listener and server")

@@ -55,18 +55,20 @@ import Testing
         "reports each path that cannot be read",
         arguments: [
             ("private/*", "/n/private/2.conf (Permission denied)"), ("gone.conf", "/n/gone.conf (No such file"),
-            ("gone/*.conf", "/n/gone/ (No such file"), ("gone/*/a.conf", "/n/gone/ (No such file"),
+            ("gone/too/*.conf", "/n/gone/too/ (No such file"), ("/gone/*/a.conf", "/gone/ (No such file"),
+            ("/etc/nginx/gone/*", "/etc/nginx/gone/ (No such file"), ("allow.d/*", "/n/allow.d/ (No such file"),
+            ("gone/*; include mime.types", "/n/gone/ (No such file"),
         ]
     )
     func unreadablePath(pattern: String, message: String) throws {
         let outcome = try importSite(including: pattern)
         #expect(outcome.diagnostics.contains { $0.severity == .denied && $0.advice.contains(message) })
-        #expect(outcome.generatedYAML.contains("include \(pattern)"))
+        #expect(outcome.generatedYAML.contains("include \(pattern.prefix { $0 != ";" })"))
     }
 
-    @Test("a glob may match nothing in an existing directory")
-    func emptyGlob() throws {
-        #expect(try !importSite(including: "acl/*.inc").diagnostics.contains { $0.severity == .denied })
+    @Test("a glob may match nothing", arguments: ["acl/*.inc", "gone/*", "/n/gone/*/a.conf", "/data/custom/a[.]conf"])
+    func emptyGlob(pattern: String) throws {
+        #expect(try !importSite(including: pattern).diagnostics.contains { $0.severity == .denied })
     }
 
     @Test(

@@ -29,7 +29,7 @@ extension EnvoyImporter {
         let uniqueName = NameSanitizer.uniqueName(name, taken: importedConfig.listeners.map(\.name))
         var listener = ImportedConfig.Listener(name: uniqueName, address: address.text)
         let chains = (document["filter_chains"]?.elements ?? []) + (document["default_filter_chain"].map { [$0] } ?? [])
-        var steps: [RoutingTreeNode] = []
+        var steps: [RoutingTreeNode] = unknownAccessSteps(in: document, messageType: "listener")
         var isSecure = false
         for chain in chains {
             comments += reportUnsupportedFields(in: chain, messageType: "filter_chain")
@@ -64,7 +64,9 @@ extension EnvoyImporter {
     ) {
         let names = chain["filter_chain_match", "server_names"]?.elements.compactMap(\.text) ?? []
         let others = self.nonSNIConditions(chain["filter_chain_match"])
-        let guards = clientCertificateDenySteps(for: chain, among: chains, &listener)
+        var guards: [RoutingTreeNode] =
+            clientCertificateDenySteps(for: chain, among: chains, &listener)
+            + unknownAccessSteps(in: chain, messageType: "filter_chain")
         for filter in chain["filters"]?.elements ?? [] {
             let config = filter["typed_config"] ?? filter["config"] ?? filter
             switch filter["name"]?.text?.split(separator: ".").last {
@@ -73,6 +75,7 @@ extension EnvoyImporter {
                 steps.append(.group(.all([Self.hostnameCondition(names, .host), others]).simplified, inner))
             case "tcp_proxy":
                 listener.kind = .tcp
+                guards += unknownAccessSteps(in: config, messageType: "tcp_proxy")
                 comments += reportUnsupportedFields(in: config, messageType: "tcp_proxy")
                 listener.settings["timeouts.idle"] = config["idle_timeout"]?.timeoutSetting ?? "1h"
                 if let clusters = tcpProxyClusterName(of: config) {
@@ -88,7 +91,7 @@ extension EnvoyImporter {
                         )
                     )
                 }
-            case "rbac", "ext_authz", "client_ssl_auth", "wasm":
+            case _ where filter.isLikelyAccessFilter:
                 steps += denyAllSteps(
                     replacing: filter,
                     advice: "add routes with match.client for the clients that may connect"
@@ -96,7 +99,12 @@ extension EnvoyImporter {
             default:
                 let text = filter["name"]?.text ?? "filter"
                 comments.append(
-                    diagnostics.add(.notImported, text, at: filePosition(ofLine: filter.line), "has no equivalent")
+                    diagnostics.add(
+                        .notImported,
+                        text,
+                        at: filePosition(ofLine: filter.line),
+                        ImportDiagnostic.unknownAdvice
+                    )
                 )
                 if steps.isEmpty { listener.kind = .tcp }
             }
@@ -270,7 +278,7 @@ extension EnvoyImporter {
         if manager["server_header_transformation"]?.text ?? "OVERWRITE" == "OVERWRITE" {
             listener.settings["response_rules"] = [["headers": ["remove": "server"]]]
         }
-        var steps: [RoutingTreeNode] = []
+        var steps: [RoutingTreeNode] = unknownAccessSteps(in: manager, messageType: "http_connection_manager")
         (jwtConfig, hasCORSFilter) = (nil, false)
         for filter in manager["http_filters"]?.elements ?? [] { steps += self.readHTTPFilter(filter, &listener) }
         guard let routes = manager["route_config"] else { return steps }
@@ -291,7 +299,7 @@ extension EnvoyImporter {
         let text = filter["name"]?.text ?? "filter"
         let name = text.split(separator: ".").last.map(String.init) ?? text
         let config = filter["typed_config"] ?? filter["config"]
-        switch EnvoyFieldTable.httpFilterRules[name] {
+        switch EnvoyFieldTable.rule(forHTTPFilter: filter, named: name) {
         case .handled, .mappedKey:
             if let config, EnvoyFieldTable.supportedFieldsByParentField[name] != nil {
                 listener.comments += reportUnsupportedFields(in: config, messageType: name)
@@ -333,20 +341,17 @@ extension EnvoyImporter {
             return []
         case .byArguments, .changed, .returns501: return []
         case .denied(let advice):
-            return [
-                .route(
-                    .constant(true),
-                    .responding(
-                        withStatus: 403,
-                        comments: [diagnostics.add(.denied, text, at: filePosition(ofLine: filter.line), advice)]
-                    )
-                )
-            ]
+            return denyAllSteps(replacing: filter, advice: advice)
         case .notImported(let advice):
             listener.comments.append(diagnostics.add(.notImported, text, at: filePosition(ofLine: filter.line), advice))
         case nil:
             listener.comments.append(
-                diagnostics.add(.notImported, text, at: filePosition(ofLine: filter.line), "has no known equivalent")
+                diagnostics.add(
+                    .notImported,
+                    text,
+                    at: filePosition(ofLine: filter.line),
+                    ImportDiagnostic.unknownAdvice
+                )
             )
         }
         return []

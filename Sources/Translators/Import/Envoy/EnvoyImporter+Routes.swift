@@ -104,6 +104,11 @@ extension EnvoyImporter {
             let comment = diagnostics.add(.returns501, "match", at: filePosition(ofLine: document.line), advice)
             return .route(when, .notImplemented(comment))
         }
+        let denials: [RoutingTreeNode] = [
+            (routeConfig, "route_config"), (virtualHost, "virtual_host"), (document, "route"),
+        ]
+        .flatMap { unknownAccessSteps(in: $0, messageType: $1) }
+        guard denials.isEmpty else { return .group(when, denials) }
         return routingStepWithJWTRules(for: route, when: when, routeAndAncestors: [document, virtualHost, routeConfig])
     }
 

@@ -27,7 +27,7 @@ struct HAProxyBind {
             }
             switch option?.rule.resolved(forArguments: options[word]?.suffix(1).map { $0 } ?? []) {
             case .handled, .unneeded: break
-            case let rule: unsupportedOptions.append((word, rule))
+            case let rule: unsupportedOptions.append((word, rule ?? AccessControlNames.rule(for: word)))
             }
         }
         return addressList.split(separator: ",").flatMap { Self.parseAddresses(String($0)) }.map { address, port in

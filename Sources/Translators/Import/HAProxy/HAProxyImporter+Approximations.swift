@@ -56,7 +56,7 @@ extension HAProxyLine {
         case ("userlist", "user"), ("userlist", "group"), ("resolvers", "nameserver"), ("global", "log"): nil
         case ("resolvers", "hold") where arguments.first == "valid": nil
         case ("resolvers", _): "review the settings under 'resolver'"
-        case ("userlist", _): "has no known equivalent"
+        case ("userlist", _): ImportDiagnostic.unknownAdvice
         case (_, "log") where arguments.first != "global": "Apus has one log destination: set log.access and log.syslog"
         case (_, "no") where arguments.first == "log": "all listeners share one access log"
         case ("backend", "http-request set-src"): "set trusted_proxies for the listener"

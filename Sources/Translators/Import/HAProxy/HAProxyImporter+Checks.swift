@@ -8,7 +8,10 @@ extension HAProxyImporter {
     func readHealthCheck(_ section: HAProxySection, _ servers: inout [HAProxyServer], _ pool: inout ImportedConfig.Pool)
     {
         for server in servers where server.options["track"] != nil || server.valuelessOptions.contains("agent-check") {
-            let advice: String = "track and agent-check are not supported: \(Self.roleCheckAdvice)"
+            let advice: String =
+                server.options["track"] == nil
+                ? "agent-check is not supported: \(Self.roleCheckAdvice)"
+                : "the tracked check cannot be copied: \(Self.roleCheckAdvice)"
             pool.loseSelectionRule("server \(server.name)", at: server.line.position, advice)
         }
         guard let server = servers.first(where: \.hasHealthCheck) else {
@@ -33,10 +36,7 @@ extension HAProxyImporter {
             ["health_check.interval": "2s", "health_check.timeout": "2s", "health_check.healthy_threshold": "2"],
             to: &pool.settings
         )
-        if section.listenerKind == .tcp { pool.settings["strict_health"] = "true" }
-        if let time = servers.lazy.compactMap({ $0.options["slowstart"] }).first {
-            pool.settings["slow_start.window"] = DirectiveValueConverter.haproxyDuration.convert([time])
-        }
+        readHealthPolicy(section, servers, &pool)
         if isSeparate || pool.settings["send_proxy"] == nil,
             server.valuelessOptions.contains("check-send-proxy") || check.connectOptions.contains("send-proxy")
         {
@@ -51,6 +51,14 @@ extension HAProxyImporter {
         }
         for other in servers where other.healthCheckOptions != server.healthCheckOptions {
             report("check", of: other, "the whole pool uses the health check of \(server.name)")
+        }
+    }
+
+    /// Imports how a pool with a health check treats failed and recovered servers.
+    func readHealthPolicy(_ section: HAProxySection, _ servers: [HAProxyServer], _ pool: inout ImportedConfig.Pool) {
+        if section.listenerKind == .tcp { pool.settings["strict_health"] = "true" }
+        if let time = servers.lazy.compactMap({ $0.options["slowstart"] }).first {
+            pool.settings["slow_start.window"] = DirectiveValueConverter.haproxyDuration.convert([time])
         }
     }
 

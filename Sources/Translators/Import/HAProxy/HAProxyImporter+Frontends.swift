@@ -61,7 +61,9 @@ extension HAProxyImporter {
                 .routes(of: steps)
             if kind == .tcp { listener.hoistConnectionLimits(of: steps) }
             listener.substituteListenPort(bind.port)
-            for (option, rule) in bind.unsupportedOptions { reportBindOption(option, rule, section, &listener) }
+            for (option, rule) in bind.unsupportedOptions + certificateListRestrictions(of: bind) {
+                reportBindOption(option, rule, section, &listener)
+            }
             importedConfig.listeners.append(listener)
         }
         if binds.isEmpty {
@@ -81,6 +83,16 @@ extension HAProxyImporter {
                 isQUIC ? DirectiveValueConverter.http3Advice : "the address must have a port or be a Unix socket"
             diagnostics.add(isQUIC ? .changed : .notImported, line.text, at: line.position, advice)
         }
+    }
+
+    /// The `crt-list` files with per-name rules for client certificates, which are not imported.
+    private func certificateListRestrictions(of bind: HAProxyBind) -> [(option: String, rule: DirectiveImportRule?)] {
+        let options: [String] = ["required"] + (bind.options["verify"] == nil ? [] : ["ca-file", "crl-file"])
+        return bind.options["crt-list", default: []].filter { path in
+            (readLines(of: path) ?? []).contains { line in
+                options.contains { line.drop { $0 != "[" }.prefix { $0 != "]" }.contains($0) }
+            }
+        }.map { ("crt-list \($0)", .denied("client certificates are set per listener: set tls.client_certificates")) }
     }
 
     /// Reports an unsupported `bind` option.

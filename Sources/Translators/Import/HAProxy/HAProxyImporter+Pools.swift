@@ -9,7 +9,7 @@ extension HAProxyImporter {
     }
 
     /// Imports the servers and settings of a `backend` or `listen` section as a pool.
-    func readPool(_ section: HAProxySection) {
+    func readPool(_ section: HAProxySection, among sections: [HAProxySection]) {
         let index = importedConfig.findOrAddPool(named: Self.poolName(forSection: section.name))
         var pool = importedConfig.pools[index]
         // A `listen` section becomes both listeners and a pool. Its unsupported directives are reported with the
@@ -49,7 +49,7 @@ extension HAProxyImporter {
             pool.comments.append(diagnostics.add(.changed, other.line.text, at: other.line.position, advice))
         }
         readPassiveHealth(servers, &pool)
-        readHealthCheck(section, &servers, &pool)
+        if !readTrackedCheck(section, among: sections, &servers, &pool) { readHealthCheck(section, &servers, &pool) }
         readSingleWriter(section, servers, &pool)
         readSourceAddress(section, servers, &pool)
         let serversByName: [String: [HAProxyServer]] = Dictionary(grouping: servers, by: \.name)
@@ -61,7 +61,7 @@ extension HAProxyImporter {
     }
 
     /// Reads the `server` lines of a section, and assigns the backup servers to tiers.
-    private func readServers(in section: HAProxySection) -> [HAProxyServer] {
+    func readServers(in section: HAProxySection) -> [HAProxyServer] {
         var servers: [HAProxyServer] = []
         var defaults: [HAProxyLine] = []
         for line in section.lines.consume(where: {
@@ -131,7 +131,7 @@ extension HAProxyImporter {
     }
 
     /// Reads how to connect to a server; in Apus this is the same for all backends of a pool.
-    private func readConnectionOptions(_ server: HAProxyServer, _ pool: inout ImportedConfig.Pool) {
+    func readConnectionOptions(_ server: HAProxyServer, _ pool: inout ImportedConfig.Pool) {
         if server.valuelessOptions.contains("ssl"), pool.settings["tls"] == nil {
             pool.settings["tls"] = tlsSetting(of: server, sni: server.options["sni"])
         }

@@ -63,7 +63,7 @@ final class HAProxyImporter {
             backendSectionsByName[section.name] = section
             // An HAProxy backend without servers needs no pool, because the routes that use it respond with 503.
             if section.hasServers || !hasFrontends {
-                readPool(section)
+                readPool(section, among: sections)
             } else {
                 importedConfig.comments += reportUnsupportedDirectives(section)
             }
@@ -143,7 +143,8 @@ final class HAProxyImporter {
         return diagnostics.recordAndMakeYAMLComments(
             for: lines.compactMap {
                 DirectiveImportRule.diagnostic(
-                    for: HAProxyKeywordTable.rule(for: $0.keyword),
+                    for: section.kind == "global"
+                        ? HAProxyKeywordTable.rule(for: $0.keyword) : HAProxyKeywordTable.proxyRule(for: $0),
                     directive: $0.text,
                     arguments: $0.arguments,
                     at: $0.position

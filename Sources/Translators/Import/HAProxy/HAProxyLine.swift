@@ -98,7 +98,7 @@ struct HAProxySection {
         var sections = [Self(kind: "", name: "", arguments: [], position: FilePosition(file: file, line: 1))]
         var rest = ""
         var begin = 1
-        var isSkipped = false
+        var conditionals: HAProxyConditionalBlocks = HAProxyConditionalBlocks()
         for (index, row) in text.split(separator: "\n", omittingEmptySubsequences: false).enumerated() {
             if rest.isEmpty { begin = index + 1 }
             // A trailing backslash continues the line.
@@ -109,12 +109,9 @@ struct HAProxySection {
             let words = splitWords(of: rest + row)
             rest = ""
             guard let first = words.first else { continue }
-            if first.hasPrefix(".") {
-                isSkipped = [".else", ".elif"].contains(first) || first == ".if" && words.joined().contains("QUIC")
-                continue
-            }
-            if isSkipped { continue }
             let position = FilePosition(file: file, line: begin)
+            let line: HAProxyLine = HAProxyLine(words: words, position: position)
+            guard conditionals.admits(line) else { continue }
             if ImportSourceFormat.haproxySectionKeywords.contains(first) {
                 let section = Self(
                     kind: first,
@@ -124,9 +121,10 @@ struct HAProxySection {
                 )
                 sections.append(section)
             } else {
-                sections[sections.count - 1].lines.append(HAProxyLine(words: words, position: position))
+                sections[sections.count - 1].lines.append(line)
             }
         }
+        conditionals.close(&sections)
         return sections.filter { !$0.kind.isEmpty || !$0.lines.isEmpty }
     }
 

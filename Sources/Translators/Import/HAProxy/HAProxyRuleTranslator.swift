@@ -61,7 +61,7 @@ struct HAProxyRuleTranslator {
                 [rewritten?.undoingRewrite(in: own) ?? own] + allowed[kind, default: []].map { .not($0) }
             )
             .simplified
-            if line.keyword == "http-request allow" || isTCP && line.arguments.first == "accept" {
+            if line.admitsClients {
                 if !when.hasUnknownCondition { allowed[kind, default: []].append(when) }
             } else if let limit = translateRateLimitRule(line, when: when) {
                 changes += limit
@@ -91,9 +91,7 @@ struct HAProxyRuleTranslator {
                         activeRewrite: &rewritten
                     )
                 }
-            } else if case .denied? = HAProxyKeywordTable.rule(for: line.keyword)?.resolved(
-                forArguments: line.arguments
-            ) {
+            } else if case .denied? = HAProxyKeywordTable.proxyRule(for: line) {
                 // Fail closed: the unsupported rule could have denied any client.
                 steps.append(.route(when, .responding(withStatus: 403)))
             } else {
@@ -266,8 +264,9 @@ struct HAProxyRuleTranslator {
         case "tcp-request connection", "tcp-request session", "tcp-request content":
             let action = line.arguments.first?.prefix { $0 != "(" }.description ?? ""
             if ["reject", "silent-drop"].contains(action) { return .responding(withStatus: 403) }
+            if case .denied? = HAProxyKeywordTable.proxyRule(for: line) { return nil }
             if !Self.nonRoutingTCPActions.contains(where: action.hasPrefix) {
-                diagnostics.add(.notImported, line.text, at: line.position, "has no equivalent for TCP connections")
+                diagnostics.add(.notImported, line.text, at: line.position, ImportDiagnostic.unknownAdvice)
             }
             return nil
         case "http-request auth":

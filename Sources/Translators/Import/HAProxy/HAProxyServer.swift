@@ -81,6 +81,8 @@ struct HAProxyServer {
         }
     }
 
+    mutating func disable() { valuelessOptions.insert("disabled") }
+
     var isBackup: Bool { valuelessOptions.contains("backup") }
     /// Whether health checks are enabled.
     var hasHealthCheck: Bool { valuelessOptions.contains("check") }

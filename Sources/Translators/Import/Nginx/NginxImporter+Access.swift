@@ -87,11 +87,13 @@ extension NginxImporter {
             diagnostics.add(.denied, directive.text, at: directive.position, advice)
             return directive
         }
-        return untranslatableAccessDirective(in: scope)
+        guard let directive = untranslatableAccessDirective(in: scope) else { return nil }
+        _ = reportUnsupportedDirectives([directive])
+        return directive
     }
 
     /// An access control directive in effect that has no equivalent in Apus, whatever its arguments.
-    private func untranslatableAccessDirective(in scope: NginxScope) -> NginxDirective? {
+    func untranslatableAccessDirective(in scope: NginxScope) -> NginxDirective? {
         scope.directiveNames.sorted().lazy.compactMap { name -> NginxDirective? in
             guard let last = scope.peek(name).last, last.firstArgument != "off",
                 case .denied? = NginxDirectiveTable.rule(for: name)?.resolved(forArguments: last.arguments)

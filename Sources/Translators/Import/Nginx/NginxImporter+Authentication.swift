@@ -115,6 +115,7 @@ extension NginxImporter {
             let pass = (location?.block ?? []).last(where: { $0.name == "proxy_pass" })
                 ?? (next?.block ?? []).last(where: { $0.name == "proxy_pass" }), exact != nil || !proxyPassHasURI(pass),
             let target = NginxProxyPassTarget(pass.firstArgument, isGRPC: false), target.path?.contains("$") != true,
+            untranslatableAccessDirective(in: NginxScope(enclosingBlocks: [block])) == nil,
             let pool = findOrCreatePool(for: target, in: scope.serverScope.entering(block))
         else {
             return .unusable(directive, advice: "unsupported auth location: set forward_auth.pool to the auth service")

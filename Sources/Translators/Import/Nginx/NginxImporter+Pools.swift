@@ -97,7 +97,7 @@ extension NginxImporter {
                     .notImported,
                     "\(name) of \(server.text)",
                     at: server.position,
-                    "has no known equivalent"
+                    ImportDiagnostic.unknownAdvice
                 )
             }
         }

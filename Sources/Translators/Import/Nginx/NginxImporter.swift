@@ -57,7 +57,8 @@ final class NginxImporter {
         for listen in main + main.flatMap(\.descendants) where listen.name == "listen" {
             for option in listen.arguments.dropFirst()
             where !NginxListen.knownOptions.contains(option.prefix { $0 != "=" }) {
-                let advice: String = option == "quic" ? DirectiveValueConverter.http3Advice : "has no known equivalent"
+                let advice: String =
+                    option == "quic" ? DirectiveValueConverter.http3Advice : ImportDiagnostic.unknownAdvice
                 diagnostics.add(.notImported, "\(option) of \(listen.text)", at: listen.position, advice)
             }
         }

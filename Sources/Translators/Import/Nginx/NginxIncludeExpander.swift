@@ -18,6 +18,8 @@ struct NginxIncludeExpander {
     private var includeStack: [String] = []
     /// The canonical path of each file included so far, with repetitions.
     private var includedFiles: [String] = []
+    /// Whether an input file includes a missing file by name, so that nginx itself could not start with these files.
+    private var isIncomplete: Bool = false
     private var locationCount: Int = 0
     /// The indices in `diagnostics` of unreadable text for which no block has been closed yet.
     private var unreadable: [Int] = []
@@ -33,6 +35,9 @@ struct NginxIncludeExpander {
         }
         baseDirectory = NginxBaseDirectory(inputs: parsed)
         for file in files { reportConfigurationDump(file) }
+        isIncomplete = parsed.flatMap(\.directives).flatMap { [$0] + $0.descendants }.contains {
+            $0.name == "include" && !Self.isGlob($0.firstArgument) && isMissing(resolve($0.firstArgument))
+        }
 
         var expanded: [NginxBaseDirectory.ParsedFile] = []
         for file in parsed {
@@ -81,6 +86,10 @@ struct NginxIncludeExpander {
             let start: Int = unreadable.count
             if let inner = directive.block { directive.block = try expand(inner) }
             close(&directive, ifUnreadableSince: start)
+            if directive.hidesAccessRules {
+                unreadable.append(diagnostics.count)
+                report(directive, .notImported, "this unknown block has access rules: move them out, and import again")
+            }
             if directive.name == "location" {
                 directive.locationID = locationCount
                 locationCount += 1
@@ -191,13 +200,42 @@ struct NginxIncludeExpander {
             directories += environment.paths(matching: parent)
             parent = NginxImporter.baseDirectory(of: String(parent.dropLast()))
         }
-        if !hasMatches, !parent.isEmpty { directories.append(parent) }
+        if !hasMatches, !parent.isEmpty {
+            if isMissing(parent), isOptional(include.firstArgument, missingDirectory: parent) {
+                let advice: String = "\(parent) does not exist: if nginx's host has it, copy it and import again"
+                return report(include, .notImported, advice)
+            }
+            directories.append(parent)
+        }
         for directory in directories {
             do throws(ConfigurationFileReadError) {
                 _ = try environment.readFile(at: directory)
             } catch {
                 if error != .directory { reportUnreadable(directory, error, for: include) }
             }
+        }
+    }
+
+    /// Whether a wildcard's directory may be missing on nginx's host too, as opposed to not having been copied.
+    private func isOptional(_ glob: String, missingDirectory: String) -> Bool {
+        if isIncomplete || baseDirectory.isGuessed && !glob.hasPrefix("/") { return false }
+        // A pattern such as `custom[.]conf` is the idiom for an optional file.
+        if !glob.contains(where: "*?".contains) { return true }
+        let standard: String = NginxBaseDirectory.defaultPath
+        let isCopy: Bool =
+            glob.hasPrefix(standard)
+            && !environment.canonicalPath(of: baseDirectory.path + ".").hasPrefix(String(standard.dropLast()))
+        let parent: String = NginxImporter.baseDirectory(of: String(missingDirectory.dropLast()))
+        return !isCopy && (parent.isEmpty || parent != "/" && !isMissing(parent))
+            && !AccessControlNames.matches(glob.split(separator: "/").suffix(2).joined(separator: "/"))
+    }
+
+    private func isMissing(_ path: String) -> Bool {
+        do throws(ConfigurationFileReadError) {
+            _ = try environment.readFile(at: path)
+            return false
+        } catch {
+            return error == .failure("No such file or directory")
         }
     }
 

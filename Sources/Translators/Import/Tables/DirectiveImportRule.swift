@@ -64,7 +64,7 @@ enum DirectiveImportRule: Sendable {
                 severity: .notImported,
                 position: position,
                 directive: directive,
-                advice: "has no known equivalent"
+                advice: ImportDiagnostic.unknownAdvice
             )
         }
     }

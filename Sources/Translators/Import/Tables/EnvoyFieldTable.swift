@@ -1,3 +1,5 @@
+import ApusConfiguration
+
 /// Specifies how each field of Envoy's configuration messages is imported.
 enum EnvoyFieldTable {
     /// The import rule for a field of an Envoy message, or nil if the field is unknown.
@@ -9,6 +11,14 @@ enum EnvoyFieldTable {
         let path = "\(messageType).\(field)"
         return unsupportedFieldRules[path] ?? unsupportedNestedFieldRules[path]
             ?? (unneededFields.contains(field) ? .unneeded(managedAutomaticallyAdvice) : nil)
+    }
+
+    /// The import rule for an HTTP filter, or nil if it is unknown and unlikely to control access.
+    static func rule(forHTTPFilter filter: YAMLDocument, named name: String) -> DirectiveImportRule? {
+        let rule: DirectiveImportRule? = httpFilterRules[name]
+        let closes: Bool =
+            rule == nil ? filter.isLikelyAccessFilter : !AccessControlNames.matches(name) && filter.containsAccessFilter
+        return closes ? .denied(AccessControlNames.advice) : rule
     }
 
     private static let managedAutomaticallyAdvice = "Apus manages this automatically"
@@ -215,6 +225,7 @@ enum EnvoyFieldTable {
         "grpc_stats": .unneeded("Apus metrics already include gRPC calls"),
         "grpc_http1_bridge": .notImported("clients must use gRPC over HTTP/2"),
         "original_src": .notImported("to pass on the client IP, set send_proxy for the pool"),
+        "gcp_authn": .notImported("Apus does not fetch tokens for backends"),
         "rbac": .denied("RBAC is not imported: add its rules as routes with match.client and respond"),
         "oauth2": .denied("set forward_auth with a service such as oauth2-proxy"),
         "csrf": .denied("Apus has no CSRF filter: check the Origin header in the backend"),

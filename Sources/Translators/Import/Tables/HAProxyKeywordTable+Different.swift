@@ -59,8 +59,12 @@ extension HAProxyKeywordTable {
                 : words.first == "trace"
                     ? .unneeded("this filter only writes log output")
                     : words.first == "compression"
-                        ? .unneeded("Apus needs no filter for compression") : .notImported(bodyFilterAdvice)
+                        ? .unneeded("Apus needs no filter for compression")
+                        : .notImported(ImportDiagnostic.unknownAdvice)
         },
+        HAProxyConditionalBlocks.keyword: .denied(
+            "access depends on a condition that is not evaluated: keep only the branch that applies and import again"
+        ),
         "lua-load": .notImported(scriptingAdvice), "lua-load-per-thread": .notImported(scriptingAdvice),
         "lua-prepend-path": .notImported(scriptingAdvice),
         "log-format": .notImported("set log.access.format; the json format includes every log field"),
@@ -162,7 +166,7 @@ extension HAProxyKeywordTable {
         ("ssl-", .changed(tlsProfileAdvice)),
         ("profiling", .unneeded("only affects profiling")),
         ("httpclient.", .unneeded("Apus has no scripting, so it needs no HTTP client for scripts")),
-        ("http-request lua.", .denied(scriptingAdvice)), ("http-response lua.", .notImported(scriptingAdvice)),
+        ("http-request lua.", .denied(scriptingAdvice)), ("http-response lua.", .denied(scriptingAdvice)),
         ("http-request sc-", .unneeded("stick table counters are imported with the rules that use them")),
         ("http-response sc-", .unneeded("stick table counters are imported with the rules that use them")),
         ("http-request set-map", .notImported(scriptingAdvice)),

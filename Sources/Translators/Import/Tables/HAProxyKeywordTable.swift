@@ -15,6 +15,22 @@ enum HAProxyKeywordTable {
         return rulesByKeywordPrefix.first { name.hasPrefix($0.0) }?.1
     }
 
+    /// The import rule for a line of a proxy section, where unknown keywords, actions and filters may control access.
+    static func proxyRule(for line: HAProxyLine) -> DirectiveImportRule? {
+        guard let rule = rule(for: line.keyword)?.resolved(forArguments: line.arguments) else {
+            return AccessControlNames.rule(for: line.keyword)
+        }
+        if case .denied = rule { return rule }
+        let action: String = String(line.arguments.first?.prefix { $0 != "(" } ?? "")
+        return switch (line.words[0], action) {
+        case ("tcp-request", "reject"): rule
+        case ("tcp-request", "use-service"), ("tcp-response", "close"), ("tcp-response", "silent-drop"):
+            .denied(AccessControlNames.advice)
+        case ("tcp-request", _), ("tcp-response", _), ("filter", _): AccessControlNames.rule(for: action) ?? rule
+        default: rule
+        }
+    }
+
     /// The import rule for each HAProxy keyword that is matched in full rather than by prefix.
     static let rulesByKeyword: [String: DirectiveImportRule] = Dictionary(
         uniqueKeysWithValues: handledKeywords.map { ($0, .handled) }

@@ -5,7 +5,8 @@ extension NginxDirectiveTable {
     private static let bodyFilterAdvice = "Apus forwards bodies unchanged"
     private static let metricsAdvice = "Apus reports metrics by listener, route and pool at /metrics"
     private static let bandwidthAdvice = "bandwidth limiting is not supported"
-    private static let scriptingAdvice = "scripting is not supported"
+    static let scriptingAdvice = "scripting is not supported"
+    private static let scriptRule: DirectiveImportRule = .denied("\(scriptingAdvice): enforce access in the backend")
     private static let nonHTTPBackendAdvice = "only HTTP backends are supported"
     private static let tracingAdvice = "to export traces, set traces.to to the collector's URL"
 
@@ -180,9 +181,11 @@ extension NginxDirectiveTable {
 
     /// The import rules for families of nginx directives that share a prefix, such as `geoip`.
     static let rulesByDirectivePrefix: [(String, DirectiveImportRule)] = [
+        ("auth_jwt_require", .denied(AccessControlNames.advice)),
+        ("auth_jwt_revocation", .denied(AccessControlNames.advice)),
         ("auth_jwt_", .handled), ("secure_link_", .handled), ("modsecurity_", .handled),
-        ("access_by_lua", .denied("scripting is not supported: enforce access in the backend")),
-        ("js_access", .denied("scripting is not supported: enforce access in the backend")),
+        ("access_by_lua", scriptRule), ("js_access", scriptRule), ("js_preread", scriptRule), ("js_filter", scriptRule),
+        ("js_header_filter", scriptRule), ("js_body_filter", scriptRule), ("perl_access", scriptRule),
         ("proxy_cache", ruleUnlessDirectiveIsOff(.notImported(cacheAdvice))),
         ("proxy_no_cache", .notImported(cacheAdvice)),
         ("proxy_store", ruleUnlessDirectiveIsOff(.notImported(cacheAdvice))),

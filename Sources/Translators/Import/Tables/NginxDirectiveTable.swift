@@ -2,11 +2,11 @@ import ApusConfiguration
 
 /// Specifies how each nginx directive is imported.
 enum NginxDirectiveTable {
-    /// The import rule for an nginx directive, or nil if the directive is unknown.
+    /// The import rule for an nginx directive, or nil if it is unknown and unlikely to control access.
     static func rule(for name: String) -> DirectiveImportRule? {
-        if let rule = rulesByDirective[name] { return rule }
+        if let rule = rulesByDirective[name] ?? moduleRule(for: name) { return rule }
         // Fall back to a prefix rule, which covers all directives of an nginx module.
-        return rulesByDirectivePrefix.first { name.hasPrefix($0.0) }?.1
+        return rulesByDirectivePrefix.first { name.hasPrefix($0.0) }?.1 ?? AccessControlNames.rule(for: name)
     }
 
     /// The import rule for a directive in a `stream` block, where the importer reads only the listed directives.
