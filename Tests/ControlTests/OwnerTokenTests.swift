@@ -23,6 +23,15 @@ struct OwnerTokenTests {
         #expect(OwnerToken.read(for: endpoint, in: path) == nil)
     }
 
+    @Test("the directory is locked against systemd-tmpfiles")
+    func cleanup() throws {
+        guard let directory = PrivateTemporaryDirectory() else { throw NoDirectory() }
+        let cleaner = open(directory.path, O_RDONLY | O_CLOEXEC)
+        defer { close(cleaner) }
+        let token = OwnerToken("a", for: endpoint, in: directory.path)
+        withExtendedLifetime(token) { #expect(flock(cleaner, LOCK_EX | LOCK_NB) == -1) }
+    }
+
     @Test("a link or a directory that others can enter is not used")
     func unsafeDirectories() throws {
         guard let directory = PrivateTemporaryDirectory() else { throw NoDirectory() }

@@ -11,11 +11,15 @@ package final class OwnerToken: Sendable {
 
     private let path: String
     private let descriptor: CInt
+    private let directoryDescriptor: CInt
 
     /// Writes the file, which exists as long as this object; returns nil if there is no private directory for it.
     init?(_ token: String, for endpoint: Endpoint, in directory: String = defaultDirectory) {
         _ = mkdir(directory, 0o700)
         guard let path = Self.path(for: endpoint, in: directory) else { return nil }
+        // systemd-tmpfiles skips locked directories. Before version 254, it deletes old files even if they are locked.
+        self.directoryDescriptor = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        _ = flock(self.directoryDescriptor, LOCK_SH)
         // A node that was killed leaves its file behind.
         unlink(path)
         (self.path, self.descriptor) = (path, open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600))
@@ -25,6 +29,7 @@ package final class OwnerToken: Sendable {
     }
 
     deinit {
+        if directoryDescriptor >= 0 { close(directoryDescriptor) }
         guard descriptor >= 0 else { return }
         // The next node on this port may have replaced the file already.
         var status: stat = stat()
