@@ -22,12 +22,14 @@ extension HealthCheck.Step {
     static func mysql(user: String?) -> [Self] {
         let greeting: Self = .expect(.regex(#"(?s)^..\x00\x00\x0a"#))
         guard let user else { return [greeting] }
-        // CLIENT_PROTOCOL_41 and CLIENT_SECURE_CONNECTION, packets of up to 16 MiB, and the utf8 character set.
-        var login: [UInt8] = [0, 0x82, 0, 0, 0, 0, 0, 1, 33]
+        // CLIENT_PROTOCOL_41, CLIENT_SECURE_CONNECTION and CLIENT_PLUGIN_AUTH, packets of up to 16 MiB, and utf8.
+        var login: [UInt8] = [0, 0x82, 0x08, 0, 0, 0, 0, 1, 33]
         login += repeatElement(0, count: 23)
-        login += "\(user)\0\0".utf8
+        login += "\(user)\0\0mysql_native_password\0".utf8
         return [
-            greeting, .send([UInt8(login.count), 0, 0, 1] + login), .expect(.regex(#"(?s)^..\x00\x02\x00"#)),
+            greeting, .send([UInt8(login.count), 0, 0, 1] + login), .expect(.regex(#"(?s)^..\x00\x02[\x00\xfe]"#)),
+            // If the account uses another plugin, the server sends an AuthSwitchRequest. The password is empty again.
+            .sendIf(.regex(#"(?s)^..\x00\x02\xfe"#), [0, 0, 0, 3]), .expect(.regex(#"(?s)^..\x00[\x02\x04]\x00"#)),
             .send([1, 0, 0, 0, 1]),
         ]
     }

@@ -38,6 +38,8 @@ package struct HealthCheck: Sendable, Equatable {
         case send([UInt8])
         /// Waits for content in the bytes received since the last `send`.
         case expect(Content)
+        /// Sends only if the bytes received since the last `send` have the content.
+        case sendIf(Content, [UInt8])
     }
 
     /// Returns the destination of a backend's checks, or nil for the backend's address.

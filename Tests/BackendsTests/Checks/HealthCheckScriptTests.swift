@@ -11,7 +11,7 @@ import Testing
         check.kind = .steps(steps)
         var script = try #require(try HealthCheckScript(check))
         for chunk in [""] + chunks {
-            script.receive(ByteBuffer(string: chunk))
+            script.receive(ByteBuffer(bytes: chunk.unicodeScalars.map { UInt8($0.value) }))
             var action = script.next()
             while case .send = action { action = script.next() }
             if action == .pass { return "pass" }
@@ -36,6 +36,14 @@ import Testing
         let steps = HealthCheck.Step.mysql(user: "apus")
         #expect(try self.result(steps, "Z\0\0\0\n11.4", "\u{7}\0\0\u{2}\0") == "pass")
         #expect(try self.result(steps, "Z\0\0\0\n11.4", "H\0\0\u{2}denied") == "unexpected response at step 3")
+    }
+
+    @Test func mysql_follows_a_switch_of_the_authentication_plugin() throws {
+        let steps = HealthCheck.Step.mysql(user: "apus")
+        let (greeting, request) = ("Z\0\0\0\n9.6", ",\0\0\u{2}\u{fe}caching_sha2_password\0")
+        #expect(try self.result(steps, greeting, request) == "wait")
+        #expect(try self.result(steps, greeting, request, "\u{7}\0\0\u{4}\0") == "pass")
+        #expect(try self.result(steps, greeting, request, "H\0\0\u{4}\u{ff}") == "unexpected response at step 5")
     }
 
     @Test func postgresql_waits_until_the_server_stops_sending() throws {

@@ -11,7 +11,7 @@ struct HealthCheckScript: Sendable {
     }
 
     private enum CompiledStep {
-        case send(ByteBuffer)
+        case send(ByteBuffer, condition: HealthCheckBodyMatcher?)
         case expect(HealthCheckBodyMatcher)
     }
 
@@ -27,7 +27,9 @@ struct HealthCheckScript: Sendable {
         guard case .steps(let steps)? = check?.kind else { return nil }
         self.steps = try steps.map { step -> CompiledStep in
             switch step {
-            case .send(let bytes): .send(ByteBuffer(bytes: bytes))
+            case .send(let bytes): .send(ByteBuffer(bytes: bytes), condition: nil)
+            case .sendIf(let content, let bytes):
+                .send(ByteBuffer(bytes: bytes), condition: try HealthCheckBodyMatcher(content: content))
             case .expect(let content): .expect(try HealthCheckBodyMatcher(content: content))
             }
         }
@@ -50,8 +52,11 @@ struct HealthCheckScript: Sendable {
     mutating func next() -> Action {
         guard self.index < self.steps.count else { return .pass }
         switch self.steps[self.index] {
-        case .send(let bytes):
+        case .send(let bytes, let condition):
             self.index += 1
+            if let condition, self.response.withUnsafeBytes({ condition.matches($0, from: 0) }) != true {
+                return self.next()
+            }
             self.response = []
             return .send(bytes)
         case .expect(let matcher):
