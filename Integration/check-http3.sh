@@ -149,6 +149,12 @@ check_hosts() {
     GOSSIP=([one]=$(free_port) [two]=$(free_port))
     write_node one one 'address: "0.0.0.0:0"' "
   retry: {address: '127.0.0.1:0', pool: web, http3: true, tls: {certificates: [$WORK/site.pem], handshakes: {limit: 1}}}
+  office:
+    address: '127.0.0.1:0'
+    http3: true
+    tls: {certificates: [$WORK/site.pem]}
+    accept_from: 127.0.0.0/30
+    routes: [{match: {client: [127.0.0.1, 127.0.0.2]}, respond: {body: '\${client_ip}'}}, {respond: {status: 403, body: denied}}]
   strict:
     address: '127.0.0.1:0'
     pool: web
@@ -166,6 +172,7 @@ check_hosts() {
     cases requests "$port"
     cases interop "$port" "$(port_of one retry)" "$other"
     cases certificates "$(port_of one strict)" "$port"
+    cases migration "$(port_of one office)"
     cases strays "$port" "$other" "$(port_of one retry)"
     start_driver
     cases browser "$port" "$DRIVER"

@@ -175,6 +175,28 @@ def certificates(strict_port, open_port):
     expect("an unknown name is refused", subject(name="unknown.example", certificate=WORK / "visitor.pem").startswith("closed"))
 
 
+def migration(port):
+    """The listener's route allows 127.0.0.1 and .2, and accept_from also .3."""
+
+    def move(address):
+        client.socket = socket.socket(type=socket.SOCK_DGRAM)
+        client.socket.bind((address, 0))
+
+    with Client(port) as client:
+        client.ask("/")
+        client.until(lambda: client.tickets)
+        for address, body in [("127.0.0.3", b"denied"), ("127.0.0.2", b"127.0.0.2"), ("127.0.0.1", b"127.0.0.1")]:
+            move(address)
+            got = bytes(client.ask("/").body)
+            expect(f"the first request after a move to {address} follows that address's rules: {got}", got == body)
+        move("127.0.0.4")
+        outside, answer = client.socket, client.begin("/")
+        client.flush()
+        move("127.0.0.2")
+        client.until(lambda: answer.is_over)
+        expect("an address outside accept_from gets no packet", not select.select([outside], [], [], 0)[0])
+
+
 def strays(port, other_port, other_listener_port):
     """Sends a packet of a living connection to where the connection is not."""
     with Client(port) as client, socket.socket(type=socket.SOCK_DGRAM) as stranger:

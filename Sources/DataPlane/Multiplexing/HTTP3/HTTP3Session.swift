@@ -170,6 +170,9 @@ package final class HTTP3Session: MultiplexedSession {
     /// The client's current address; valid until the next call on the session.
     package var clientAddress: UnsafeRawBufferPointer { quic_client_address(self.quicConnection).buffer }
 
+    /// Whether ``clientAddress`` has changed and may still be spoofed.
+    package var isValidatingPath: Bool { quic_is_validating_path(self.quicConnection) }
+
     override var roundTripTime: UInt64? { quic_round_trip_time(self.quicConnection) }
 
     override var maxStreamWindow: Int { HTTP3Configuration.maxStreamWindow }

@@ -8,10 +8,7 @@ import TLS
 ///
 /// Each stream is a ``DownstreamStream`` with its own ``ClientConnection``. Confined to its event loop.
 final class DownstreamHTTP3Connection: MultiplexedConnection, MultiplexedClientConnection, StreamDelegateFactory {
-    /// The client's address and TLS details at the time of the QUIC handshake.
-    ///
-    /// The address is not updated on connection migration, because requests can arrive from a new address before it is
-    /// validated.
+    /// The client's TLS details and its last validated IP address.
     let clientInfo: MultiplexedClientInfo
     let localEndpoint: ProxyProtocolHeader.AddressAndPort?
     private let endpoint: QUICEndpoint
@@ -25,6 +22,11 @@ final class DownstreamHTTP3Connection: MultiplexedConnection, MultiplexedClientC
     /// The connection ID that the client chose for its Initial packets.
     private let initialConnectionID: ConnectionID
     private var networkPaths: RecentQUICNetworkPaths
+    private var validatedAddress: RawSocketAddress
+    /// Whether the latest datagram came from an IP address that the client has not proved to be its own.
+    private var isSourceUnvalidated: Bool = false
+    /// The requests from such addresses, which neither the old nor the new address may authorize yet.
+    private var suspendedStreams: [DownstreamStream] = []
     private var stateMachine = GoAwayStateMachine()
     /// When the connection became idle, in monotonic nanoseconds.
     private var idleSince: UInt64 = 0
@@ -58,6 +60,7 @@ final class DownstreamHTTP3Connection: MultiplexedConnection, MultiplexedClientC
         self.configuration = configuration
         self.initialConnectionID = initialConnectionID
         self.networkPaths = RecentQUICNetworkPaths(clientPath)
+        self.validatedAddress = clientPath.addressPair.client
         super.init(worker: endpoint.worker)
     }
 
@@ -116,12 +119,35 @@ final class DownstreamHTTP3Connection: MultiplexedConnection, MultiplexedClientC
     // MARK: Packets
 
     func receive(_ datagram: UnsafeRawBufferPointer, via clientPath: QUICNetworkPath, ecn: UInt8, now: UInt64) {
+        let source: RawSocketAddress = clientPath.addressPair.client
+        let hasMoved: Bool = source != self.validatedAddress
+        let hasNewIP: Bool = hasMoved && source.address != self.validatedAddress.address
+        // Only drop the datagram: anyone who has seen the connection ID could have sent it.
+        if hasNewIP, self.listener.rejectIfDeniedOrBanned(source.address) { return }
+        self.isSourceUnvalidated = hasNewIP
         self.networkPaths.record(clientPath, activeAddress: RawSocketAddress(self.session.clientAddress))
-        clientPath.addressPair.client.withBytes { self.session.receive(datagram, from: $0, ecn: ecn, now: now) }
+        source.withBytes { self.session.receive(datagram, from: $0, ecn: ecn, now: now) }
+        if hasMoved { self.adoptIfValidated(source) }
         if self.connectionLimiter == nil, self.session.isHandshakeComplete, self.session.state == .open {
             self.completeHandshake(now: now)
         }
         self.scheduleFlush()
+    }
+
+    /// Applies the rules for the client's new address to its later requests (RFC 9114 section 10.10).
+    private func adoptIfValidated(_ source: RawSocketAddress) {
+        guard self.session.state == .open, !self.session.isValidatingPath,
+            source == RawSocketAddress(self.session.clientAddress)
+        else { return }
+        if self.isSourceUnvalidated, let peer = source.endpoint {
+            self.clientInfo.move(to: EffectiveClientInfo(address: peer.address, port: peer.port, isSecure: true))
+        }
+        (self.validatedAddress, self.isSourceUnvalidated) = (source, false)
+    }
+
+    private func resumeStreamsIfValidated() {
+        guard self.session.state == .open, !self.isSourceUnvalidated, !self.session.isValidatingPath else { return }
+        for stream in exchange(&self.suspendedStreams, with: []) { stream.resumeRequest() }
     }
 
     override var hasOutput: Bool { self.session.hasOutput }
@@ -131,6 +157,7 @@ final class DownstreamHTTP3Connection: MultiplexedConnection, MultiplexedClientC
         // Set the flag so that frames written by the next call join this flush instead of scheduling another.
         self.isFlushScheduled = true
         if self.session.state == .open { self.session.readComplete() }
+        if !self.suspendedStreams.isEmpty { self.resumeStreamsIfValidated() }
         self.isFlushScheduled = false
         let hasMore = self.session.writeOutput(into: self, now: self.worker.now)
         guard self.session.state == .open else { return self.tearDown() }
@@ -162,7 +189,12 @@ final class DownstreamHTTP3Connection: MultiplexedConnection, MultiplexedClientC
     // MARK: Streams
 
     func makeDelegate(for stream: MultiplexedHTTPStream) -> any MultiplexedHTTPStreamDelegate {
-        DownstreamStream(stream, connection: self)
+        let delegate: DownstreamStream = DownstreamStream(stream, connection: self)
+        if self.isSourceUnvalidated {
+            delegate.suspendRequest()
+            self.suspendedStreams = self.suspendedStreams.filter(\.isSuspended) + [delegate]
+        }
+        return delegate
     }
 
     func streamBegan(_ stream: DownstreamStream) {
@@ -231,6 +263,7 @@ final class DownstreamHTTP3Connection: MultiplexedConnection, MultiplexedClientC
         self.isClosed = true
         self.worker.epollLoop.retainUntilIterationEnds(self)
         self.session.connectionEnded()
+        self.suspendedStreams = []
         self.cancelQUICTimer()
         self.worker.timers.remove(self)
         for id in self.session.connectionIDs + [self.initialConnectionID] { self.endpoint.retireConnectionID(id) }

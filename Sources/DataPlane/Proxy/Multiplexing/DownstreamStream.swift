@@ -23,6 +23,8 @@ final class DownstreamStream: StreamConnectionAdapter {
     /// Whether the client has half-closed the whole connection, and so sends no more window updates.
     private(set) var isConnectionHalfClosed = false
     private var hasTunnelBackendFailed = false
+    /// The events that arrived while the request was suspended, or nil if it is not suspended.
+    private var suspendedEvents: StreamEvents?
 
     init(_ stream: MultiplexedHTTPStream, connection: any MultiplexedClientConnection) {
         self.connection = connection
@@ -41,8 +43,25 @@ final class DownstreamStream: StreamConnectionAdapter {
         self.stream.webSocketKey?.matchesAcceptHeader(parsedBy: parser, in: bytes) ?? true
     }
 
+    var isSuspended: Bool { self.suspendedEvents != nil }
+
+    /// Keeps the request of a new stream from starting until ``resumeRequest()``.
+    func suspendRequest() { self.suspendedEvents = [] }
+
+    func resumeRequest() {
+        guard let events = self.suspendedEvents.take()?.subtracting(.requestHeadBuffered), !events.isEmpty else {
+            return
+        }
+        self.streamChanged(events)
+    }
+
     override func streamChanged(_ events: StreamEvents) {
         if !self.hasBegunServingRequest {
+            if let earlier = self.suspendedEvents.take(), !events.contains(.closed) {
+                self.suspendedEvents = earlier.union(events)
+                if !self.isCountedAsInFlight { self.countAsInFlight() }
+                return
+            }
             guard events != .requestHeadBuffered else { return self.awaitHead() }
             self.endStreamTimer.take()?.cancel()
             // A stream that is reset before its request starts needs no response.

@@ -26,10 +26,10 @@ final class MultiplexedClientInfo {
     /// The version of the listener's trusted client CAs when the connection was accepted, used to detect that they
     /// changed.
     let clientCAGeneration: UInt32
-    let effectiveClient: EffectiveClientInfo
-    let clientAddress: String
+    private(set) var effectiveClient: EffectiveClientInfo
+    private(set) var clientAddress: String
     /// The original client, if the connection has a PROXY header or comes from a trusted proxy; otherwise nil.
-    let proxiedClient: ProxiedClientInfo?
+    private(set) var proxiedClient: ProxiedClientInfo?
     /// The backend connections dedicated to this connection's clients.
     var dedicatedUpstreams = DedicatedUpstreams()
     var lifetime = ConnectionLifetime()
@@ -49,6 +49,13 @@ final class MultiplexedClientInfo {
         self.effectiveClient = client
         self.clientAddress = client.addressString
         self.proxiedClient = proxiedClient
+    }
+
+    /// Sets the peer for later requests, after a QUIC connection has migrated.
+    func move(to peer: EffectiveClientInfo) {
+        self.proxiedClient = ProxiedClientInfo(peer, proxyHeader: nil, at: self.listener)
+        self.effectiveClient = self.proxiedClient?.sender ?? peer
+        self.clientAddress = self.effectiveClient.addressString
     }
 
     /// Whether the connection is marked for graceful close, or its listener was removed or changed its client CAs.

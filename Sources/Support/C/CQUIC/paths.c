@@ -40,6 +40,8 @@ quic_bytes quic_client_address(quic_connection *connection) {
     return (quic_bytes){client->address, client->address_count};
 }
 
+bool quic_is_validating_path(const quic_connection *connection) { return connection->migration.is_validating; }
+
 int quic_path_read(quic_connection *connection, quic_bytes datagram, quic_bytes client, const ngtcp2_pkt_info *info, uint64_t now) {
     ngtcp2_conn *quic = connection->quic;
     migration_state *migration = &connection->migration;

@@ -174,6 +174,8 @@ void quic_keep_alive(quic_connection *connection, unsigned long long interval);
 unsigned long long quic_round_trip_time(quic_connection *connection);
 /// The address that the client has now.
 quic_bytes quic_client_address(quic_connection *connection);
+/// Whether the client has moved, and has yet to prove that it receives packets at its new address.
+_Bool quic_is_validating_path(const quic_connection *connection);
 /// Gives the client a token by which its next connection proves its address.
 void quic_send_token(quic_connection *connection, quic_bytes secret, unsigned long long date);
 
