@@ -51,4 +51,13 @@ import Testing
                 == "/(hidden)"
         )
     }
+
+    @Test func listsWithHiddenPathsKeepDistinctNames() {
+        let names = ["europe", "america"].map { region in
+            var list = Pool.RemoteList(url: "http://a/\(region)/web")
+            list.hide(Secrets([region]))
+            return list.displayName
+        }
+        #expect(names[0] != names[1] && names.allSatisfy { $0.hasPrefix("http://a/(hidden)/web#") })
+    }
 }

@@ -198,7 +198,7 @@ extension Discovery.StateMachine {
                 case .srvRecords(let service): needs.services.insert(service.lowercased())
                 case .file(let path): needs.files.insert(path)
                 case .url(let list):
-                    needs.remote.insert(RemoteBackendListID(poolName: name, displayName: list.displayName))
+                    needs.remote.insert(RemoteBackendListID(poolName: name, list: list))
                 case .supplied: break
                 }
             }

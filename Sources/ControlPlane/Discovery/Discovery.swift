@@ -130,10 +130,14 @@ package final class Discovery: Sendable {
     /// The cached backend list of the first URL that satisfies `matches`, for sharing with other cluster members.
     ///
     /// Nil if unknown.
-    package func cachedBackendList(where matches: (RemoteBackendListID) -> Bool) -> DiscoveryEntriesWithAge<
-        BackendListEntry
-    >? {
-        guard let listKey = backendListFetcher.backendListIDs.first(where: matches) else { return nil }
+    package func cachedBackendList(where matches: (RemoteBackendListID, _ url: String) -> Bool)
+        -> DiscoveryEntriesWithAge<
+            BackendListEntry
+        >?
+    {
+        guard let listKey = backendListFetcher.sharedURLs.first(where: { matches($0.key, $0.value) })?.key else {
+            return nil
+        }
         return state.withLock { $0.discoveryCache.backendListsFromURLs[listKey]?.cached.entriesWithAge(at: .now) }
     }
 
@@ -234,8 +238,10 @@ package final class Discovery: Sendable {
             return .service(name, result, fromPeers: fromPeers)
         case .remote(let listKey):
             let (result, pollInterval) = await backendListFetcher.refresh(listKey)
-            guard case .failed = result else { return .remote(listKey, result, interval: pollInterval) }
-            let fromPeers = await peerFallbackLookups.withLock { $0 }?.fetchBackendList(listKey)
+            guard case .failed = result, let url = backendListFetcher.sharedURLs[listKey] else {
+                return .remote(listKey, result, interval: pollInterval)
+            }
+            let fromPeers = await peerFallbackLookups.withLock { $0 }?.fetchBackendList(listKey, url)
             return .remote(listKey, result, interval: pollInterval, fromPeers: fromPeers)
         case .family(let endpoint, let addresses):
             return .family(

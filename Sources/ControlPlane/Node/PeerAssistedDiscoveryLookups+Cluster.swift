@@ -28,8 +28,8 @@ extension PeerAssistedDiscoveryLookups {
                 else { return nil }
                 return DiscoveryEntriesWithAge(list.services.compactMap { SRVRecord($0) }, since: list.age)
             },
-            backends: { source in
-                let query = PeerServiceDiscoveryResult.Query(.backends, of: source.lookupKey)
+            backends: { source, url in
+                let query = PeerServiceDiscoveryResult.Query(.backends, of: source.lookupKey(url: url))
                 guard let found = await cluster.resolveNameThroughPeers(query) else { return nil }
                 let list = try? BackendListEntry.parseList(
                     bytes: found.backendListBody,
@@ -55,7 +55,7 @@ extension Discovery {
                 PeerServiceDiscoveryResult(age: $0.age, services: $0.values.map { .init($0) })
             }
         case .backends:
-            self.cachedBackendList { $0.lookupKey == query.name }
+            self.cachedBackendList { $0.lookupKey(url: $1) == query.name }
                 .map {
                     PeerServiceDiscoveryResult(
                         age: $0.age,
@@ -69,9 +69,9 @@ extension Discovery {
 extension RemoteBackendListID {
     /// The key by which cluster members ask each other for this downloaded backend list.
     ///
-    /// It is a hash, because the list's URL may be too long for a query.
-    fileprivate var lookupKey: String {
-        let hash = SHA256.hash(Array("\(self.poolName) \(self.displayName)".utf8))
+    /// It is a hash, because the list's URL may hold secrets or be too long for a query.
+    fileprivate func lookupKey(url: String) -> String {
+        let hash = SHA256.hash(Array("\(self.poolName) \(url)".utf8))
         return hash.map { String($0, radix: 16) }.joined(separator: ".")
     }
 }

@@ -46,16 +46,16 @@ struct RemoteListTests {
         }
     }
 
-    private static let listKey = RemoteBackendListID(poolName: "main", displayName: "http://a/x")
+    private static let listKey = RemoteBackendListID(poolName: "main", list: Pool.RemoteList(url: "http://a/x"))
     private static let one = DiscoveryResult.found(
         [BackendListEntry(name: "10.0.0.1:1", address: .ip("10.0.0.1", port: 1))],
         lifetime: .seconds(10)
     )
 
-    private static func configuration(_ keys: String = "") throws -> Configuration {
+    private static func configuration(_ keys: String = "", query: String = "") throws -> Configuration {
         let yaml = """
             listeners: {web: {address: "127.0.0.1:1", pool: main}}
-            pools: {main: {backends: {url: "http://a/x"\(keys)}}}
+            pools: {main: {backends: {url: "http://a/x\(query)"\(keys)}}}
             """
         return try Configuration.load(yaml: yaml, file: "") { _ in nil }
     }
@@ -115,6 +115,19 @@ struct RemoteListTests {
         #expect(server.requests[1]["accept"] == "text/plain" && server.lastVersion == [:])
     }
 
+    @Test("members share a list only under the full URL that it came from")
+    func sharing() async throws {
+        let server = Server()
+        let lists = try Self.lists(server)
+        server.set("- 10.0.0.1:1\n")
+        _ = lists.updateListURLs(from: try Self.configuration(query: "?dc=eu"))
+        #expect(Array(lists.sharedURLs.values) == ["http://a/x?dc=eu"])
+        let changed = lists.updateListURLs(from: try Self.configuration(query: "?dc=us"))
+        #expect(lists.sharedURLs.isEmpty)
+        _ = await lists.refresh(try #require(changed.first))
+        #expect(Array(lists.sharedURLs.values) == ["http://a/x?dc=us"])
+    }
+
     @Test("reports the reason for each invalid response")
     func errors() async throws {
         let server = Server()
@@ -172,7 +185,7 @@ struct RemoteListTests {
             PeerAssistedDiscoveryLookups(
                 addresses: { _ in nil },
                 srvRecords: { _ in nil },
-                backends: { $0 == Self.listKey ? reported : nil }
+                backends: { $0 == Self.listKey && $1 == "http://a/x" ? reported : nil }
             )
         )
         func backends(_ keys: String) async throws -> [String] {
@@ -195,7 +208,7 @@ struct RemoteListTests {
         #expect(
             report.kind == .url && report.name == "http://a/x" && report.state == .current && report.entryCount == 3
         )
-        #expect(discovery.cachedBackendList { $0 == Self.listKey }?.values.count == 3)
+        #expect(discovery.cachedBackendList { key, _ in key == Self.listKey }?.values.count == 3)
         server.set("[10.0.0.5:1]")
         // A reload refetches a changed list immediately, and may already return the result.
         teller.yield(try await backends(", interval: 24h, headers: {authorization: new}"))

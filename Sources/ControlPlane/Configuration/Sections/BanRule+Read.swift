@@ -112,7 +112,7 @@ extension IPBlocklistSource {
     /// Returns the settings for fetching a blocklist URL; it is polled hourly, the shortest interval Spamhaus allows.
     private static func remoteListSettings(_ url: String, of field: ConfigurationValue) -> Pool.RemoteList {
         var list = Pool.RemoteList(url: url)
-        list.displayName = field.report.secretTracker.secrets.redact(list.displayName)
+        list.hide(field.report.secretTracker.secrets)
         // Set `startup=true` so that CrowdSec returns its full blocklist. Otherwise it returns only the changes since
         // the API key's last request, and nodes that share a key would miss some.
         let parts = url.split(separator: "?", maxSplits: 1)

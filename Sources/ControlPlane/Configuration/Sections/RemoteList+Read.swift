@@ -10,7 +10,7 @@ extension Pool.RemoteList {
         let expected = "the URL of a list of backends, such as https://a.example/web"
         let url = section.field("url")?.parseHTTPURL(expecting: expected)
         var list = Self(url: url?.text ?? "")
-        list.displayName = section.field.report.secretTracker.secrets.redact(list.displayName)
+        list.hide(section.field.report.secretTracker.secrets)
         list.pollInterval = section.duration("interval") ?? list.pollInterval
         list.timeout = section.duration("timeout") ?? list.timeout
         list.maxResponseBytes = section.size("max_size") ?? list.maxResponseBytes
@@ -28,6 +28,13 @@ extension Pool.RemoteList {
             section.field("tls")?.reportError("has no effect with an http:// URL; use https:// or remove 'tls'")
         }
         return list
+    }
+
+    /// Removes secrets from the display name, and adds a short checksum so that different paths keep different names.
+    mutating func hide(_ secrets: Secrets) {
+        let redacted: String = secrets.redact(displayName)
+        guard redacted != displayName else { return }
+        displayName = "\(redacted)#\(String(HashMixer.hash(displayName) & 0xFF_FFFF, radix: 16))"
     }
 }
 

@@ -25,13 +25,16 @@ package struct PeerAssistedDiscoveryLookups: Sendable {
 
     /// The backend list from a URL, or nil if no queried peer knows it.
     package var fetchBackendList:
-        @Sendable (_ key: RemoteBackendListID) async -> DiscoveryEntriesWithAge<BackendListEntry>?
+        @Sendable (_ key: RemoteBackendListID, _ url: String) async -> DiscoveryEntriesWithAge<BackendListEntry>?
 
     /// Creates an instance from the closures that query other cluster members.
     package init(
         addresses: @escaping @Sendable (_ host: String) async -> DiscoveryEntriesWithAge<ScopedIPAddress>?,
         srvRecords: @escaping @Sendable (_ name: String) async -> DiscoveryEntriesWithAge<SRVRecord>?,
-        backends: @escaping @Sendable (_ key: RemoteBackendListID) async -> DiscoveryEntriesWithAge<BackendListEntry>?
+        backends:
+            @escaping @Sendable (_ key: RemoteBackendListID, _ url: String) async -> DiscoveryEntriesWithAge<
+                BackendListEntry
+            >?
     ) {
         self.fetchAddresses = addresses
         self.fetchSRVRecords = srvRecords

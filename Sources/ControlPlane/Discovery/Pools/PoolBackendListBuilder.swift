@@ -105,7 +105,7 @@ struct PoolBackendListBuilder: Sendable {
             }
         case .url(let list):
             let values =
-                cache.backendListsFromURLs[RemoteBackendListID(poolName: pool, displayName: list.displayName)]?.cached
+                cache.backendListsFromURLs[RemoteBackendListID(poolName: pool, list: list)]?.cached
                 .values
                 ?? []
             return values.map { value in

@@ -8,8 +8,16 @@ package struct RemoteBackendListID: Sendable, Hashable {
     ///
     /// Pools may send different headers to the same URL and get different lists.
     package var poolName: String
-    /// The backend list's display name, which stays the same when a secret in its URL changes.
+    /// The URL without its query, so that a pool keeps its backends when a reload replaces a token there.
+    var location: String
+    /// The list's name in reports, which is unique within its pool.
     package var displayName: String
+
+    init(poolName: String, list: Pool.RemoteList) {
+        (self.poolName, self.location, self.displayName) = (
+            poolName, String(list.url.prefix { $0 != "?" }), list.displayName
+        )
+    }
 }
 
 /// Fetches backend lists from URLs, using conditional requests.
@@ -29,6 +37,8 @@ final class BackendListFetcher: Sendable {
         /// The header that revalidates the cached version of the backend list, or nil to fetch unconditionally.
         var conditionalHeader: (name: String, value: String)?
         var result: DiscoveryResult<BackendListEntry>?
+        /// Whether a reload changed the URL's query, and the pool still has the backends from the previous URL.
+        var isOutdated: Bool = false
     }
 
     private let fetch: BackendListFetchFunction
@@ -45,19 +55,24 @@ final class BackendListFetcher: Sendable {
         var lists: [RemoteBackendListID: Pool.RemoteList] = [:]
         for pool in configuration.staticPools {
             for case .url(let list) in pool.backendSources.map(\.kind) {
-                lists[RemoteBackendListID(poolName: pool.name, displayName: list.displayName)] = list
+                lists[RemoteBackendListID(poolName: pool.name, list: list)] = list
             }
         }
         return cacheByListID.withLock { cached in
             let changed = lists.filter { listKey, list in cached[listKey].map { $0.list != list } ?? false }
-            cached = cached.filter { lists[$0.key] == $0.value.list }
-            for (listKey, list) in lists where cached[listKey] == nil { cached[listKey] = CacheEntry(list: list) }
+            cached = cached.filter { lists[$0.key] != nil }
+            for (listKey, list) in lists where cached[listKey]?.list != list {
+                let isOutdated: Bool = cached[listKey].map { $0.isOutdated || $0.list.url != list.url } ?? false
+                cached[listKey] = CacheEntry(list: list, isOutdated: isOutdated)
+            }
             return Array(changed.keys)
         }
     }
 
-    /// Identifies the URL backend lists that the configuration uses.
-    var backendListIDs: [RemoteBackendListID] { cacheByListID.withLock { Array($0.keys) } }
+    /// The full URL of each list that may be exchanged with other members.
+    var sharedURLs: [RemoteBackendListID: String] {
+        cacheByListID.withLock { $0.compactMapValues { $0.isOutdated ? nil : $0.list.url } }
+    }
 
     /// Fetches a backend list from its URL.
     ///
