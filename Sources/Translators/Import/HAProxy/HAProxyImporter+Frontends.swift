@@ -61,9 +61,7 @@ extension HAProxyImporter {
                 .routes(of: steps)
             if kind == .tcp { listener.hoistConnectionLimits(of: steps) }
             listener.substituteListenPort(bind.port)
-            for (option, rule) in bind.unsupportedOptions + certificateListRestrictions(of: bind) {
-                reportBindOption(option, rule, section, &listener)
-            }
+            for (option, rule) in unsupportedOptions(of: bind) { reportBindOption(option, rule, section, &listener) }
             importedConfig.listeners.append(listener)
         }
         if binds.isEmpty {
@@ -85,14 +83,16 @@ extension HAProxyImporter {
         }
     }
 
-    /// The `crt-list` files with per-name rules for client certificates, which are not imported.
-    private func certificateListRestrictions(of bind: HAProxyBind) -> [(option: String, rule: DirectiveImportRule?)] {
+    /// The options that are not imported, including `crt-list` files with per-name rules for client certificates.
+    private func unsupportedOptions(of bind: HAProxyBind) -> [(option: String, rule: DirectiveImportRule?)] {
         let options: [String] = ["required"] + (bind.options["verify"] == nil ? [] : ["ca-file", "crl-file"])
-        return bind.options["crt-list", default: []].filter { path in
+        let lists: [String] = bind.options["crt-list", default: []].filter { path in
             (readLines(of: path) ?? []).contains { line in
                 options.contains { line.drop { $0 != "[" }.prefix { $0 != "]" }.contains($0) }
             }
-        }.map { ("crt-list \($0)", .denied("client certificates are set per listener: set tls.client_certificates")) }
+        }
+        let advice: String = "client certificates are set per listener: set tls.client_certificates"
+        return bind.unsupportedOptions + lists.map { ("crt-list \($0)", .denied(advice)) }
     }
 
     /// Reports an unsupported `bind` option.
