@@ -10,6 +10,8 @@ import Testing
         var builder = LoadReportMessageBuilder()
         var report = LoadReport(backendCounts: (0..<2_000).map { .init(key: BackendKey(rawValue: $0), inFlight: 0) })
         var budget: Int?
+        /// Nil for a peer whose release expires nothing.
+        var expiry: PeerCountExpiry? = PeerCountExpiry()
         var ticks = 0
         var bytes = 0
         var usage: UInt64 = 0
@@ -20,18 +22,20 @@ import Testing
         mutating func tick(isLost: Bool = false) {
             ticks += 1
             builder.update(report)
-            for message in builder.nextMessages(
+            for var message in builder.nextMessages(
                 now: .milliseconds(100 * ticks),
                 refreshPeriod: .seconds(1),
                 maxMessageBytes: 1_100,
                 wantsRelay: true,
-                bytesPerSecond: budget
+                bytesPerSecond: budget,
+                peersExpireCounts: expiry != nil
             ) {
                 var writer = PayloadWriter(maxBytes: 1_101)
                 let fits = writer.writeLoadReport(message)
                 #expect(fits)
                 bytes += writer.bytes.count
                 guard !isLost else { continue }
+                expiry?.update(&message)
                 for count in message.report.backendCounts { known[count.key] = count.inFlight }
                 usage += message.report.rateLimitUsage.reduce(0) { $0 + $1.refillMicroseconds }
             }
@@ -39,7 +43,7 @@ import Testing
     }
 
     @Test func idle_backends_are_listed_only_if_essential_or_for_older_members() {
-        var (sparse, dense) = (Stream(budget: 600_000), Stream())
+        var (sparse, dense) = (Stream(budget: 600_000), Stream(expiry: nil))
         sparse.report.essentialCounts = [sparse.report.backendCounts[1_500]]
         for _ in 0..<10 {
             sparse.tick()
@@ -49,8 +53,19 @@ import Testing
         #expect(dense.known.count == 2_000)
     }
 
-    @Test(arguments: [(30, 10), (200, 2_000)]) func a_lost_zero_is_repaired(lostTicks: Int, repairTicks: Int) {
-        var stream = Stream(budget: 600_000)
+    @Test func counts_outlast_an_outage_and_a_slow_refresh() {
+        var stream = Stream(budget: 1_200)
+        for index in 0..<2_000 { stream.report.backendCounts[index].inFlight = 1 }
+        for _ in 0..<200 { stream.tick() }
+        for tick in 0..<1_300 {
+            stream.tick(isLost: tick < 1_000)
+            if tick >= 1_000 { #expect(stream.wrongCounts == 0) }
+        }
+    }
+
+    @Test(arguments: [(30, 10, true), (200, 60, true), (200, 10, false)])
+    func a_lost_zero_is_repaired(lostTicks: Int, repairTicks: Int, peerExpires: Bool) {
+        var stream = Stream(budget: 600_000, expiry: peerExpires ? PeerCountExpiry() : nil)
         stream.report.backendCounts[7].inFlight = 3
         stream.tick()
         stream.report.backendCounts[7].inFlight = 0

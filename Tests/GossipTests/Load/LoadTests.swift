@@ -80,7 +80,7 @@ import Testing
         var harness = GossipHarness.running(1)
         harness.step(.load(report([1, 2, 3])))
         harness.recorded = []
-        #expect(reportedCounts(of: 2, last: report([1, 2]), &harness) == Array(repeating: 0, count: 10))
+        #expect(isRepeatedZero(reportedCounts(of: 2, last: report([1, 2]), &harness)))
     }
 
     @Test func removed_idle_backend_is_resent_in_case_of_loss() {
@@ -89,7 +89,35 @@ import Testing
         harness.advance(.milliseconds(100))
         harness.step(.load(report([1, 2, 0])))
         harness.recorded = []
-        #expect(reportedCounts(of: 2, last: report([1, 2]), &harness) == Array(repeating: 0, count: 10))
+        #expect(isRepeatedZero(reportedCounts(of: 2, last: report([1, 2]), &harness)))
+    }
+
+    /// Whether one of three backends, which take turns, was sent as 0 for eight seconds.
+    private func isRepeatedZero(_ counts: [UInt32]) -> Bool { Set(counts) == [0] && 26...29 ~= counts.count }
+
+    @Test(arguments: [true, false]) func counts_expire_only_if_their_sender_announces_rounds(hasRounds: Bool) {
+        var harness = GossipHarness.running(1)
+        var busy = report([7, 8])
+        busy.clientCounts = [.init(key: ConnectionLimitClientID(rawValue: 4), count: 2, wantsPeerCounts: true)]
+        let refreshed = LoadReport(backendCounts: [busy.backendCounts[0]])
+        var received: [LoadReport] = []
+        for step in UInt8(0)..<10 {
+            var message = LoadReportMessage(sequence: UInt64(step), report: step == 0 ? busy : refreshed)
+            message.round = hasRounds ? 253 &+ step : nil
+            received += harness.deliver(1) { $0.writeLoadReport(message) }.loads.map(\.report)
+            guard step == 0 else { continue }
+            harness.machine.trackCounts(
+                [.init(key: BackendKey(rawValue: 2), inFlight: 1)],
+                from: GossipHarness.identity(1)
+            )
+        }
+        var expected = [busy] + Array(repeating: refreshed, count: 9)
+        if hasRounds {
+            expected[6].backendCounts = report([7, 0, 0]).backendCounts
+            expected[6].poolRates = [.init(key: PoolKey(rawValue: 1), milliPicksPerSecond: 0)]
+            expected[6].clientCounts = [.init(key: ConnectionLimitClientID(rawValue: 4), encoded: 0)]
+        }
+        #expect(received == expected)
     }
 
     /// The counts sent for a backend after the report permanently changes to `last`.

@@ -18,6 +18,7 @@ extension GossipStateMachineDriver: GossipTransportDelegate {
     func receivedPacket(_ payload: [UInt8], from sender: MemberIdentity, at source: PeerAddress) {
         self.memberLoads.markSeen(sender)
         if let message = DataPlanePeerMessage(payload: payload) {
+            if case .countUpdate(_, let counts) = message { self.machine?.trackCounts(counts, from: sender) }
             return self.hooks.onDataPlaneMessage(sender, message)
         }
         self.dispatch(.packet(payload: payload, sender: sender, source: source))

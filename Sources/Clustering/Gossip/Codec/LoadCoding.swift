@@ -10,6 +10,8 @@ struct LoadReportMessage: Sendable, Equatable {
     var report = LoadReport()
     /// The health reports that changed or are due to be repeated.
     var healthReports: [HealthReport] = []
+    /// A wrapping number that advances once the sender has repeated all its nonzero counts; nil before protocol 10.
+    var round: UInt8?
 }
 
 extension PayloadWriter {
@@ -32,10 +34,11 @@ extension PayloadWriter {
             writeFixed64(count.key.rawValue)
             writeVarint(UInt64(count.inFlight))
         }
-        let hasClients = !message.report.clientCounts.isEmpty
+        let hasClients = !message.report.clientCounts.isEmpty || message.round != nil
         writeHealthReports(message.healthReports, isLastField: message.report.rateLimitUsage.isEmpty && !hasClients)
         writeRateLimitUsage(message.report.rateLimitUsage, isLastField: !hasClients)
         if hasClients { writeClientConnectionCounts(message.report.clientCounts) }
+        if let round = message.round { writeByte(round) }
         return endMessage(startingAt: mark)
     }
 
@@ -139,6 +142,7 @@ extension PayloadReader {
         guard remainingByteCount > 0 else { return message }
         guard let counts = readClientConnectionCounts() else { return nil }
         message.report.clientCounts = counts
+        if remainingByteCount > 0 { message.round = readByte() }
         return message
     }
 

@@ -1,26 +1,26 @@
 /// Selects which key-value pairs to gossip: those that changed, plus a rotating subset so that each is resent
 /// regularly.
+///
+/// A value that falls to 0 or is removed stays in the rotation for a while. A peer that misses all of these zeros
+/// expires the old value; see ``PeerCountExpiry``.
 struct GossipDeltaSelector: Sendable {
     private struct Entry: Sendable {
         var key: UInt64
         var value: UInt64
         /// The value that was last sent; nil when none was.
         var lastSentValue: UInt64?
-        /// How many times the key's removal has been gossiped, which is done by sending the value 0.
-        var removalResendCount = 0
         var sentInTick: UInt64?
-        /// How often 0 has been sent since the last other value, and in which tick that value was replaced.
-        var zeroSends: (count: Int, since: UInt64) = (.max, 0)
+        /// When the key was removed or peers last had a value other than 0; nil once 0 need not be repeated.
+        var lastUsedAt: Duration?
+        var isRemoved: Bool = false
+
+        var isNonzeroOnPeers: Bool { lastSentValue ?? 0 != 0 }
 
         mutating func inheritSends(from old: Entry) {
-            (lastSentValue, sentInTick, zeroSends) = (old.lastSentValue, old.sentInTick, old.zeroSends)
+            (lastSentValue, sentInTick, lastUsedAt) = (old.lastSentValue, old.sentInTick, old.lastUsedAt)
         }
     }
 
-    /// How many times a key's removal is gossiped, by sending the value 0, before the key is forgotten.
-    ///
-    /// With 10 % packet loss, the chance of losing all ten is 1 in 10^10.
-    static let maxResendsOfRemovedKey = 10
     /// The number of entries to scan linearly for a key before falling back to a dictionary lookup.
     private static let maxEntriesForLinearSearch = 4
     private var entries: [Entry] = []
@@ -29,32 +29,46 @@ struct GossipDeltaSelector: Sendable {
     /// The remaining elements are removed keys whose removal is still being gossiped.
     private var activeEntryCount = 0
     private var resendCursor = 0
-    /// Whether zeros are omitted from the rotation once the peers must have received them.
+    /// Whether zeros are omitted from the rotation once they have been repeated.
     private var omitsZeros: Bool = false
     private var tick: UInt64 = 0
+    private var now: Duration = .zero
 
     /// The number of entries up to which zeros are always repeated, since that costs little.
     private static let maxDenseCount: Int = 32
-    /// The minimum number of ticks for which a new zero is repeated, to outlast a short outage.
-    private static let minZeroTicks: UInt64 = 50
 
     /// Starts a gossip interval, and moves the rotation past the entries that the last one sent.
-    mutating func beginTick(omitsZeros: Bool) {
+    mutating func beginTick(_ number: UInt64, now: Duration, omitsZeros: Bool, repeatsZerosFor repeatTime: Duration) {
         for _ in entries.indices {
             resendCursor %= entries.count
             guard entries[resendCursor].sentInTick == tick || isOmitted(resendCursor) else { break }
             resendCursor += 1
         }
+        (tick, self.now) = (number, now)
+        var (kept, cursor): (Int, Int) = (0, resendCursor)
+        for index in entries.indices {
+            var entry: Entry = entries[index]
+            entry.lastUsedAt =
+                entry.isNonzeroOnPeers ? now : entry.lastUsedAt.flatMap { now - $0 > repeatTime ? nil : $0 }
+            if !entry.isRemoved || entry.lastUsedAt != nil {
+                entries[kept] = entry
+                kept += 1
+            } else if index < resendCursor {
+                cursor -= 1
+            }
+        }
+        entries.removeLast(entries.count - kept)
+        resendCursor = cursor
         self.omitsZeros = omitsZeros && entries.count > Self.maxDenseCount
-        tick += 1
     }
 
     private func isOmitted(_ index: Int) -> Bool {
-        guard omitsZeros, index < activeEntryCount else { return false }
-        let entry: Entry = entries[index]
-        guard entry.value == 0, entry.lastSentValue ?? 0 == 0 else { return false }
-        return entry.zeroSends.count == .max
-            || entry.zeroSends.count >= Self.maxResendsOfRemovedKey && tick - entry.zeroSends.since >= Self.minZeroTicks
+        omitsZeros && entries[index].value == 0 && entries[index].lastUsedAt == nil
+    }
+
+    /// Whether every value that peers must not expire was sent in this tick or a later one.
+    func hasRefreshedAll(sinceTick first: UInt64) -> Bool {
+        entries.allSatisfy { $0.value == 0 || !$0.isNonzeroOnPeers || $0.sentInTick ?? 0 >= first }
     }
 
     /// The number of keys, including removed ones whose removal is still being gossiped.
@@ -79,13 +93,6 @@ struct GossipDeltaSelector: Sendable {
             }
             entries[index].value = next.value
         }
-        if entries.count > count {
-            var index = 0
-            entries.removeAll { entry in
-                defer { index += 1 }
-                return index >= count && entry.removalResendCount >= Self.maxResendsOfRemovedKey
-            }
-        }
     }
 
     /// Returns the entries to send, alternating between those that changed most and those due for a periodic resend.
@@ -100,8 +107,7 @@ struct GossipDeltaSelector: Sendable {
         let changed: [Int] = rotation.filter { entries[$0].lastSentValue != entries[$0].value }.sorted {
             Self.changeSinceLastSent(of: entries[$0]) > Self.changeSinceLastSent(of: entries[$1])
         }
-        // One omitted zero per tick eventually corrects a peer that missed every repetition.
-        var due: [Int] = [Int(tick % UInt64(entries.count))].filter(isOmitted)
+        var due: [Int] = []
         var isDue: [Bool] = Array(repeating: false, count: entries.count)
         func add(_ index: Int) {
             if !isDue[index] { due.append(index) }
@@ -115,11 +121,7 @@ struct GossipDeltaSelector: Sendable {
     }
 
     mutating func markSent(_ index: Int) {
-        guard !isOmitted(index) else { return }
-        if entries[index].value == 0, entries[index].lastSentValue ?? 0 != 0 { entries[index].zeroSends = (0, tick) }
-        if entries[index].zeroSends.count < Self.maxResendsOfRemovedKey { entries[index].zeroSends.count += 1 }
         (entries[index].lastSentValue, entries[index].sentInTick) = (entries[index].value, tick)
-        if index >= activeEntryCount { entries[index].removalResendCount += 1 }
     }
 
     private static func changeSinceLastSent(of entry: Entry) -> UInt64 {
@@ -159,18 +161,9 @@ struct GossipDeltaSelector: Sendable {
             if let known = old.removeValue(forKey: next[index].key) { next[index].inheritSends(from: known) }
         }
         if sendsRemovedAsZero {
-            for entry in passed where old[entry.key] != nil && entry.removalResendCount < Self.maxResendsOfRemovedKey {
-                // Keep announcing a removed key (as the value 0) even if 0 was already sent, since that packet may have been lost.
-                guard let lastSentValue = entry.lastSentValue else { continue }
-                next.append(
-                    Entry(
-                        key: entry.key,
-                        value: 0,
-                        lastSentValue: lastSentValue,
-                        removalResendCount: entry.removalResendCount,
-                        sentInTick: entry.sentInTick
-                    )
-                )
+            for var entry in passed where old[entry.key] != nil && entry.lastSentValue != nil {
+                if !entry.isRemoved { (entry.value, entry.lastUsedAt, entry.isRemoved) = (0, now, true) }
+                next.append(entry)
             }
         }
         entries = next

@@ -14,6 +14,13 @@ struct LoadReportMessageBuilder: Sendable {
     /// The number of rate limit buckets whose unsent usage is carried over to the next tick.
     private static let maxUnsentBuckets: Int = 4_096
 
+    /// How long a count that fell to 0 is repeated, which repairs a short loss sooner than expiry does.
+    static let zeroRepeatTime: Duration = .seconds(8)
+    /// How long a client's count of 0 is repeated for older members, which would otherwise keep the last count forever.
+    private static let clientZeroRepeatTimeWithoutExpiry: Duration = .seconds(30)
+    /// The shortest refresh round, which is just under the longest gossip interval.
+    private static let minRoundTime: Duration = .milliseconds(900)
+
     /// The kinds of state, which take turns in filling the packets so that none crowds out another.
     private enum Kind: Int, CaseIterable {
         case health, essentialCounts, poolRates, backendCounts, clientCounts, rateLimitUsage
@@ -22,6 +29,8 @@ struct LoadReportMessageBuilder: Sendable {
     /// The sequence number of the last gossip interval in which load was sent.
     private(set) var sequence: UInt64 = 0
     private(set) var lastTickAt: Duration?
+    /// The current refresh round; see ``LoadReportMessage/round``.
+    private var round: (number: UInt8, firstTick: UInt64, startedAt: Duration) = (0, 0, .zero)
     private var report = LoadReport()
     private var healthReports: [HealthReport] = []
     private var healthReportsUpdatedAt = Duration.zero
@@ -79,14 +88,16 @@ struct LoadReportMessageBuilder: Sendable {
     ///   - refreshPeriod: The period within which every value is sent. Zero sends everything now.
     ///   - maxMessageBytes: The maximum message size in bytes.
     ///   - wantsRelay: Whether receivers should forward the messages.
-    ///   - bytesPerSecond: The budget for entries, or nil if an older member needs every value, including zeros.
+    ///   - bytesPerSecond: The budget for entries, or nil for none.
+    ///   - peersExpireCounts: Whether all members expire counts, so that idle backends need not be listed.
     /// - Returns: One message per packet. There is always at least one, with the node's totals.
     mutating func nextMessages(
         now: Duration,
         refreshPeriod: Duration,
         maxMessageBytes: Int,
         wantsRelay: Bool,
-        bytesPerSecond: Int? = nil
+        bytesPerSecond: Int? = nil,
+        peersExpireCounts: Bool = false
     )
         -> [LoadReportMessage]
     {
@@ -96,13 +107,7 @@ struct LoadReportMessageBuilder: Sendable {
         let share = refreshPeriod > .zero ? min(1, elapsed / refreshPeriod * 1.15) : 1
         addUsage(report.rateLimitUsage)
         report.rateLimitUsage = []
-        sequence &+= 1
-        lastTickAt = now
-        for kind in Kind.allCases.dropLast() {
-            selectors[kind.rawValue].beginTick(
-                omitsZeros: bytesPerSecond != nil && (kind == .poolRates || kind == .backendCounts)
-            )
-        }
+        beginTick(now: now, peersExpireCounts: peersExpireCounts)
         let clientShare: Double =
             Double(Self.maxUnchangedClientCountsPerTick) / Double(max(1, selectors[Kind.clientCounts.rawValue].count))
         var due: [ArraySlice<Int>] =
@@ -116,7 +121,7 @@ struct LoadReportMessageBuilder: Sendable {
         var turn: Int = Int(sequence % UInt64(due.count))
         var hasMore: Bool { budget > 0 && due.contains { !$0.isEmpty } }
         repeat {
-            var part = LoadReportMessage(sequence: sequence, wantsRelay: wantsRelay)
+            var part = LoadReportMessage(sequence: sequence, wantsRelay: wantsRelay, round: round.number)
             part.report.inFlight = report.inFlight
             part.report.sharedSocketConnections = report.sharedSocketConnections
             part.report.acceptCounter = report.acceptCounter
@@ -131,6 +136,26 @@ struct LoadReportMessageBuilder: Sendable {
         } while parts.count < Self.maxMessagesPerTick && hasMore
         unsentUsage = unsentUsage.suffix(due[Kind.rateLimitUsage.rawValue].count)
         return parts
+    }
+
+    private mutating func beginTick(now: Duration, peersExpireCounts: Bool) {
+        sequence &+= 1
+        lastTickAt = now
+        if now - round.startedAt >= Self.minRoundTime,
+            zip(Kind.allCases, selectors).allSatisfy({ $0 == .health || $1.hasRefreshedAll(sinceTick: round.firstTick) }
+            )
+        {
+            round = (round.number &+ 1, sequence, now)
+        }
+        for kind in Kind.allCases.dropLast() {
+            selectors[kind.rawValue].beginTick(
+                sequence,
+                now: now,
+                omitsZeros: peersExpireCounts && (kind == .poolRates || kind == .backendCounts),
+                repeatsZerosFor: kind == .clientCounts && !peersExpireCounts
+                    ? Self.clientZeroRepeatTimeWithoutExpiry : Self.zeroRepeatTime
+            )
+        }
     }
 
     /// Adds an entry to a message and returns its size in bytes.

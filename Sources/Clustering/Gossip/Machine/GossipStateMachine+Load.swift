@@ -34,13 +34,15 @@ extension GossipStateMachine {
     private mutating func nextLoadMessages(maxMessageBytes: Int, wantsRelay: Bool) -> [LoadReportMessage] {
         let isFullReport = memberListVersionAtLastFullLoadReport != memberTable.liveMembersVersion
         memberListVersionAtLastFullLoadReport = memberTable.liveMembersVersion
+        let version: UInt8 = memberTable.minProtocolVersion
         return loadMessageBuilder.nextMessages(
             now: time,
             refreshPeriod: isFullReport ? .zero : settings.unchangedReportResendPeriod,
             maxMessageBytes: maxMessageBytes,
             wantsRelay: wantsRelay,
-            bytesPerSecond: memberTable.minProtocolVersion >= GossipProtocolVersion.firstWithSparseLoad
-                ? Self.loadBytesPerSecond / max(1, memberTable.liveMemberSlots.count) : nil
+            bytesPerSecond: version >= GossipProtocolVersion.firstWithLoadBudget
+                ? Self.loadBytesPerSecond / max(1, memberTable.liveMemberSlots.count) : nil,
+            peersExpireCounts: version >= GossipProtocolVersion.firstWithCountExpiry
         )
     }
 
@@ -150,6 +152,7 @@ extension GossipStateMachine {
                 memberTable.entries[slot].seenRateLimitReportHashes.append(hash)
             }
         }
+        memberTable.entries[slot].countExpiry.update(&message)
         let identity = memberTable.entries[slot].identity
         pendingEffects.append(.load(from: identity, message.report))
         guard !message.healthReports.isEmpty else { return }
@@ -160,6 +163,12 @@ extension GossipStateMachine {
             preferringDirectFor: nil
         )
         pendingEffects.append(.healthReports(from: identity, message.healthReports))
+    }
+
+    /// Makes the counts of a ``DataPlanePeerMessage`` expire like those of a load message.
+    package mutating func trackCounts(_ counts: [LoadReport.BackendCount], from member: MemberIdentity) {
+        guard let slot = memberTable.slot(ofMemberNamed: member.name) else { return }
+        memberTable.entries[slot].countExpiry.track(counts)
     }
 
     mutating func setProtocolVersion(_ protocolVersion: UInt8, ofMemberAt slot: Int) {

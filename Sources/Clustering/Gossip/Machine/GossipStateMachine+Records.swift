@@ -188,6 +188,7 @@ extension GossipStateMachine {
         if !record.state.isLive {
             if old.isLive { memberTable.entries[slot].lastLiveAt = time }
             memberTable.entries[slot].healthReports = HealthReportTable()
+            memberTable.entries[slot].countExpiry = PeerCountExpiry()
             memberTable.entries[slot].lastSeenAt = nil
             memberTable.entries[slot].lastPacketAt = nil
             memberTable.entries[slot].lastLoadReportAt = nil

@@ -45,6 +45,7 @@ struct MemberEntry: Sendable {
     /// Whether TCP connections and full-size UDP packets from this node reach the member.
     var link = MemberLinkState()
     var healthReports = HealthReportTable()
+    var countExpiry: PeerCountExpiry = PeerCountExpiry()
     /// This entry's contribution to the member table hash that peers compare to detect divergence.
     var memberTableDigestContribution: UInt64 = 0
     /// Whether the member was purged, so that this table entry can be reused.
