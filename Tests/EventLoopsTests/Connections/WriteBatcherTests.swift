@@ -55,6 +55,19 @@ import Testing
         }
     }
 
+    @Test(arguments: [FollowUp.smallWrite, .largeWrite, .flushedWrite])
+    func nothing_is_sent_without_a_valid_permit(write: FollowUp) async throws {
+        try await RecordedConnection.run { pair in
+            try await pair.serve([
+                {
+                    $0.requirePermit(WritePermit { false })
+                    write.perform(on: $0)
+                }
+            ])
+            #expect(pair.peerReceive(1) == [])
+        }
+    }
+
     @Test func a_slow_event_flushes_the_batch() async throws {
         try await RecordedConnection.run { pair in
             try await pair.serve([

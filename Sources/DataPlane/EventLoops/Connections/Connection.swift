@@ -36,6 +36,11 @@ open class Connection: SocketEventSource {
     /// Sends the bytes queued by ``enqueue(_:)``.
     open func flush() { preconditionFailure("abstract") }
 
+    /// Makes the connection ask `permit` before each `send` system call, and reset itself if that is denied.
+    ///
+    /// A connection keeps its first permit.
+    package func requirePermit(_ permit: WritePermit) {}
+
     /// The result of sending a byte range of a file.
     package enum SendFileResult {
         /// This many bytes were sent or queued.

@@ -140,6 +140,8 @@ final class NIOChannelConnectionAdapter: Connection, ChannelInboundHandler, Remo
     /// The underlying socket; nil once the connection is over.
     private var socketConnection: SocketConnection? { (self.context?.channel as? SocketChannel)?.connection }
 
+    override func requirePermit(_ permit: WritePermit) { self.socketConnection?.requirePermit(permit) }
+
     override var queuedBytes: Int { self.socketConnection?.queuedBytes ?? 0 }
 
     override var unacknowledgedBytes: Int { self.socketConnection?.unacknowledgedBytes ?? 0 }

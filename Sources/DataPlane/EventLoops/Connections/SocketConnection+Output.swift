@@ -75,6 +75,7 @@ extension SocketConnection {
     ///
     /// Returns the accepted byte count if the rest must be queued, otherwise nil.
     private func sendReturningPartialCount(_ bytes: UnsafeRawBufferPointer) -> Int? {
+        guard self.permit == nil || self.checkPermit() else { return nil }
         let sent = Glibc.send(self.socket, bytes.baseAddress, bytes.count, CInt(MSG_DONTWAIT) | CInt(MSG_NOSIGNAL))
         guard sent < bytes.count else { return nil }
         guard sent >= 0 || errno == EAGAIN || errno == EINTR else {
@@ -82,6 +83,15 @@ extension SocketConnection {
             return nil
         }
         return max(0, sent)
+    }
+
+    /// Returns whether the permit is valid, and resets the connection otherwise.
+    @inline(never)
+    private func checkPermit() -> Bool {
+        guard self.permit?.isValid() == false else { return true }
+        self.failure = self.failure ?? WritePermit.Denied()
+        self.reset()
+        return false
     }
 
     private func queueUnsentBytes(_ unsentBytes: ByteBuffer) {
@@ -134,6 +144,7 @@ extension SocketConnection {
         // MSG_MORE lets the last bytes share a segment with the FIN, which follows immediately.
         let flags = self.output.pendingClose == .none ? 0 : CInt(MSG_MORE)
         while !self.output.queue.isEmpty {
+            guard self.permit == nil || self.checkPermit() else { return }
             switch self.output.queue.send(to: self.socket, flags: flags) {
             case .all, .failure(EINTR): break
             case .partial, .failure(EAGAIN):

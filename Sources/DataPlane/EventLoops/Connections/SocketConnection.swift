@@ -23,6 +23,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
     /// 0 for accepted connections and Unix sockets.
     private let remotePort: UInt16
     var failure: (any Error)?
+    private(set) var permit: WritePermit?
     private(set) var isConnecting = false
     /// Whether the kernel has reported an error, which a read returns only after the bytes that have arrived.
     private var hasPendingSocketError = false
@@ -213,6 +214,8 @@ package final class SocketConnection: Connection, @unchecked Sendable {
         assert(self.loop.isOnLoopThread)
         if self.needsFlush, !self.moveQueuedBytesToWriteBatch() { self.sendQueued() }
     }
+
+    package override func requirePermit(_ permit: WritePermit) { self.permit = self.permit ?? permit }
 
     package override var needsFlush: Bool {
         !self.output.queue.isEmpty && !self.output.isSendBufferFull && !self.isConnecting
