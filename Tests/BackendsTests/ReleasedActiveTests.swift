@@ -6,10 +6,11 @@ import Testing
 
 @Suite("Active backend reports of releases") struct ReleasedActiveTests {
     private static var sample: ActiveReport {
-        let first = ActiveChoice("a", replacing: nil, reason: .initial, decider: "lb-1", unixMilliseconds: 1 << 40)
+        let (a, b) = (ActiveTarget(name: "a", server: "10.0.0.1:1"), ActiveTarget(name: "b", server: "10.0.0.2:1"))
+        let first = ActiveChoice(a, replacing: nil, reason: .initial, decider: "lb-1", unixMilliseconds: 1 << 40)
         var entry = ActiveReport.Entry()
-        (entry.pool, entry.isClear, entry.votes) = ("db", true, [.init("a", .down), .init("b", .up)])
-        entry.choice = ActiveChoice("b", replacing: first, reason: .drained, decider: "lb-2", unixMilliseconds: 1 << 41)
+        (entry.pool, entry.isClear, entry.votes) = ("db", true, [.init(a, .down), .init(b, .up)])
+        entry.choice = ActiveChoice(b, replacing: first, reason: .drained, decider: "lb-2", unixMilliseconds: 1 << 41)
         var report = ActiveReport()
         (report.sender, report.sequence, report.entries) = (.init(name: "lb-1", epoch: 1 << 40), 300, [entry, .init()])
         return report

@@ -48,6 +48,24 @@ struct SingleActiveTests {
         }
     }
 
+    @Test(arguments: ["main", "orders"]) func sessions_survive_a_rename_but_not_the_next_switch(pool: String)
+        async throws
+    {
+        let backends = try ["a", "b"].map { try Backend.lineEcho($0) }
+        let keys = "\(Self.keys), queue: {timeout: 60s}, drain_deadline: 0s"
+        try await serve(yaml: streamYAML(list(backends), pool: keys), stopping: backends) { node async throws in
+            let old = try node.client()
+            #expect(try old.line() == "a")
+            // The servers swap their names and their order.
+            try await node.reload(streamYAML(list(backends.reversed()), pool: keys).replacing("main", with: pool))
+            #expect(try node.client().line() == "a")
+            #expect(try old.exchangeLine("x") == "a: x")
+            _ = try await node.put("/v1/pools/\(pool)/backends/b", #"{"drain": true}"#)
+            #expect(try old.isReset())
+            #expect(try node.client().line() == "b")
+        }
+    }
+
     @Test func a_joining_node_adopts_the_choice() async throws {
         let backends = try ["a", "b"].map { try Backend.responding(RawResponse.ok($0)) }
         let pools = "pools: {main: {\(Self.keys), backends: [\(list(backends).joined(separator: ", "))]}}"

@@ -10,15 +10,24 @@ package struct ActiveBackendReport: Sendable, Equatable, Codable {
     package var isSwitching: Bool = false
     /// Why members may not be using the backend, by member name.
     package var disagreements: [String: String] = [:]
+    /// Why the node has no quorum, or why its quorum does not rule out two writers.
+    package var warnings: [String] {
+        get { nonemptyWarnings ?? [] }
+        set { nonemptyWarnings = newValue.isEmpty ? nil : newValue }
+    }
+    private var nonemptyWarnings: [String]?
 
     private enum CodingKeys: String, CodingKey {
         case backend, reason, decider = "decided_by", isSwitching = "switching", disagreements
+        case nonemptyWarnings = "warnings"
     }
 
     package init() {}
 
     /// The report as one line of text.
-    package var summary: String {
+    package var summary: String { warnings.reduce(choiceSummary) { "\($0); warning: \($1)" } }
+
+    private var choiceSummary: String {
         guard let backend, let reason, let decider else { return "none chosen yet" }
         let choice: String =
             "\(isSwitching ? "switching to " : "")\(backend) (reason: \(reason), decided by \(decider))"

@@ -38,6 +38,7 @@ extension ActiveBackendReport: BinaryPackable {
         packer.packStrings(&members)
         packer.packStrings(&reasons)
         disagreements = Dictionary(zip(members, reasons)) { $1 }
+        packer.packStrings(&warnings)
     }
 }
 

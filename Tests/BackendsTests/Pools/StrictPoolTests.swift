@@ -43,6 +43,16 @@ struct StrictPoolTests {
         #expect(supervisor.snapshot.shouldEndUDPSession(onBackend: 0, isBackendSilent: false) == isStrict)
     }
 
+    @Test(arguments: [false, true]) func every_node_checks_a_strict_pool(isStrict: Bool) throws {
+        let supervisor = try self.supervisor(isStrict: isStrict)
+        supervisor.healthCheckingMembers = ["one", "two", "three"]
+        supervisor.start()
+        defer { supervisor.stop() }
+        _ = supervisor.receive(.init(isUp: true, consecutiveResults: 3, age: .zero), aboutBackend: 0, from: "one")
+        check(0, passes: true, in: supervisor)
+        #expect(supervisor.backends[0].healthState?.isCheckingLocally == isStrict)
+    }
+
     @Test(arguments: [false, true]) func a_strict_pool_ejects_nothing(isStrict: Bool) throws {
         #expect(try supervisor(isStrict: isStrict).backendList.canEjectBackends != isStrict)
     }

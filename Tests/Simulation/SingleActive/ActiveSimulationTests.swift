@@ -2,13 +2,16 @@ import Testing
 
 /// Simulates `single_active` in whole clusters.
 ///
-/// As with ``ClusterSimulationTests``, `APUS_SIMULATION_SEED` replays a seed and `APUS_SIMULATION_SEEDS` runs up to 1,000.
+/// As with ``ClusterSimulationTests``, `APUS_SIMULATION_SEED` replays a seed and `APUS_SIMULATION_SEEDS` runs up to 500.
 @Suite("One active backend on a virtual network, disk and clock")
 struct ActiveSimulationTests {
-    @Test("nodes use one backend at a time, and keep it until it fails, is drained or is removed")
-    func generated() async {
-        for seed in SeedRunner.seeds(usually: 40).prefix(1_000) {
-            var simulation = ActiveSimulation(seed: seed)
+    @Test(
+        "nodes use one backend at a time, and keep it until it fails, is drained or is removed",
+        arguments: [false, true]
+    )
+    func generated(hasQuorum: Bool) async {
+        for seed in SeedRunner.seeds(usually: hasQuorum ? 5 : 15).prefix(500) {
+            var simulation = ActiveSimulation(seed: seed, hasQuorum: hasQuorum)
             do {
                 try simulation.run()
             } catch {

@@ -2,7 +2,7 @@ package import Base
 
 /// The backend that all members use for a `single_active` pool.
 ///
-/// Of two choices, the greater one wins.
+/// A node only ever moves to a greater choice.
 package struct ActiveChoice: BinaryPackable, Comparable, Sendable {
     /// Why the previous backend was replaced.
     package enum Reason: String, Sendable {
@@ -18,17 +18,38 @@ package struct ActiveChoice: BinaryPackable, Comparable, Sendable {
     package private(set) var reason: Reason = .initial
     /// The name of the member that made the choice.
     package private(set) var decider: String = ""
+    /// The backend's address, which release 0.2.0 drops and comparisons therefore ignore.
+    package internal(set) var server: String?
+
+    var target: ActiveTarget { ActiveTarget(name: backend, server: server) }
 
     package init() {}
 
     /// Creates a choice that outranks `old`.
     ///
     /// A first choice ranks below all earlier choices, so a new node that started alone cannot overrule its cluster.
-    init(_ backend: String, replacing old: Self?, reason: Reason, decider: String, unixMilliseconds: UInt64) {
+    init(_ target: ActiveTarget, replacing old: Self?, reason: Reason, decider: String, unixMilliseconds: UInt64) {
         version =
             old.map { max($0.version &+ 1, unixMilliseconds) }
             ?? Self.firstVersion - min(Self.firstVersion, unixMilliseconds / 1_000)
-        (self.backend, previous, self.reason, self.decider) = (backend, old?.backend, reason, decider)
+        (self.backend, previous, self.reason, self.decider) = (target.name, old?.backend, reason, decider)
+        server = target.server
+    }
+
+    /// Returns this choice ranked just above `rival`.
+    ///
+    /// It names no previous backend, so the rival's side sees a conflict and closes its sessions at once.
+    func overruling(_ rival: Self) -> Self {
+        var choice: Self = self
+        (choice.version, choice.previous) = (rival.version &+ 1, nil)
+        return choice
+    }
+
+    /// Returns this choice with its backend's new name or address.
+    func renamed(to target: ActiveTarget) -> Self {
+        var choice: Self = self
+        (choice.version, choice.backend, choice.server) = (version &+ 1, target.name, target.server)
+        return choice
     }
 
     package mutating func pack(_ packer: inout BinaryPacker) {
@@ -37,6 +58,14 @@ package struct ActiveChoice: BinaryPackable, Comparable, Sendable {
         packer.packString(&previous)
         packer.packEnum(&reason, fallback: .failed)
         packer.packString(&decider)
+        packer.packString(&server)
+    }
+
+    package static func == (left: Self, right: Self) -> Bool {
+        (left.version, left.backend, left.reason, left.decider) == (
+            right.version, right.backend, right.reason, right.decider
+        )
+            && left.previous == right.previous
     }
 
     /// Orders by version, and breaks ties as a shared table does.
@@ -46,25 +75,21 @@ package struct ActiveChoice: BinaryPackable, Comparable, Sendable {
     }
 }
 
-/// The instruction that a node's data plane follows for a `single_active` pool.
-package struct ActiveGate: Equatable, Sendable {
-    package enum Phase: Sendable {
-        /// New clients wait, and sessions on other backends may finish.
-        case draining
-        /// New clients wait, and sessions on other backends are closed.
-        case closing
-        /// New clients go to the backend.
-        case open
+/// A backend as members refer to it; a reload may change either its name or its address.
+package struct ActiveTarget: Hashable, Sendable {
+    package var name: String = ""
+    /// The address, or nil if it comes from release 0.2.0.
+    package var server: String?
+
+    package init(name: String, server: String?) { (self.name, self.server) = (name, server) }
+
+    /// Returns the backend's index in a configuration, preferring a match by address to a match by name.
+    package func index(in targets: [Self]) -> Int? {
+        targets.firstIndex(of: self) ?? targets.firstIndex(where: isSameServer)
+            ?? targets.firstIndex { $0.name == name }
     }
 
-    /// The name of the chosen backend, or nil before the first choice.
-    package var backend: String?
-    package var phase: Phase = .draining
-    /// When the other members may have stopped waiting for this node, or nil if there are none.
-    var expiresAt: Duration?
-
-    package init() {}
-
-    /// Whether the node was paused for long enough to have missed a switch, so that new clients must wait.
-    package func isExpired(now: Duration) -> Bool { expiresAt.map { $0 < now } ?? false }
+    func isSameServer(as other: Self) -> Bool {
+        server == nil || other.server == nil ? name == other.name : server == other.server
+    }
 }

@@ -1,3 +1,5 @@
+import Base
+
 /// The state of the exchange of ``ActiveReport``s with one other member.
 struct ActivePeer: Sendable {
     /// How long requests must keep failing before a member counts as unreachable.
@@ -10,8 +12,8 @@ struct ActivePeer: Sendable {
     var wasListed: Bool = false
     /// The sequence number of the latest local report that the member has received.
     var acknowledged: UInt64 = 0
-    /// The sequence number of the report in flight, if any.
-    var sending: UInt64?
+    /// Whether a request is in flight.
+    var isSending: Bool = false
     var completedAt: Duration = .zero
     /// When the first of the current run of failed requests ended.
     var failingSince: Duration?
@@ -23,10 +25,15 @@ struct ActivePeer: Sendable {
     }
 
     func isRequestDue(sequence: UInt64, interval: Duration, now: Duration) -> Bool {
-        guard sending == nil else { return false }
+        guard !isSending else { return false }
         if failingSince != nil { return now - completedAt >= (isFailing ? interval : Self.retryDelay) }
         return acknowledged < sequence || now - completedAt >= interval
     }
 
-    func entry(of pool: String) -> ActiveReport.Entry? { report?.entries.first { $0.pool == pool } }
+    /// Returns the member's report for relaying, if this node reaches the member directly.
+    func relayedReport(now: Duration) -> ActiveReport.Relayed? {
+        guard !isFailing, let report, let heardAt else { return nil }
+        let age: UInt32 = UInt32(clamping: Int((now - heardAt) / .milliseconds(1)))
+        return ActiveReport.Relayed(bytes: BinaryPacker.encode(report), ageMilliseconds: age)
+    }
 }

@@ -14,16 +14,17 @@ package struct ActiveReport: BinaryPackable, Equatable, Sendable {
 
     /// A backend's state on one member.
     package struct Vote: BinaryPackable, Equatable, Sendable {
-        var backend: String = ""
+        var target: ActiveTarget = ActiveTarget(name: "", server: nil)
         var state: BackendState = .unchecked
 
         package init() {}
 
-        package init(_ backend: String, _ state: BackendState) { (self.backend, self.state) = (backend, state) }
+        package init(_ target: ActiveTarget, _ state: BackendState) { (self.target, self.state) = (target, state) }
 
         package mutating func pack(_ packer: inout BinaryPacker) {
-            packer.packString(&backend)
+            packer.packString(&target.name)
             packer.packEnum(&state, fallback: .down)
+            packer.packString(&target.server)
         }
     }
 
@@ -35,14 +36,51 @@ package struct ActiveReport: BinaryPackable, Equatable, Sendable {
         /// The backends in order of preference.
         var votes: [Vote] = []
 
+        // Release 0.2.0 sends none of the following fields.
+
+        /// See ``ActiveStateMachine/Input/signature``.
+        var signature: UInt64 = 0
+        /// The names that the pool had before reloads renamed it.
+        var formerNames: [String] = []
+        var failsBack: Bool = false
+        var quorum: Int?
+        /// The server for which the member requests confirmations; it has returned those for any other.
+        var claim: String?
+        var isFenced: Bool = false
+        var side: ActiveSide.Summary?
+
+        func index(of target: ActiveTarget) -> Int? { target.index(in: votes.map { $0.target }) }
+
+        /// Returns a backend as this member has it, or unchanged if it is missing.
+        func resolve(_ target: ActiveTarget) -> ActiveTarget { index(of: target).map { votes[$0].target } ?? target }
+
         /// Returns a backend's state, or nil if the member does not have it.
-        func state(of backend: String) -> BackendState? { votes.first { $0.backend == backend }?.state }
+        func state(of target: ActiveTarget) -> BackendState? { index(of: target).map { votes[$0].state } }
 
         mutating func pack(_ packer: inout BinaryPacker) {
             packer.packString(&pool)
             packer.packOptional(&choice)
             packer.packBool(&isClear)
             packer.packList(&votes)
+            packer.packInteger(&signature)
+            packer.packStrings(&formerNames)
+            packer.packBool(&failsBack)
+            packer.packInteger(&quorum)
+            packer.packString(&claim)
+            packer.packBool(&isFenced)
+            packer.packOptional(&side)
+        }
+    }
+
+    /// The report of a third member.
+    struct Relayed: BinaryPackable, Equatable, Sendable {
+        /// The encoded report, so that decoding does not recurse.
+        var bytes: [UInt8] = []
+        var ageMilliseconds: UInt32 = 0
+
+        mutating func pack(_ packer: inout BinaryPacker) {
+            packer.packBytes(&bytes)
+            packer.packInteger(&ageMilliseconds)
         }
     }
 
@@ -50,6 +88,15 @@ package struct ActiveReport: BinaryPackable, Equatable, Sendable {
     /// A number that increases with each change of the report.
     var sequence: UInt64 = 0
     var entries: [Entry] = []
+    var host: String?
+    /// Whether the sender votes for its host.
+    var isVoter: Bool = false
+    /// The members to which the sender's requests fail.
+    var missing: [String] = []
+    /// In a response, the reports of the members that the requester misses.
+    var relayed: [Relayed] = []
+    /// In a response, the requester's pools whose claims the sender's host confirms.
+    var confirmed: [String] = []
 
     package init() {}
 
@@ -58,5 +105,10 @@ package struct ActiveReport: BinaryPackable, Equatable, Sendable {
         packer.packInteger(&sender.epoch)
         packer.packInteger(&sequence)
         packer.packList(&entries)
+        packer.packString(&host)
+        packer.packBool(&isVoter)
+        packer.packStrings(&missing)
+        packer.packList(&relayed)
+        packer.packStrings(&confirmed)
     }
 }

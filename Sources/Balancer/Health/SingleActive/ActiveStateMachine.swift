@@ -1,18 +1,30 @@
+import Base
+
 /// One node's part in choosing the backends of `single_active` pools.
 ///
-/// The oldest member that has a pool decides. A node opens its gate only once every reachable member has reported the
-/// same choice and no sessions elsewhere. See `docs/development/single-active.md`.
+/// It exchanges reports with the other members and steps each ``ActivePool``. Its clock must count the time for which
+/// the host is suspended. See `docs/development/single-active.md`.
 package struct ActiveStateMachine: Sendable {
+    /// The numbers of a backend's local health checks.
+    package typealias CheckCounts = (passes: UInt64, failures: UInt64)
+
     /// The local state of a pool.
     package struct Input: Sendable {
         package let pool: String
         let votes: [ActiveReport.Vote]
         let failsBack: Bool
         let drainTime: Duration
+        package var quorum: Int?
+        /// A hash of the servers and the health check, which identifies a pool that was renamed during a restart.
+        ///
+        /// It is 0 if another local pool has the same.
+        package var signature: UInt64 = 0
+        /// The check counts by backend name.
+        package var checks: [String: CheckCounts] = [:]
         /// The choice in the shared table.
         package var stored: ActiveChoice?
         /// The backend of the gate that all event loops follow, if they have no sessions on other backends.
-        package var onlyBackend: String?
+        package var onlyBackend: ActiveTarget?
 
         /// Creates an input from the backends in order of preference, and the time that a planned switch gives sessions.
         package init(pool: String, votes: [ActiveReport.Vote], failsBack: Bool, drainTime: Duration) {
@@ -21,148 +33,201 @@ package struct ActiveStateMachine: Sendable {
     }
 
     package struct Status: Equatable, Sendable {
-        package fileprivate(set) var choice: ActiveChoice?
-        package fileprivate(set) var gate: ActiveGate = ActiveGate()
-        /// Whether the choice was made without knowledge of this node's previous backend, as in a partition.
-        package fileprivate(set) var isConflict: Bool = false
+        package internal(set) var choice: ActiveChoice?
+        package internal(set) var gate: ActiveGate = ActiveGate()
+        /// Whether the choice was made without this node, as in a partition.
+        package internal(set) var isConflict: Bool = false
         /// Why members may not be using the chosen backend, by member name.
         package var disagreements: [String: String] = [:]
-        fileprivate var closesAt: Duration?
-        /// The sequence number of the first report that listed the pool or followed a pause.
-        fileprivate var firstSequence: UInt64
-
-        fileprivate mutating func adopt(_ new: ActiveChoice, drainTime: Duration, now: Duration) {
-            if let choice, new <= choice { return }
-            choice = new
-            guard new.backend != gate.backend else { return }
-            isConflict = gate.phase == .open && new.previous != gate.backend
-            let deadline: Duration = new.reason == .failed || isConflict ? now : now + drainTime
-            closesAt = min(closesAt ?? deadline, deadline)
-            (gate.backend, gate.phase) = (new.backend, .draining)
-        }
+        /// Why the gate is fenced, or nil if it is not.
+        package internal(set) var missingQuorum: String?
+        /// The reasons why the quorum does not rule out two writers.
+        package internal(set) var warnings: [String] = []
+        /// The pool's earlier names, under which sessions may still be open.
+        package internal(set) var formerNames: [String] = []
+        /// The backends whose health must be checked at once.
+        package internal(set) var dueChecks: Set<String> = []
     }
 
-    /// How long a gate stays valid, which is less than members wait for a silent node.
-    private static let gateLifetime: Duration = .milliseconds(1_500)
+    /// A report to send to a member.
+    package struct Request: Sendable {
+        package let member: ActiveReport.Member
+        package let report: ActiveReport
+        let startedAt: Duration
+    }
 
-    package private(set) var pools: [String: Status] = [:]
-    /// The report to send in requests and responses.
+    private static let maxFormerNames: Int = 16
+    private static let minInterval: Duration = .seconds(1)
+    /// The time between requests while a switch waits for confirmations or relayed reports.
+    private static let switchingInterval: Duration = .milliseconds(200)
+
     package private(set) var report: ActiveReport = ActiveReport()
+    /// When this node became the only instance that votes for its host, or nil if it is not.
+    package var votingSince: Duration?
+    private var states: [String: ActivePool] = [:]
     private var peers: [ActiveReport.Member: ActivePeer] = [:]
+    private var hosts: [String: String] = [:]
 
-    package init() {}
+    package init(host: String) { report.host = host }
+
+    package var pools: [String: Status] { states.mapValues(\.status) }
 
     /// The time between unchanged reports to a member, which bounds a node's request rate.
-    private var interval: Duration { max(.seconds(1), .milliseconds(100) * peers.count) }
+    private var interval: Duration { max(Self.minInterval, .milliseconds(100) * peers.count) }
 
-    /// Sets this node's identity and the other live members.
-    package mutating func setMembers(local: ActiveReport.Member, others: Set<ActiveReport.Member>, now: Duration) {
-        report.sender = local
+    /// Sets this node's identity, the other live members, and the hosts of all live and dead members by member name.
+    package mutating func setMembers(
+        local: ActiveReport.Member,
+        others: Set<ActiveReport.Member>,
+        hosts: [String: String],
+        now: Duration
+    ) {
+        (report.sender, self.hosts) = (local, hosts)
         peers = peers.filter { others.contains($0) || !$1.wasListed && !$1.isQuiet(interval: interval, now: now) }
         for member in others { peers[member, default: ActivePeer()].wasListed = true }
     }
 
-    package mutating func receive(_ report: ActiveReport, now: Duration) {
-        var peer: ActivePeer = peers[report.sender] ?? ActivePeer()
-        if report.sequence >= peer.report?.sequence ?? 0 { peer.report = report }
-        peer.heardAt = now
-        peers[report.sender] = peer
+    // MARK: Reports
+
+    /// Handles a member's request.
+    package mutating func respond(to request: ActiveReport, now: Duration) -> ActiveReport {
+        receive(request, at: now)
+        var response: ActiveReport = report
+        response.relayed = peers.compactMap { request.missing.contains($0.name) ? $1.relayedReport(now: now) : nil }
+        for local in report.entries {
+            guard let entry = request.entry(for: local, among: states.keys) else { continue }
+            let isConfirmed: Bool? = states[local.pool]?.voter.confirm(
+                entry,
+                from: request.sender,
+                sequence: request.sequence,
+                local: local,
+                votingSince: votingSince,
+                now: now
+            )
+            if isConfirmed == true { response.confirmed.append(entry.pool) }
+        }
+        return response
     }
 
     /// Handles the end of a request, which failed if `response` is nil.
-    package mutating func requestEnded(to member: ActiveReport.Member, response: ActiveReport?, now: Duration) {
-        guard var peer = peers[member], let sequence = peer.sending else { return }
-        (peer.sending, peer.completedAt) = (nil, now)
-        if response?.sender == member {
-            (peer.acknowledged, peer.failingSince) = (sequence, nil)
+    package mutating func requestEnded(_ request: Request, response: ActiveReport?, now: Duration) {
+        guard var peer = peers[request.member] else { return }
+        (peer.isSending, peer.completedAt) = (false, now)
+        if response?.sender == request.member {
+            (peer.acknowledged, peer.failingSince) = (request.report.sequence, nil)
         } else {
             peer.failingSince = peer.failingSince ?? now
         }
-        peers[member] = peer
-        if let response { receive(response, now: now) }
-    }
-
-    /// Advances all pools, and returns the members that ``report`` must be sent to.
-    ///
-    /// The caller must apply the gates before it collects the next inputs.
-    package mutating func step(_ inputs: [Input], now: Duration, unixMilliseconds: UInt64) -> [ActiveReport.Member] {
-        let names: Set<String> = Set(inputs.map(\.pool))
-        pools = pools.filter { names.contains($0.key) }
-        if pools.values.contains(where: { $0.gate.isExpired(now: now) }) { rejoin(now: now) }
-        let entries: [ActiveReport.Entry] = inputs.map { advance($0, now: now, unixMilliseconds: unixMilliseconds) }
-        if entries != report.entries { (report.entries, report.sequence) = (entries, report.sequence + 1) }
-        let sequence: UInt64 = report.sequence
-        let due: [ActiveReport.Member] = peers.filter {
-            !entries.isEmpty && $1.isRequestDue(sequence: sequence, interval: interval, now: now)
-        }.keys.sorted()
-        for member in due { peers[member]?.sending = sequence }
-        return due
-    }
-
-    /// Closes all gates until every member has responded to a new report.
-    private mutating func rejoin(now: Duration) {
-        report.sequence += 1
-        for (member, peer) in peers where !peer.isFailing { peers[member]?.failingSince = nil }
-        for (pool, var status) in pools {
-            (status.gate.phase, status.closesAt, status.firstSequence) = (.closing, now, report.sequence)
-            pools[pool] = status
+        peers[request.member] = peer
+        guard let response else { return }
+        receive(response, at: now)
+        for relayed in response.relayed {
+            guard let third = BinaryPacker.decode(ActiveReport.self, in: relayed.bytes), peers[third.sender] != nil
+            else { continue }
+            // The extra hop adds an interval to the report's age.
+            receive(third, at: min(now, now + interval - .milliseconds(relayed.ageMilliseconds)))
+        }
+        guard let host = response.host else { return }
+        for pool in response.confirmed {
+            states[pool]?.claim.confirm(by: host, sequence: request.report.sequence, requestedAt: request.startedAt)
         }
     }
 
-    private mutating func advance(_ input: Input, now: Duration, unixMilliseconds: UInt64) -> ActiveReport.Entry {
-        var status: Status = pools[input.pool] ?? Status(firstSequence: report.sequence + 1)
+    private mutating func receive(_ report: ActiveReport, at time: Duration) {
+        var peer: ActivePeer = peers[report.sender] ?? ActivePeer()
+        if report.sequence >= peer.report?.sequence ?? 0 { peer.report = report }
+        peer.report?.relayed = []
+        peer.heardAt = max(peer.heardAt ?? time, time)
+        peers[report.sender] = peer
+    }
+
+    // MARK: Steps
+
+    /// Advances all pools, and returns the requests to send.
+    ///
+    /// The caller must apply the gates before it collects the next inputs.
+    package mutating func step(_ inputs: [Input], now: Duration, unixMilliseconds: UInt64) -> [Request] {
+        updatePools(inputs, now: now)
+        if states.values.contains(where: { $0.status.gate.isExpired(now: now) }) { resumeAfterPause(now: now) }
+        advance(inputs, now: now, unixMilliseconds: unixMilliseconds)
+        var new: ActiveReport = report
+        (new.entries, new.isVoter) = (inputs.compactMap { states[$0.pool]?.entry }, votingSince != nil)
+        new.missing = peers.compactMap { $1.failingSince == nil ? nil : $0.name }.sorted()
+        if new != report { new.sequence += 1 }
+        report = new
+        let due: [ActiveReport.Member] = peers.filter {
+            !inputs.isEmpty && $1.isRequestDue(sequence: new.sequence, interval: interval(for: $1), now: now)
+        }.keys.sorted()
+        for member in due { peers[member]?.isSending = true }
+        return due.map { Request(member: $0, report: new, startedAt: now) }
+    }
+
+    private func interval(for peer: ActivePeer) -> Duration {
+        let needsVote: Bool = peer.report?.isVoter == true && report.entries.contains { $0.quorum != nil }
+        guard needsVote || !report.missing.isEmpty else { return interval }
+        if states.values.contains(where: \.status.gate.isSwitching) { return Self.switchingInterval }
+        // A lease or a relayed report must outlast a few lost requests.
+        return Self.minInterval / 2
+    }
+
+    /// Adds, renames and removes pools, and copies the inputs into their entries.
+    private mutating func updatePools(_ inputs: [Input], now: Duration) {
+        let renames: [String: String] = report.renames(in: inputs)
+        let old: [String: ActivePool] = exchange(&states, with: [:])
+        for input in inputs {
+            var pool: ActivePool =
+                old[renames[input.pool] ?? input.pool] ?? ActivePool(firstSequence: report.sequence + 1, now: now)
+            if let name = renames[input.pool] { pool.entry.formerNames.append(name) }
+            pool.entry.formerNames = pool.entry.formerNames.suffix(Self.maxFormerNames).filter { name in
+                !inputs.contains { $0.pool == name }
+            }
+            (pool.entry.pool, pool.entry.signature, pool.entry.votes) = (input.pool, input.signature, input.votes)
+            (pool.entry.failsBack, pool.entry.quorum) = (input.failsBack, input.quorum)
+            states[input.pool] = pool
+        }
+    }
+
+    private mutating func resumeAfterPause(now: Duration) {
+        report.sequence += 1
+        for (member, peer) in peers where !peer.isFailing {
+            peers[member]?.failingSince = nil
+            peers[member]?.heardAt = nil
+        }
+        for pool in states.keys { states[pool]?.resumeAfterPause(sequence: report.sequence, now: now) }
+    }
+
+    private mutating func advance(_ inputs: [Input], now: Duration, unixMilliseconds: UInt64) {
         let reachable: [ActiveReport.Member: ActivePeer] = peers.filter {
             !$1.isFailing || !$1.isQuiet(interval: interval, now: now)
         }
-        let others: [ActiveReport.Member: ActiveReport.Entry] = reachable.compactMapValues { $0.entry(of: input.pool) }
-        if let latest = (others.values.map(\.choice) + [input.stored]).compactMap(\.self).max() {
-            status.adopt(latest, drainTime: input.drainTime, now: now)
-        }
-        // Members that do not know that this node has the pool would switch without waiting for it.
-        let isKnown: Bool = reachable.values.allSatisfy { $0.acknowledged >= status.firstSequence || $0.isFailing }
-        var entry: ActiveReport.Entry = ActiveReport.Entry(pool: input.pool, choice: status.choice, votes: input.votes)
-        if isKnown, others.keys.allSatisfy({ report.sender < $0 }),
-            let change = ActiveRule(local: entry, voters: [entry] + others.values).change(failsBack: input.failsBack)
-        {
-            let choice: ActiveChoice = ActiveChoice(
-                change.backend,
-                replacing: status.choice,
-                reason: change.reason,
-                decider: report.sender.name,
-                unixMilliseconds: unixMilliseconds
-            )
-            status.adopt(choice, drainTime: input.drainTime, now: now)
-        }
-        entry.choice = status.choice
-        entry.isClear = input.onlyBackend != nil && input.onlyBackend == status.gate.backend
-        if isKnown, entry.isClear, others.values.allSatisfy({ $0.choice == entry.choice && $0.isClear }) {
-            (status.gate.phase, status.closesAt) = (.open, nil)
-        } else if let deadline = status.closesAt, deadline <= now {
-            status.gate.phase = .closing
-        }
-        if peers.isEmpty {
-            status.gate.expiresAt = nil
-        } else if status.gate.expiresAt ?? now <= now + Self.gateLifetime * 2 / 3 {
-            status.gate.expiresAt = now + Self.gateLifetime
-        }
-        status.disagreements = [:]
-
-        if status.gate.phase == .open, let backend = status.gate.backend {
-            for member in peers.keys where reachable[member] == nil {
-                status.disagreements[member.name] = "unreachable"
+        var view: ActiveView = ActiveView(
+            now: now,
+            unixMilliseconds: unixMilliseconds,
+            local: report.sender,
+            host: report.host ?? "",
+            hosts: hosts,
+            votingSince: votingSince,
+            nextSequence: report.sequence + 1,
+            acknowledged: reachable.values.filter { !$0.isFailing }.map(\.acknowledged).min() ?? .max,
+            unreachable: peers.keys.filter { reachable[$0] == nil }.map(\.name),
+            hasPeers: !peers.isEmpty
+        )
+        for input in inputs {
+            guard let local = states[input.pool]?.entry else { continue }
+            view.others = reachable.sorted { $0.key < $1.key }.compactMap { member, peer in
+                guard let other = peer.report, let entry = other.entry(for: local, among: states.keys) else {
+                    return nil
+                }
+                return ActiveView.Other(
+                    member: member,
+                    host: other.host ?? hosts[member.name] ?? member.name,
+                    entry: entry,
+                    sequence: other.sequence,
+                    isVoter: other.isVoter && peer.failingSince == nil,
+                    isRecent: !peer.isQuiet(interval: interval, now: now)
+                )
             }
-            for (member, other) in others { status.disagreements[member.name] = other.disagreement(with: backend) }
-            status.disagreements[report.sender.name] = entry.disagreement(with: backend)
+            states[input.pool]?.advance(input, in: view)
         }
-        pools[input.pool] = status
-        return entry
-    }
-}
-
-extension ActiveReport.Entry {
-    fileprivate func disagreement(with backend: String) -> String? {
-        if let choice, choice.backend != backend { return "other_backend" }
-        guard let state = state(of: backend) else { return "backend_missing" }
-        return state == .down ? "backend_down" : nil
     }
 }

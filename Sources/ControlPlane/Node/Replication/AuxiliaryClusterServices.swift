@@ -67,6 +67,12 @@ struct AuxiliaryClusterServices: Sendable {
             status.activeBackends = self.singleActive.reports
             return status
         }
+        extended.unconfirmedMembers = { pool, backend in
+            async let unreachable: [String: String] = self.singleActive.unreachableMembers(pool: pool)
+            let unconfirmed: [String: String] = await adminHandlers.unconfirmedMembers(pool, backend) ?? [:]
+            let all: [String: String] = await unreachable.merging(unconfirmed) { $1 }
+            return all.isEmpty ? nil : all
+        }
         extended.clusterOverview = { query in
             async let rollouts = self.rolloutService.dashboardReport()
             var overview = await adminHandlers.clusterOverview(query)

@@ -71,6 +71,12 @@ final class MemberRPC: Sendable {
         self.state.withLockedValue { $0.view }?.members.filter { $0.state == .dead } ?? []
     }
 
+    /// The hosts of all members that have not left, including this node, by member name.
+    var hostsByMember: [String: String] {
+        let members: [ClusterView.Member] = self.state.withLockedValue { $0.view }?.members ?? []
+        return Dictionary(members.filter { $0.state != .left }.map { ($0.identity.name, $0.metadata.host) }) { $1 }
+    }
+
     /// The sorted names of the live members that can receive confidential RPC requests.
     var membersWithEncryptedRPC: [String] { self.hasClusterKey ? self.membersSupportingRPC : [] }
 

@@ -1,5 +1,7 @@
+import ApusConfiguration
 import Backends
 import Base
+import EventLoops
 import Gossip
 import Health
 import Logging
@@ -19,7 +21,9 @@ final class SingleActiveService: Service {
 
     let replicator: SharedTableReplicator
     private let table: SharedTable = SharedTable(entries: 65_536, bytes: 32 << 20, seed: .random(in: 1 ... .max))
-    private let machine: NIOLockedValueBox<ActiveStateMachine> = NIOLockedValueBox(ActiveStateMachine())
+    private let machine: NIOLockedValueBox<ActiveStateMachine>
+    /// The ID of the host's ``HostVoterLock``.
+    private let voterID: UInt64
     private let statuses: NIOLockedValueBox<Statuses> = NIOLockedValueBox([:])
     private let proxy: ProxyServer
     private let readiness: NodeReadiness
@@ -29,12 +33,14 @@ final class SingleActiveService: Service {
     init(_ context: Node.ClusterContext, _ components: NodeComponents) {
         (self.proxy, self.readiness) = (components.proxy, components.readiness)
         (self.rpc, self.logger) = (context.rpc, context.logger)
+        let host: String = Node.memberMetadata(context).host
+        self.machine = NIOLockedValueBox(ActiveStateMachine(host: host))
+        // Nodes without a cluster do not compete for the vote.
+        self.voterID =
+            context.configuration.cluster.map { HashMixer.hash("\($0.name) \(host)") } ?? .random(in: 0 ... .max)
         self.replicator = SharedTableReplicator(self.table, name: "active", context)
         context.rpc.registerHandler(for: Self.topic) { (report: ActiveReport) -> ActiveReport in
-            self.withMachine { machine, now in
-                machine.receive(report, now: now)
-                return machine.report
-            }
+            self.withMachine { $0.respond(to: report, now: $1) }
         }
     }
 
@@ -43,25 +49,45 @@ final class SingleActiveService: Service {
         self.statuses.withLockedValue { $0.isEmpty ? nil : $0.mapValues { ActiveBackendReport($0) } }
     }
 
+    /// Returns why a switch in the pool cannot wait for members, by member name.
+    func unreachableMembers(pool: String) async -> [String: String] {
+        guard self.statuses.withLockedValue({ $0[pool] != nil }) else { return [:] }
+        let report: ActiveReport = self.machine.withLockedValue { $0.report }
+        let responses: [String: ActiveReport] = await self.rpc.call(Self.topic, report, expecting: ActiveReport.self)
+        let reason: String = "it does not respond, so its sessions may outlast a switch of the active backend"
+        return Dictionary(self.rpc.unresponsiveMembers(excluding: responses.keys).map { ($0, reason) }) { $1 }
+    }
+
     func run() async throws {
         await cancelWhenGracefulShutdown {
             for await _ in self.proxy.clusterBridge.singleActiveSignal.stream { break }
             await withDiscardingTaskGroup { group in
                 group.addTask { await self.replicator.run() }
+                var lock: HostVoterLock?
+                defer { self.updateVote(&lock, isWanted: false) }
                 while (try? await Task.sleep(for: self.delay)) != nil {
                     // Until it serves, the node may lack members, drains and discovered backends.
                     guard self.readiness.areListenersOpen, let inputs = try? await self.proxy.sweepActivePools() else {
                         continue
                     }
-                    for member in self.step(inputs) { group.addTask { await self.sendReport(to: member) } }
+                    self.updateVote(&lock, isWanted: !inputs.isEmpty)
+                    for request in self.step(inputs) { group.addTask { await self.send(request) } }
                 }
             }
         }
     }
 
+    /// Takes the host's vote if it is free, or gives it up.
+    private func updateVote(_ lock: inout HostVoterLock?, isWanted: Bool) {
+        guard isWanted == (lock == nil) else { return }
+        let new: HostVoterLock? = isWanted ? HostVoterLock(id: self.voterID) : nil
+        self.machine.withLockedValue { $0.votingSince = new == nil ? nil : BootClock.now }
+        lock = new
+    }
+
     private var delay: Duration {
         let isSwitching: Bool = self.statuses.withLockedValue {
-            $0.values.contains { $0.choice != nil && $0.gate.phase != .open }
+            $0.values.contains { $0.gate.isSwitching }
         }
         return isSwitching ? Self.switchingStepInterval : Self.stepInterval
     }
@@ -69,24 +95,29 @@ final class SingleActiveService: Service {
     /// Calls `body` with the state machine, after updating its members.
     private func withMachine<Value>(_ body: (inout ActiveStateMachine, _ now: Duration) -> Value) -> Value {
         self.machine.withLockedValue { machine in
-            let now: Duration = PoolSupervisor.now
+            let now: Duration = BootClock.now
             let others: [ActiveReport.Member] = self.rpc.liveMembers.filter { !$0.lacksSingleActive }.map {
                 .init($0.identity)
             }
-            machine.setMembers(local: ActiveReport.Member(self.rpc.localIdentity), others: Set(others), now: now)
+            machine.setMembers(
+                local: ActiveReport.Member(self.rpc.localIdentity),
+                others: Set(others),
+                hosts: self.rpc.hostsByMember,
+                now: now
+            )
             return body(&machine, now)
         }
     }
 
-    /// Advances the state machine and applies its results, and returns the members that need a report.
-    private func step(_ inputs: [ActiveStateMachine.Input]) -> [ActiveReport.Member] {
+    /// Advances the state machine and applies its results, and returns the requests to send.
+    private func step(_ inputs: [ActiveStateMachine.Input]) -> [ActiveStateMachine.Request] {
         var inputs: [ActiveStateMachine.Input] = inputs
+        let signatures: [UInt64: Int] = Dictionary(inputs.map { ($0.signature, 1) }, uniquingKeysWith: +)
         for index in inputs.indices {
-            inputs[index].stored = self.table[Self.key(inputs[index].pool)].flatMap {
-                BinaryPacker.decode(ActiveChoice.self, in: $0.content)
-            }
+            if signatures[inputs[index].signature] != 1 { inputs[index].signature = 0 }
+            inputs[index].stored = Self.keys(inputs[index]).compactMap(self.storedChoice).first
         }
-        let due: [ActiveReport.Member] = self.withMachine {
+        let due: [ActiveStateMachine.Request] = self.withMachine {
             $0.step(inputs, now: $1, unixMilliseconds: WallClock.unixMilliseconds)
         }
         var new: Statuses = self.machine.withLockedValue { $0.pools }
@@ -94,44 +125,69 @@ final class SingleActiveService: Service {
             for input in inputs { new[input.pool]?.disagreements[member.identity.name] = "older_member" }
         }
         let old: Statuses = self.statuses.withLockedValue { exchange(&$0, with: new) }
-        for (pool, status) in new where status != old[pool] {
-            if let choice = status.choice, choice != old[pool]?.choice { self.store(choice, pool: pool) }
-            self.log(status, after: old[pool], pool: pool)
+        for input in inputs {
+            guard let status = new[input.pool] else { continue }
+            if let choice = status.choice { for key in Self.keys(input) { self.store(choice, at: key) } }
+            let before: ActiveStateMachine.Status? = old[input.pool] ?? status.formerNames.last.flatMap { old[$0] }
+            if status != before { self.log(status, after: before, pool: input.pool) }
         }
         self.proxy.setActiveStatuses(new)
         return due
     }
 
-    private func sendReport(to member: ActiveReport.Member) async {
-        let report: ActiveReport = self.machine.withLockedValue { $0.report }
+    private func send(_ request: ActiveStateMachine.Request) async {
         let responses: [String: ActiveReport] = await self.rpc.call(
             Self.topic,
-            report,
-            on: [member.name],
+            request.report,
+            on: [request.member.name],
             expecting: ActiveReport.self
         )
-        self.withMachine { $0.requestEnded(to: member, response: responses[member.name], now: $1) }
+        self.withMachine { $0.requestEnded(request, response: responses[request.member.name], now: $1) }
     }
 
-    private static func key(_ pool: String) -> SharedTableKey {
-        SharedTableKey(high: 0, low: HashMixer.hash(pool), kind: 0)
+    /// Returns the keys of a pool's choice: its name, and its signature in case the node restarts with another name.
+    private static func keys(_ input: ActiveStateMachine.Input) -> [SharedTableKey] {
+        [SharedTableKey(high: 0, low: HashMixer.hash(input.pool), kind: 0)]
+            + (input.signature == 0 ? [] : [SharedTableKey(high: 1, low: input.signature, kind: 0)])
     }
 
-    private func store(_ choice: ActiveChoice, pool: String) {
+    private func storedChoice(at key: SharedTableKey) -> ActiveChoice? {
+        self.table[key].flatMap { BinaryPacker.decode(ActiveChoice.self, in: $0.content) }
+    }
+
+    private func store(_ choice: ActiveChoice, at key: SharedTableKey) {
+        let before: [UInt8]? = self.table[key]?.content
         var entry: SharedTableEntry = SharedTableEntry(writtenAt: choice.version, validUntil: .max, retainedUntil: .max)
         entry.content = BinaryPacker.encode(choice)
-        self.table.merge([SharedTableRecord(Self.key(pool), entry)], now: WallClock.unixMilliseconds)
-        self.replicator.requestSave()
+        guard entry.content != before else { return }
+        self.table.merge([SharedTableRecord(key, entry)], now: WallClock.unixMilliseconds)
+        if self.table[key]?.content != before { self.replicator.requestSave() }
     }
 
     private func log(_ status: ActiveStateMachine.Status, after old: ActiveStateMachine.Status?, pool: String) {
-        guard let choice = status.choice else { return }
-        var metadata: Logger.Metadata = ["pool": "\(pool)", "backend": "\(choice.backend)"]
+        var metadata: Logger.Metadata = ["pool": "\(pool)"]
+        metadata["backend"] = status.gate.backend.map { "\($0)" }
+        for warning in status.warnings where old?.warnings.contains(warning) != true {
+            self.logger.warning(
+                "quorum does not rule out two writers",
+                metadata: metadata.merging(["reason": "\(warning)"]) { $1 }
+            )
+        }
+        if let reason = status.missingQuorum, old?.missingQuorum == nil {
+            self.logger.warning(
+                "closing sessions and rejecting clients",
+                metadata: metadata.merging(["reason": "\(reason)"]) { $1 }
+            )
+        } else if status.missingQuorum == nil, old?.missingQuorum != nil {
+            self.logger.notice("accepting clients again", metadata: metadata)
+        }
         for (member, reason) in status.disagreements where old?.disagreements[member] != reason {
             let detail: Logger.Metadata = ["member": "\(member)", "reason": "\(reason)"]
             self.logger.warning("member may not be using the active backend", metadata: metadata.merging(detail) { $1 })
         }
-        guard choice.backend != old?.gate.backend else { return }
+        guard let choice = status.choice, choice != old?.choice, status.gate.backend != old?.gate.backend else {
+            return
+        }
         metadata["reason"] = "\(choice.reason.rawValue)"
         metadata["decided_by"] = "\(choice.decider)"
         metadata["previous"] = old?.gate.backend.map { "\($0)" }

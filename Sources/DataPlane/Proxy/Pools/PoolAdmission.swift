@@ -1,6 +1,7 @@
 import ApusConfiguration
 import Backends
 import Balancing
+import EventLoops
 import Health
 import NIOCore
 
@@ -71,7 +72,7 @@ struct PoolAdmission {
             return successor.admission.admit(caller, context, pinned: pinned, now: now)
         }
         let pick: Pick =
-            if self.state.mayHold, self.holds(caller, now: now) {
+            if self.state.mayHold, self.holds(caller) {
                 .blocked(self.holdReason)
             } else if self.hasQueuedRequests, !isQueued, context.triedBackends.isEmpty, caller.mayWait(for: .capacity) {
                 // Only first attempts line up, since a retry has had its turn.
@@ -109,8 +110,8 @@ struct PoolAdmission {
     // MARK: Picking
 
     /// Whether the caller must wait even if the selection table has a backend for it.
-    private func holds(_ caller: AdmissionCaller, now: UInt64) -> Bool {
-        self.snapshot.activeGate?.isExpired(now: .nanoseconds(now)) == true
+    private func holds(_ caller: AdmissionCaller) -> Bool {
+        self.snapshot.activeGate?.isExpired(now: BootClock.now) == true
             || self.snapshot.hold != nil && caller.avoidsUncheckedBackends
     }
 

@@ -1,4 +1,5 @@
 import Backends
+import EventLoops
 package import Health
 import NIOCore
 import Routing
@@ -24,14 +25,19 @@ extension ProxyServer {
 
     private func sweep(_ supervisor: PoolSupervisor) -> EventLoopFuture<ActiveStateMachine.Input> {
         let (gate, generation): (ActiveGate?, Int) = (supervisor.activeGate, supervisor.backendList.generation)
-        let isSettled: Bool = gate?.phase == .open && supervisor.sweptGeneration == generation
+        let formerNames: [String] = supervisor.activeStatus?.formerNames ?? []
+        let isUp: Bool =
+            gate.flatMap { supervisor.backendList.index(of: $0) }.map { supervisor.backends[$0].state } == .up
+        let isSettled: Bool = gate?.phase == .open && isUp && supervisor.sweptGeneration == generation
         let results: [EventLoopFuture<Bool>] = (isSettled ? [] : self.workers).map { worker in
-            worker.eventLoop.submit { worker.perLoopState(of: supervisor.sharedPool)?.sweep(for: gate) ?? false }
+            worker.eventLoop.submit {
+                worker.perLoopState(of: supervisor.sharedPool)?.sweep(for: gate, formerNames: formerNames) ?? false
+            }
         }
         return EventLoopFuture.whenAllSucceed(results, on: self.controlLoop).map { areClear in
             var input: ActiveStateMachine.Input = supervisor.activeInput
             if !areClear.contains(false) {
-                (input.onlyBackend, supervisor.sweptGeneration) = (gate?.backend, generation)
+                (input.onlyBackend, supervisor.sweptGeneration) = (gate?.target, generation)
             }
             return input
         }
@@ -42,13 +48,34 @@ extension PerLoopPoolState {
     /// Returns whether this event loop follows the gate and has no sessions on other backends, and closes overdue ones.
     ///
     /// Sessions are matched by pool name, which includes those of removed backends and from before a reload.
-    fileprivate func sweep(for gate: ActiveGate?) -> Bool {
+    fileprivate func sweep(for gate: ActiveGate?, formerNames: [String]) -> Bool {
         guard let gate, gate.backend != nil, gate == self.snapshot.activeGate else { return false }
-        let chosen: SharedBackendState? = self.backendList.backends.first { $0.name == gate.backend }
+        let names: [String] =
+            [self.settings.name]
+            + formerNames.filter { name in !self.worker.pools.contains { $0.settings.name == name } }
+        let index: Int? = self.backendList.index(of: gate)
+        let chosen: SharedBackendState? = index.map { self.backendList.backends[$0] }
         func isStray(_ backend: PerLoopBackendState?) -> Bool {
-            backend?.shared.poolName == self.settings.name && backend?.shared !== chosen
+            guard let backend = backend?.shared, backend !== chosen, names.contains(backend.poolName) else {
+                return false
+            }
+            return backend.endpoint != chosen?.endpoint
+                && !backend.addresses.contains { chosen?.hasAddress($0) == true }
         }
-        let streams: [TCPProxyStream] = self.worker.tcpStreams.streams { $0.lease != nil && isStray($0.backend) }
+        var streams: [TCPProxyStream] = []
+        for stream in self.worker.tcpStreams.streams(where: {
+            $0.lease != nil && names.contains($0.backend?.shared.poolName ?? "")
+        }) {
+            if isStray(stream.backend) {
+                streams.append(stream)
+            } else if let index, self.snapshot.shouldCloseTCPStreamsByBackend[index] {
+                // The pool itself closes only the sessions that began under the backend's current name.
+                stream.leaveBackend(now: self.worker.now)
+            } else {
+                // The session may predate the setting.
+                stream.requireLease(of: gate)
+            }
+        }
         let clients: [ClientConnection] = self.worker.clients.connections {
             guard let exchange = $0.exchange, let backend = exchange.backend else { return false }
             return exchange.isInFlight(at: backend.shared) && isStray(backend)
@@ -61,11 +88,20 @@ extension PerLoopPoolState {
     }
 }
 
+extension TCPProxyStream {
+    /// Lets the stream write to its backend only while the gate's lease is valid.
+    func requireLease(of gate: ActiveGate?) {
+        guard let lease = gate?.lease else { return }
+        self.backendSide?.connection.requirePermit(WritePermit { lease.isValid(now: BootClock.now) })
+    }
+}
+
 extension ActiveBackendReport {
     package init(_ status: ActiveStateMachine.Status) {
         self.init()
-        (self.backend, self.reason) = (status.choice?.backend, status.choice?.reason.rawValue)
-        (self.decider, self.isSwitching) = (status.choice?.decider, status.choice != nil && status.gate.phase != .open)
+        (self.backend, self.reason) = (status.gate.backend, status.choice?.reason.rawValue)
+        (self.decider, self.isSwitching) = (status.choice?.decider, status.gate.isSwitching)
         self.disagreements = status.disagreements
+        self.warnings = [status.missingQuorum].compactMap(\.self) + status.warnings
     }
 }

@@ -108,6 +108,7 @@ extension TCPProxyStream {
             return
         }
         self.backendSide = upstream
+        self.requireLease(of: pool.snapshot.activeGate)
     }
 
     /// Starts connecting.

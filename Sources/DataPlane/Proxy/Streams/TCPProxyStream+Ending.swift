@@ -151,6 +151,7 @@ extension TCPProxyStream {
     private func closeReason(of side: TCPStreamSide, failure: (any Error)?, wasConnecting: Bool) -> LocalResponseReason
     {
         guard side.side == .backend else { return .clientGone }
+        if failure is WritePermit.Denied { return .backendWithdrawn }
         if wasConnecting { return failure.map { LocalResponseReason(connectError: $0) } ?? .backendUnreachable }
         // With TLS 1.3, a backend rejects a missing or invalid client certificate only after the handshake.
         let isRejection = failure.flatMap { BackendTLSError($0) }?.kind == .alert

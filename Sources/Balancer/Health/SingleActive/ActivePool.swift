@@ -1,0 +1,175 @@
+/// One node's state for one `single_active` pool: its choice, its gate and its lease.
+struct ActivePool: Sendable {
+    /// How long a gate stays valid, which is less than members wait for a silent node.
+    private static let gateLifetime: Duration = .milliseconds(1_500)
+    /// How long a planned switch waits beyond its deadline for a live member whose reports do not arrive.
+    private static let unreachableGrace: Duration = .milliseconds(500)
+    /// How long a greater choice in the shared table may go without a member that reports it.
+    private static let storedChoiceTimeout: Duration = .seconds(10)
+
+    private(set) var status: ActiveStateMachine.Status = ActiveStateMachine.Status()
+    /// The pool's part of this node's report.
+    var entry: ActiveReport.Entry = ActiveReport.Entry()
+    var claim: ActiveClaim
+    var voter: ActiveVoter
+    private var side: ActiveSide = ActiveSide()
+    private var successorCheck: SuccessorCheck = SuccessorCheck()
+    private var closesAt: Duration?
+    /// Until when the current switch waits for unreachable members.
+    private var waitsUntil: Duration = .zero
+    private var storedIsGreaterSince: Duration?
+    /// The sequence number of the first report that listed the pool or followed a pause.
+    private var firstSequence: UInt64
+
+    init(firstSequence: UInt64, now: Duration) {
+        (self.firstSequence, claim, voter) = (firstSequence, ActiveClaim(now: now), ActiveVoter(now: now))
+    }
+
+    /// Closes the gate until every member has responded to the report with this sequence number.
+    mutating func resumeAfterPause(sequence: UInt64, now: Duration) {
+        (status.gate.phase, closesAt, firstSequence) = (.closing, now, sequence)
+        side.resumeAfterPause()
+    }
+
+    mutating func advance(_ input: ActiveStateMachine.Input, in view: ActiveView) {
+        // Members that do not know that this node has the pool would switch without waiting for it.
+        let isKnown: Bool = view.acknowledged >= firstSequence
+        // A reload may have changed the backend's name or address.
+        if let choice = entry.choice { adopt(choice, input, in: view) }
+        mergeChoices(input, in: view)
+        side.updatePartners(choice: entry.choice, in: view)
+        status.dueChecks = successorCheck.apply(to: &entry, checks: input.checks, isIsolated: view.isIsolated)
+        entry.side = side.summary
+        if isKnown, view.others.allSatisfy({ view.local < $0.member }), view.reachableHostCount >= entry.quorum ?? 0 {
+            decide(input, in: view)
+        }
+        entry.isClear = input.onlyBackend != nil && input.onlyBackend == status.gate.target
+        updateGate(hasLease: renewLease(in: view), isKnown: isKnown, in: view)
+        side.update(phase: status.gate.phase, state: status.gate.target.flatMap(entry.state), in: view)
+        (entry.side, entry.isFenced) = (side.summary, status.gate.phase == .fenced)
+        (status.choice, status.formerNames) = (entry.choice, entry.formerNames)
+        status.disagreements = status.gate.phase == .open || entry.isFenced ? view.disagreements(with: entry) : [:]
+        status.warnings = view.warnings(quorum: entry.quorum)
+        status.missingQuorum = entry.quorum.flatMap {
+            entry.isFenced ? "no quorum: \(claim.hostCount) of the required \($0) hosts confirm the backend" : nil
+        }
+    }
+
+    // MARK: The choice
+
+    /// Adopts or overrules the greater choices of other members and of the shared table.
+    private mutating func mergeChoices(_ input: ActiveStateMachine.Input, in view: ActiveView) {
+        if side.summary.since == nil, let stored = input.stored, isGreater(stored) { adopt(stored, input, in: view) }
+        var rivals: [ActiveChoice] = []
+        for other in view.others {
+            guard let choice = other.entry.choice, isGreater(choice) else { continue }
+            if entry.resolve(choice.target) != status.gate.target, side.overrules(other, in: view) {
+                rivals.append(choice)
+            } else {
+                adopt(
+                    choice,
+                    input,
+                    in: view,
+                    wasLeftOut: other.entry.side?.partners.contains(view.local.name) == false
+                )
+            }
+        }
+        // A greater choice that nobody runs must be outranked too, or it would win when all nodes restart.
+        let stored: ActiveChoice? = input.stored.flatMap { isGreater($0) && view.unreachable.isEmpty ? $0 : nil }
+        storedIsGreaterSince = stored == nil ? nil : storedIsGreaterSince ?? view.now
+        if let stored, view.now - (storedIsGreaterSince ?? view.now) > Self.storedChoiceTimeout {
+            rivals.append(stored)
+        }
+        if let rival = rivals.max(), isGreater(rival) { entry.choice = entry.choice?.overruling(rival) }
+    }
+
+    private func isGreater(_ choice: ActiveChoice) -> Bool { entry.choice.map { $0 < choice } ?? true }
+
+    private mutating func decide(_ input: ActiveStateMachine.Input, in view: ActiveView) {
+        if let change = ActiveRule(view.voters(with: entry)).change(from: entry.choice?.target) {
+            let choice: ActiveChoice = ActiveChoice(
+                change.target,
+                replacing: entry.choice,
+                reason: change.reason,
+                decider: view.local.name,
+                unixMilliseconds: view.unixMilliseconds
+            )
+            adopt(choice, input, in: view)
+        } else if let choice = entry.choice, let target = status.gate.target, target != choice.target,
+            view.others.allSatisfy({
+                $0.entry.votes.contains { $0.target.name == target.name && $0.target.isSameServer(as: target) }
+            })
+        {
+            entry.choice = choice.renamed(to: target)
+        }
+    }
+
+    /// Makes a choice the current one, and starts a switch if it means another server.
+    ///
+    /// `wasLeftOut` is set if its members did not wait for this node.
+    private mutating func adopt(
+        _ choice: ActiveChoice,
+        _ input: ActiveStateMachine.Input,
+        in view: ActiveView,
+        wasLeftOut: Bool = false
+    ) {
+        let (previous, target): (ActiveChoice?, ActiveTarget) = (entry.choice, entry.resolve(choice.target))
+        entry.choice = choice
+        entry.choice?.server = choice.server ?? target.server
+        let old: ActiveTarget? = exchange(&status.gate.target, with: target)
+        // Only a lease ties a backend to one address.
+        if let old, old.isSameServer(as: target) || choice == previous && entry.quorum == nil { return }
+        status.isConflict =
+            status.gate.phase == .open && choice != previous && (wasLeftOut || choice.previous != previous?.backend)
+        let isPlanned: Bool = choice.reason != .failed && !status.isConflict
+        let deadline: Duration = isPlanned ? view.now + input.drainTime : view.now
+        closesAt = min(closesAt ?? deadline, deadline)
+        waitsUntil = isPlanned && old != nil ? deadline + Self.unreachableGrace : .zero
+        status.gate.phase = .draining
+        side.backendChanged()
+    }
+
+    // MARK: The gate
+
+    /// Moves the claim to the chosen server once the old sessions have ended, and returns whether its lease is valid.
+    private mutating func renewLease(in view: ActiveView) -> Bool {
+        let server: String? = status.gate.target?.server
+        if claim.server != server, entry.isClear || entry.quorum == nil {
+            claim.move(to: server, endsLease: entry.quorum != nil, in: view)
+        }
+        (entry.claim, status.gate.lease) = (claim.server, claim.server == server ? claim.lease : nil)
+        for other in view.others { voter.observe(claim: other.entry.claim, of: other.member, sequence: other.sequence) }
+        // The node's own report is never out of order.
+        voter.observe(claim: entry.claim, of: view.local, sequence: .max)
+        if voter.confirm(
+            entry,
+            from: view.local,
+            sequence: 0,
+            local: entry,
+            votingSince: view.votingSince,
+            now: view.now
+        ) {
+            claim.confirm(by: view.host, sequence: .max, requestedAt: view.now)
+        }
+        return claim.renew(quorum: entry.quorum, now: view.now)
+    }
+
+    private mutating func updateGate(hasLease: Bool, isKnown: Bool, in view: ActiveView) {
+        let isAgreed: Bool =
+            isKnown && entry.isClear && view.others.allSatisfy { $0.entry.choice == entry.choice && $0.entry.isClear }
+        if !hasLease {
+            let lacksHosts: Bool = isKnown && view.reachableHostCount < entry.quorum ?? 0
+            status.gate.phase = claim.isPending(now: view.now) && !lacksHosts ? .closing : .fenced
+            closesAt = view.now
+        } else if isAgreed, view.unreachable.isEmpty || waitsUntil <= view.now {
+            (status.gate.phase, closesAt) = (.open, nil)
+        } else if let closesAt, closesAt <= view.now {
+            status.gate.phase = .closing
+        }
+        if !view.hasPeers {
+            status.gate.expiresAt = nil
+        } else if status.gate.expiresAt ?? view.now <= view.now + Self.gateLifetime * 2 / 3 {
+            status.gate.expiresAt = view.now + Self.gateLifetime
+        }
+    }
+}

@@ -1,0 +1,83 @@
+/// The cluster as one `single_active` pool sees it during one step.
+struct ActiveView {
+    /// Another reachable member that has the pool.
+    struct Other {
+        let member: ActiveReport.Member
+        let host: String
+        let entry: ActiveReport.Entry
+        let sequence: UInt64
+        let isVoter: Bool
+        /// Whether the member's report arrived lately, and not before a pause of this node.
+        let isRecent: Bool
+    }
+
+    let now: Duration
+    let unixMilliseconds: UInt64
+    let local: ActiveReport.Member
+    let host: String
+    /// The hosts of all members by member name, including dead members; empty without a cluster.
+    let hosts: [String: String]
+    /// When this node became its host's voter, or nil if it is not.
+    let votingSince: Duration?
+    /// The sequence number of the next changed report.
+    let nextSequence: UInt64
+    /// The highest sequence number that all reachable members have acknowledged.
+    let acknowledged: UInt64
+    /// The names of the members that gossip shows alive, but whose reports arrive neither directly nor relayed.
+    let unreachable: [String]
+    let hasPeers: Bool
+    /// The other members, oldest first.
+    var others: [Other] = []
+
+    var knownHostCount: Int { Set(hosts.values).count }
+    var reachableHostCount: Int { Set(others.map(\.host) + [host]).count }
+    var hasMajority: Bool { reachableHostCount * 2 > knownHostCount }
+    /// Whether this node may be the one that has lost its network.
+    var isIsolated: Bool { !hosts.isEmpty && (others.isEmpty || !hasMajority) }
+
+    /// Returns the voters for ``ActiveRule``.
+    ///
+    /// Members reconnect one by one after a partition. Those that only others reach so far vote for the current backend.
+    func voters(with entry: ActiveReport.Entry) -> [(entry: ActiveReport.Entry, host: String)] {
+        let present: [(entry: ActiveReport.Entry, host: String)] = [(entry, host)] + others.map { ($0.entry, $0.host) }
+        guard let target = entry.choice?.target else { return present }
+        let absent: Set<String> = Set(others.flatMap { $0.entry.side?.partners ?? [] })
+            .subtracting(others.map(\.member.name) + [local.name])
+        return present + absent.map { (ActiveReport.Entry(votes: [ActiveReport.Vote(target, .up)]), hosts[$0] ?? $0) }
+    }
+
+    /// Returns why members may not be using the chosen backend, by member name.
+    func disagreements(with entry: ActiveReport.Entry) -> [String: String] {
+        func reason(_ other: ActiveReport.Entry) -> String? {
+            if other.isFenced { return "no_quorum" }
+            guard let target = entry.choice?.target else { return nil }
+            if let choice = other.choice, other.resolve(choice.target) != other.resolve(target) {
+                return "other_backend"
+            }
+            guard let state = other.state(of: target) else { return "backend_missing" }
+            return state == .down ? "backend_down" : nil
+        }
+        var reasons: [String: String] = [:]
+        for name in unreachable { reasons[name] = "unreachable" }
+        for other in others { reasons[other.member.name] = reason(other.entry) }
+        reasons[local.name] = reason(entry)
+        return reasons
+    }
+
+    /// Returns the reasons why the pool's quorum does not rule out two writers.
+    func warnings(quorum: Int?) -> [String] {
+        func text(_ quorum: Int?) -> String { quorum.map { "quorum \($0)" } ?? "no quorum setting" }
+        var warnings: [String] = others.filter { $0.entry.quorum != quorum }.map {
+            "\($0.member.name) has \(text($0.entry.quorum)), but this node has \(text(quorum))"
+        }
+        guard let quorum else { return warnings }
+        if quorum * 2 <= knownHostCount {
+            warnings.append("quorum \(quorum) is not above half of the \(knownHostCount) hosts")
+        }
+        var voting: Set<String> = votingSince == nil ? [] : [host]
+        for other in others where other.isVoter && !voting.insert(other.host).inserted {
+            warnings.append("\(other.member.name) is a second voter for host \(other.host); give it its own node.host")
+        }
+        return warnings
+    }
+}

@@ -1,0 +1,198 @@
+import Base
+
+@testable import Health
+
+/// Runs `single_active` on several nodes, with a virtual network, clock, disk and data plane.
+struct ActiveNetwork {
+    struct Node {
+        var id: ActiveReport.Member
+        let host: String
+        var machine: ActiveStateMachine
+        var isRunning = true
+        var isPaused = false
+        var side = 0
+        var skew: UInt64 = 0
+        var stored: ActiveChoice?
+        /// The pool's name, or nil if the node lacks the pool.
+        var pool: String? = "db"
+        var signature: UInt64 = 0
+        var backends = servers.map { ActiveTarget(name: $0, server: $0) }
+        var quorum: Int?
+        /// The servers that the node cannot reach.
+        var blocked: Set<String> = []
+        /// The members that gossip lists, and the ticks until it gives up on each.
+        var members: [ActiveReport.Member: Int] = [:]
+        var states: [String: BackendState] = [:]
+        var checks: [String: ActiveStateMachine.CheckCounts] = [:]
+        /// The leases of the open sessions, by server.
+        var sessions: [String: ActiveLease] = [:]
+
+        var status: ActiveStateMachine.Status { pool.flatMap { machine.pools[$0] } ?? ActiveStateMachine.Status() }
+        var isAwake: Bool { isRunning && !isPaused }
+    }
+
+    private struct Message {
+        var due: Int
+        let request: ActiveStateMachine.Request
+        var isResponse = false
+        /// The response, or nil for a timeout.
+        var response: ActiveReport?
+    }
+
+    static let servers = ["a", "b", "c"]
+    var random: FastRandomGenerator
+    var nodes: [Node]
+    var states: [String: BackendState] = ["a": .up, "b": .up, "c": .up]
+    var failsBack = false
+    /// The pairs of nodes of which the first cannot connect to the second, although gossip shows both alive.
+    var blockedLinks: Set<[Int]> = []
+    /// The pairs of nodes of which the first gets no responses to requests that the second has handled.
+    var deafLinks: Set<[Int]> = []
+    private(set) var tick = 0
+    /// The number of ticks in which sessions could write to different servers.
+    private(set) var overlaps = 0
+    private var messages: [Message] = []
+    /// The links whose last request was lost, and whose next one is not, so that members still reach one another.
+    private var lossyLinks: Set<[Int]> = []
+
+    private var now: Duration { .milliseconds(100 * tick) }
+
+    /// Creates a node for each element of `hosts`.
+    init(hosts: [Int], quorum: Int? = nil, seed: UInt64) {
+        random = FastRandomGenerator(seed: seed)
+        nodes = hosts.enumerated().map {
+            Node(id: .init(name: "n\($0)", epoch: 0), host: "h\($1)", machine: .init(host: "h\($1)"), quorum: quorum)
+        }
+    }
+
+    /// The servers to which each node can write, even if it is paused and resumes right now.
+    var writers: [String] { nodes.map { $0.sessions.filter { $1.isValid(now: now) }.keys.sorted().joined() } }
+
+    mutating func stop(_ index: Int) { (nodes[index].isRunning, nodes[index].sessions) = (false, [:]) }
+
+    mutating func restart(_ index: Int) {
+        var node = nodes[index]
+        (node.id.epoch, node.machine) = (UInt64(tick), ActiveStateMachine(host: node.host))
+        (node.isRunning, node.isPaused, node.members, node.sessions) = (true, false, [:], [:])
+        nodes[index] = node
+    }
+
+    /// Separates some nodes from the others, and from some servers.
+    mutating func cutOff(_ indices: [Int], blocking servers: Set<String> = []) {
+        for index in indices { (nodes[index].side, nodes[index].blocked) = (1, servers) }
+    }
+
+    mutating func heal() {
+        (blockedLinks, deafLinks) = ([], [])
+        for index in nodes.indices { (nodes[index].side, nodes[index].blocked, nodes[index].isPaused) = (0, [], false) }
+    }
+
+    /// Runs for some ticks of 100 ms, and returns the servers to which each node could write meanwhile.
+    @discardableResult
+    mutating func advance(_ ticks: Int) -> [String] {
+        var used = nodes.map { _ in Set<Character>() }
+        for _ in 0..<ticks {
+            tick += 1
+            let due = messages.filter { $0.due <= tick }
+            messages = messages.filter { $0.due > tick }
+            for index in nodes.indices where nodes[index].isAwake { step(index) }
+            for message in due { deliver(message) }
+            let writers = writers
+            if Set(writers.joined()).count > 1 { overlaps += 1 }
+            used = zip(used, writers).map { $0.union($1) }
+        }
+        return used.map { String($0.sorted()) }
+    }
+
+    private mutating func step(_ index: Int) {
+        var node = nodes[index]
+        // A starting node gets the whole member list, whereas the others learn of members one by one.
+        let isStarting = node.members.isEmpty
+        for (offset, other) in nodes.enumerated() where other.isAwake && other.side == node.side {
+            guard isStarting || (tick + index + 3 * offset).isMultiple(of: 7) else { continue }
+            node.members = node.members.filter { $0.key.name != other.id.name }
+            node.members[other.id] = 50
+        }
+        node.members = node.members.mapValues { $0 - 1 }
+        let others = node.members.filter { $0.value > 0 && $0.key != node.id }.keys
+        let hosts = Dictionary(uniqueKeysWithValues: nodes.map { ($0.id.name, $0.host) })
+        node.machine.setMembers(local: node.id, others: Set(others), hosts: hosts, now: now)
+        if !nodes.contains(where: { $0.host == node.host && $0.isRunning && $0.machine.votingSince != nil }) {
+            node.machine.votingSince = now
+        }
+        runChecks(&node, isStarting: isStarting)
+        let input = sweep(&node)
+        let wall = 1_800_000_000_000 + node.skew + UInt64(100 * tick)
+        for request in node.machine.step(node.pool == nil ? [] : [input], now: now, unixMilliseconds: wall) {
+            messages.append(Message(due: tick + random.nextIntBelow(4), request: request))
+        }
+        let status = node.status
+        node.stored = [status.choice, node.stored].compactMap(\.self).max()
+        if status.gate.phase == .open, let target = status.gate.target, input.votes.contains(.init(target, .up)) {
+            node.sessions[target.server ?? ""] = status.gate.lease
+        }
+        nodes[index] = node
+    }
+
+    private mutating func runChecks(_ node: inout Node, isStarting: Bool) {
+        for backend in node.backends {
+            let server = backend.server ?? ""
+            if isStarting { node.states[server] = .unchecked }
+            guard random.nextIntBelow(4) == 0 || tick.isMultiple(of: 10) else { continue }
+            node.states[server] = node.blocked.contains(server) ? .down : states[server]
+            let (passes, failures) = node.checks[backend.name] ?? (0, 0)
+            node.checks[backend.name] = node.states[server] == .down ? (passes, failures + 1) : (passes + 1, failures)
+        }
+    }
+
+    /// Closes the sessions that the gate forbids, and returns the node's input.
+    private mutating func sweep(_ node: inout Node) -> ActiveStateMachine.Input {
+        let votes = node.backends.compactMap { target in
+            node.states[target.server ?? ""].map { ActiveReport.Vote(target, $0) }
+        }
+        var input = ActiveStateMachine.Input(
+            pool: node.pool ?? "",
+            votes: votes,
+            failsBack: failsBack,
+            drainTime: .seconds(2)
+        )
+        (input.stored, input.checks, input.quorum, input.signature) = (
+            node.stored, node.checks, node.quorum, node.signature
+        )
+        let gate = node.status.gate
+        guard gate.target != nil else { return input }
+        let kept = node.sessions.filter { $0.key == gate.target?.server && gate.phase != .fenced }
+        if kept == node.sessions { input.onlyBackend = gate.target }
+        if gate.phase != .draining || random.nextIntBelow(20) == 0 { node.sessions = kept }
+        return input
+    }
+
+    private mutating func deliver(_ message: Message) {
+        func transmit(_ report: ActiveReport) -> ActiveReport {
+            // Coding every report would take most of the time.
+            guard tick.isMultiple(of: 8) else { return report }
+            return BinaryPacker.decode(ActiveReport.self, in: BinaryPacker.encode(report)) ?? ActiveReport()
+        }
+        let (request, time) = (message.request, now)
+        guard let sender = nodes.firstIndex(where: { $0.id == request.report.sender && $0.isRunning }),
+            let receiver = nodes.firstIndex(where: { $0.id.name == request.member.name })
+        else { return }
+        if message.isResponse {
+            if nodes[sender].isPaused { return messages.append(message) }
+            return nodes[sender].machine.requestEnded(request, response: message.response, now: time)
+        }
+        let link = [sender, receiver]
+        let isLost = lossyLinks.remove(link) == nil && random.nextIntBelow(5) == 0
+        if isLost { lossyLinks.insert(link) }
+        var reply = Message(due: tick + 10, request: request, isResponse: true)
+        let isConnected =
+            nodes[receiver].isAwake && nodes[receiver].side == nodes[sender].side && !blockedLinks.contains(link)
+        if isConnected, !isLost || random.nextIntBelow(2) == 0 {
+            let response = nodes[receiver].machine.respond(to: transmit(request.report), now: time)
+            if !isLost, !deafLinks.contains(link) {
+                (reply.due, reply.response) = (tick + random.nextIntBelow(4), transmit(response))
+            }
+        }
+        messages.append(reply)
+    }
+}
