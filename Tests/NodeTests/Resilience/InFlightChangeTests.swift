@@ -55,21 +55,11 @@ struct InFlightChangeTests {
         }
     }
 
-    @Test("a request whose backend fails after a reload is retried in the new pool")
+    @Test("a request whose backend fails after a reload is retried at another backend of the new pool")
     func failureBehindReload() async throws {
         let (held, broken) = (ThreadLatch(), ThreadLatch())
         let (busy, entry) = try busyBackend(held)
-        let attempts = Monitor(0)
-        let breaking = try Backend { connection in
-            while try connection.request() != nil {
-                let attempt = attempts.update { count in
-                    count += 1
-                    return count
-                }
-                guard attempt > 1 else { return try broken.wait() }
-                try connection.send(RawResponse.ok("again"))
-            }
-        }
+        let breaking = try Backend { if try $0.request() != nil { try broken.wait() } }
         let backends = [entry, "{name: breaking, address: \"\(breaking.address)\"}"]
         let before = yaml(backends, "algorithm: least_connections")
         try await serve(yaml: before, stopping: [busy, breaking]) { (node: RunningNode) async throws in
@@ -80,9 +70,10 @@ struct InFlightChangeTests {
             try breaking.record.wait("the other request") { $0.requests.count == 1 }
             try await node.reload(yaml(backends, "algorithm: round_robin"))
             broken.open()
-            try breaking.record.wait("its second attempt") { $0.requests.count == 2 }
+            try await node.until("apus_pool_waiting{pool=\"main\"}", is: 1)
             held.open()
-            #expect(Set([try clients.0.response().text, try clients.1.response().text]) == ["again", "busy"])
+            #expect(Set([try clients.0.response().text, try clients.1.response().text]) == ["busy"])
+            #expect(breaking.requests.count == 1)
         }
     }
 
