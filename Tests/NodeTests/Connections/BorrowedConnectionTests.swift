@@ -25,10 +25,10 @@ import Testing
         func yaml(port: Int) -> String {
             let usesTLS = path == .localTLS || path == .relayed
             return """
-                node: {name: test-node, threads: \(path == .local || path == .localTLS ? 1 : 4), state_directory: /nonexistent}
                 listeners:
                   web: {address: "127.0.0.1:0", pool: main}
                   tls: {address: "127.0.0.2:0", protocol: tcp, tls: {certificates: [\(certificate.yaml)]}, pool: plain}
+                node: {name: test-node, threads: \(path == .local || path == .localTLS ? 1 : 4), state_directory: /nonexistent}
                 pools:
                   plain: {backends: ["\(backend.address)"]}
                   main:
