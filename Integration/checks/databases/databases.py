@@ -14,16 +14,14 @@ from contextlib import AbstractContextManager, closing, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
+from lan import run
+
 HOSTS = ["10.0.1.11", "10.0.1.12", "10.0.1.13"]
 # These packages have no type information.
 psycopg2, pymysql = map(importlib.import_module, ["psycopg2", "pymysql"])
 ERRORS = (OSError, subprocess.CalledProcessError, psycopg2.Error, pymysql.Error)
 # Runs a statement, and returns the first column of its result.
 Query = Callable[[str], list[str]]
-
-
-def run(*words: str) -> str:
-    return subprocess.run(words, check=True, capture_output=True, text=True).stdout
 
 
 def spawn(name: str, *words: str, user: str | None = None) -> subprocess.Popen[bytes]:

@@ -13,7 +13,8 @@ import time
 from contextlib import closing, suppress
 from pathlib import Path
 
-from databases import ERRORS, HOSTS, Database, Galera, Patroni, Redis, directory, run, spawn, until
+from databases import ERRORS, HOSTS, Database, Galera, Patroni, Redis, directory, spawn, until
+from lan import Lan, run
 
 APUS, PAGE, POOL, WORK = os.path.abspath(sys.argv[1]), Path(sys.argv[2]), sys.argv[3], Path(sys.argv[4])
 NODES = ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
@@ -27,17 +28,6 @@ def check(holds: bool, claim: str) -> None:
     print("ok" if holds else "FAILED", f"{POOL}: {claim}")
 
 
-def create_network() -> None:
-    for path in ["/run", "/dev/shm"]:
-        run("mount", "-t", "tmpfs", "tmpfs", path)
-    commands = ["link set lo up", "link add lan up type bridge", *(f"address add {host}/16 dev lan" for host in HOSTS)]
-    for index, node in enumerate(NODES):
-        commands += [f"netns add {node}", f"link add node{index} up master lan type veth peer name eth0 netns {node}"]
-        commands += [f"-n {node} address add {node}/16 dev eth0", f"-n {node} link set eth0 up", f"-n {node} link set lo up"]
-    for line in commands:
-        run("ip", *line.split())
-
-
 def command(node: str, *words: str) -> str:
     return run(APUS, *words, "--admin", f"unix:{WORK}/{node}.sock")
 
@@ -45,12 +35,12 @@ def command(node: str, *words: str) -> str:
 def start_nodes() -> list[subprocess.Popen[bytes]]:
     for node in NODES:
         sections = {
-            "node": {"name": node, "threads": 2, "state_directory": str(directory(node, "root"))},
+            "node": {"name": node, "host": node, "threads": 2, "state_directory": str(directory(node, "root"))},
             "admin": {"address": f"unix:{WORK}/{node}.sock"},
             "cluster": {"address": f"{node}:7946", "key_file": f"{WORK}/key", "join": [f"{seed}:7946" for seed in NODES]},
         }
         Path(f"{node}.yaml").write_text(RECIPE["yaml"] + "".join(f"{key}: {json.dumps(value)}\n" for key, value in sections.items()))
-    processes = [spawn(node, "ip", "netns", "exec", node, APUS, "run", f"{node}.yaml") for node in NODES]
+    processes = [spawn(node, *LAN.prefix(node), APUS, "run", f"{node}.yaml") for node in NODES]
     until("the cluster", lambda: all(command(node, "members").count("alive") == len(NODES) for node in NODES))
     return processes
 
@@ -77,11 +67,31 @@ class Writers:
                     time.sleep(0.05)
             time.sleep(0.1)
 
-    def wait(self, excluding: str | None = None) -> str:
+    def wait(self, excluding: str | None = None, nodes: list[str] = NODES) -> str:
         """Waits for 100 more writes through each node, and returns the server of the last one."""
         start = len(self.writes)
-        until("writes", lambda: all(sum(n == node and s != excluding for _, n, s in self.writes[start:]) >= 100 for node in NODES))
+        until("writes", lambda: all(sum(n == node and s != excluding for _, n, s in self.writes[start:]) >= 100 for node in nodes))
         return self.writes[-1][2]
+
+
+def check_partition(writers: Writers, server: str) -> None:
+    """Enables the manual's quorum, and cuts one node off from the others and from the writer."""
+    (setting,) = set(re.findall(r"single_active: \{quorum: \d\}", PAGE.read_text()))
+    for node in NODES:
+        path = Path(f"{node}.yaml")
+        path.write_text(path.read_text().replace("single_active: true", setting))
+        command(node, "reload")
+    writers.wait()
+    lonely, *majority = NODES
+    LAN.separate([lonely], [*majority, server])
+    until("the loss of the quorum", lambda: "no quorum: 1 of the required 2 hosts" in command(lonely, "pools"))
+    start = len(writers.writes)
+    until("the partition", lambda: command(lonely, "members").count("dead") == len(majority))
+    for _ in range(3):
+        writers.wait(nodes=majority)
+    check({node for _, node, _ in writers.writes[start:]} == set(majority), "only the majority writes during a partition")
+    LAN.heal()
+    check(writers.wait() == server, "all nodes use the same server after the partition")
 
 
 def check_database(database: Database) -> None:
@@ -105,6 +115,7 @@ def check_database(database: Database) -> None:
         command(NODES[-1], "drain", f"{POOL}/{second}:{database.port}")
         check(writers.wait(excluding=second) == first, "a drain moves all nodes to the first healthy server")
         expected.append(first)
+    check_partition(writers, expected[-1])
     writes = sorted(writers.writes)
     servers = [server for server, _ in itertools.groupby(server for _, _, server in writes)]
     check(servers == expected, f"one server at a time gets writes: {servers[:6]}")
@@ -137,7 +148,9 @@ def check_kubernetes() -> None:
 
 WORK.mkdir()
 os.chdir(WORK)
-create_network()
+run("mount", "-t", "tmpfs", "tmpfs", "/dev/shm")
+# Clients connect from the first address, which no partition affects.
+LAN = Lan(NODES, ["10.0.2.1", *HOSTS])
 Path("key").touch(0o600)
 Path("key").write_text(run(APUS, "keygen"))
 if POOL == "kubernetes":
