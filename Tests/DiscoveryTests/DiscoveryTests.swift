@@ -115,7 +115,11 @@ struct DiscoveryTests {
             age: .seconds(1)
         )
         discovery.setPeerFallbackLookups(
-            PeerAssistedDiscoveryLookups(addresses: { _ in reported }, srvRecords: { _ in nil }, backends: { _ in nil })
+            PeerAssistedDiscoveryLookups(
+                addresses: { _ in reported },
+                srvRecords: { _ in nil },
+                backends: { _, _ in nil }
+            )
         )
         // The name server has not answered yet.
         #expect(
