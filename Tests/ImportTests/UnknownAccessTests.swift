@@ -29,13 +29,15 @@ import Testing
     @Test(arguments: [
         "auth_pam off; auth_pam_service_name a;", "ldap_server a { require valid_user; }", "log_by_lua_block { a() }",
         "more_set_headers a;", "nchan_access_control_allow_origin a;", "rtmp { deny publish all; }", "mystery { a b; }",
+        "passenger_ruby /a;",
     ])
     func nginxStaysOpen(rule: String) throws {
         expect(try nginx("\(rule) server { location / { proxy_pass http://10.0.0.1; } }"), isClosed: false)
     }
 
     @Test(arguments: [
-        ("http-request oidc-sso", true), ("filter waf", true), ("filter lua.a", true),
+        ("http-request oidc-sso", true), ("filter waf", true), ("http-response return status 403", true),
+        ("filter lua.a", true),
         ("tcp-request content lua.a", true),
         ("tcp-response content reject", true), (".if A|.else|http-request deny|.endif", true),
         (".if A|.else|.if B|.endif|http-request auth|.endif", true),

@@ -106,7 +106,10 @@ extension HAProxyKeywordTable {
         "http-response ot-group": .notImported("configure 'traces' instead"),
         "http-after-response ot-group": .notImported("configure 'traces' instead"),
         "http-response deny": .denied("Apus cannot deny responses: reject in the backend"),
-        "http-response return": .notImported(responseRulesAdvice),
+        "http-response return": .byArguments { words in
+            ["401", "403"].contains(words.drop { $0 != "status" && $0 != "if" }.dropFirst().first)
+                ? .denied("Apus cannot deny responses: reject in the backend") : .notImported(responseRulesAdvice)
+        },
         "http-response redirect": .notImported(responseRulesAdvice),
         "http-response allow": .notImported(responseRulesAdvice),
         "http-after-response allow": .notImported(responseRulesAdvice),

@@ -11,7 +11,8 @@ extension NginxDirectiveTable {
     private static let moduleOptionPrefixes: [String] = [
         "auth_pam_", "auth_ldap_", "ldap_server", "auth_gss_", "auth_digest_", "auth_totp_file", "radius_server",
         "shib_request_", "oidc_provider", "accesskey_", "testcookie_", "app_protect_", "wallarm_", "waf_rule_path",
-        "waf_zone", "DeniedUrl", "denied_url",
+        "waf_zone", "DeniedUrl", "denied_url", "passenger_ruby", "passenger_python", "passenger_disable_security",
+        "nchan_redis_", "upload_progress_", "set_hmac_",
     ]
 
     /// The prefixes of scripts that run outside requests or after the response.
