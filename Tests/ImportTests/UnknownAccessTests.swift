@@ -45,6 +45,8 @@ import Testing
         (".if A|acl a src 10.0.0.1|.endif|http-request deny if !a", true),
         (".if A|.else|use_backend nobody|.endif", true), (".if A|.else|use_backend other|.endif", false),
         (".if A|http-request deny if { path /a }|.else|maxconn 9|.endif", false), ("filter mystery", false),
+        ("http-request allow if { lua.a -m bool }|http-request deny", true),
+        ("http-request allow if { lua.a -m bool }", false),
         ("tcp-request content set-var(txn.auth) src", false),
     ])
     func haproxyRules(lines: String, isClosed: Bool) throws {

@@ -58,7 +58,7 @@ extension HAProxyLine {
     }
 
     /// Whether the line may keep clients from the backends.
-    fileprivate var deniesClients: Bool {
+    var deniesClients: Bool {
         if case .denied? = HAProxyKeywordTable.proxyRule(for: self) { return true }
         if keyword == "bind" {
             return HAProxyBind.parseAll(arguments).contains { $0.options["verify"]?.last == "required" }
