@@ -13,7 +13,7 @@ import Testing
             "auth_pam a;", "auth_ldap a;", "auth_gss on;", "shib_request /a;", "auth_jwt_enabled on;",
             "SecRulesEnabled;",
             "rewrite_by_lua_block { a() }", "js_header_filter a;", "nchan_authorize_request /a;", "acme_sso on;",
-            "mystery { deny all; }",
+            "mystery { deny all; }", "js_challenge on;",
         ],
         [
             "RULE server { location / { PASS } }", "server { location / { RULE PASS } }",
@@ -29,7 +29,7 @@ import Testing
     @Test(arguments: [
         "auth_pam off; auth_pam_service_name a;", "ldap_server a { require valid_user; }", "log_by_lua_block { a() }",
         "more_set_headers a;", "nchan_access_control_allow_origin a;", "rtmp { deny publish all; }", "mystery { a b; }",
-        "passenger_ruby /a;",
+        "passenger_ruby /a;", "upload_store_access user:r;",
     ])
     func nginxStaysOpen(rule: String) throws {
         expect(try nginx("\(rule) server { location / { proxy_pass http://10.0.0.1; } }"), isClosed: false)

@@ -20,7 +20,7 @@ enum AccessControlNames {
     /// Phrases that only resemble access control: logging, CORS, the URI authority and others.
     private static let exceptions: [String] = [
         "access_log", "access_control_allow", "authority", "whitespace", "security_headers", "secure_random",
-        "retry_policy", "hedge_policy",
+        "retry_policy", "hedge_policy", "store_access", "allowed_origins", "allow_encoded", "restrict_req_hdr_names",
     ]
 
     /// Whether a name suggests authentication, authorization, a firewall or a script.

@@ -5,6 +5,7 @@ extension NginxDirectiveTable {
     private static let moduleSwitches: Set<String> = [
         "auth_jwt_enabled", "app_protect_enable", "app_protect_dos_enable", "wallarm_mode", "testcookie",
         "SecRulesEnabled", "rules_enabled", "CheckRule", "check_rule", "internal_redirect", "ip_blocker",
+        "js_challenge",
     ]
 
     /// The prefixes of definitions and options, which deny nobody until another directive enables their module.
