@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import Logging
 import Synchronization
 import TestTraits
@@ -126,6 +127,18 @@ struct RemoteListTests {
         #expect(lists.sharedURLs.isEmpty)
         _ = await lists.refresh(try #require(changed.first))
         #expect(Array(lists.sharedURLs.values) == ["http://a/x?dc=us"])
+    }
+
+    @Test("an error hides a secret that the server echoes")
+    func echoedSecret() async throws {
+        let server = Server()
+        let lists = try Self.lists(server)
+        var configuration = try Self.configuration()
+        configuration.secrets = .init(["s3cret"])
+        _ = lists.updateListURLs(from: configuration)
+        server.set("- /x?t=s3cret\n")
+        let result = String(describing: await lists.refresh(Self.listKey).result)
+        #expect(result.contains("(hidden)") && !result.contains("s3cret"))
     }
 
     @Test("reports the reason for each invalid response")

@@ -42,6 +42,8 @@ final class BackendListFetcher: Sendable {
     }
 
     private let fetch: BackendListFetchFunction
+    /// The values to hide in errors, which quote a response that may echo the request.
+    private let secrets: Mutex<Secrets> = Mutex(Secrets())
     private let cacheByListID = Mutex<[RemoteBackendListID: CacheEntry]>([:])
 
     init(fetching fetch: @escaping BackendListFetchFunction) {
@@ -52,6 +54,7 @@ final class BackendListFetcher: Sendable {
     ///
     /// - Returns: The lists whose fetch settings changed.
     func updateListURLs(from configuration: Configuration) -> [RemoteBackendListID] {
+        secrets.withLock { $0 = configuration.secrets }
         var lists: [RemoteBackendListID: Pool.RemoteList] = [:]
         for pool in configuration.staticPools {
             for case .url(let list) in pool.backendSources.map(\.kind) {
@@ -134,6 +137,7 @@ final class BackendListFetcher: Sendable {
                     lifetime: list.pollInterval
                 )
             }
+            if case .failed(let reason)? = result { return failed(secrets.withLock { $0.redact(reason) }) }
             return result.map { ($0, response.conditionalHeader) }
                 ?? failed("cannot be read: failed to create a thread")
         case .response(301...308, _, _):
