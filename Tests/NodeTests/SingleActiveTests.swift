@@ -58,8 +58,11 @@ struct SingleActiveTests {
             #expect(try old.line() == "a")
             // The servers swap their names and their order.
             try await node.reload(streamYAML(list(backends.reversed()), pool: keys).replacing("main", with: pool))
-            #expect(try node.client().line() == "a")
+            let more = try [node.client(), node.client()]
+            #expect(try more.map { try $0.line() } == ["a", "a"])
+            try await node.until("apus_backend_in_flight{pool=\"\(pool)\",backend=\"b\"}", is: 3)
             #expect(try old.exchangeLine("x") == "a: x")
+            for client in more { client.close() }
             _ = try await node.put("/v1/pools/\(pool)/backends/b", #"{"drain": true}"#)
             #expect(try old.isReset())
             #expect(try node.client().line() == "b")

@@ -106,6 +106,8 @@ extension PoolSupervisor {
                 let drainDeadline = self.removedBackends[index].drainDeadline, drainDeadline <= now
             else { continue }
             self.removedBackends[index].areStreamsClosed = true
+            // Sessions follow the active server through a rename, and the next switch closes them.
+            if self.removedBackends[index].isRenamed, self.activeGate != nil { continue }
             self.loopCallbacks.closeTCPStreams(self.removedBackends[index].sharedState)
         }
     }

@@ -21,7 +21,7 @@ struct BackendLease: ~Copyable {
 
     /// Transfers this in-flight request to the pool and backend objects that replace the current ones after a reload.
     mutating func move(to replacementPool: PerLoopPoolState, backend: PerLoopBackendState) {
-        self.pool.admission.leaseMoved(to: replacementPool)
+        self.pool.admission.leaseMoved(from: self.backend, to: backend, of: replacementPool)
         self.pool = replacementPool
         self.backend = backend
     }

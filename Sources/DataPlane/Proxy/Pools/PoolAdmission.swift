@@ -296,8 +296,16 @@ struct PoolAdmission {
         self.pool.inFlightChangeSignal.raise()
     }
 
-    /// Counts a running request against another pool's limit instead; only ``BackendLease`` calls this.
-    func leaseMoved(to other: PerLoopPoolState) {
+    /// Counts a running request against another pool and backend instead; only ``BackendLease`` calls this.
+    func leaseMoved(from old: PerLoopBackendState, to new: PerLoopBackendState, of other: PerLoopPoolState) {
+        if old.load !== new.load {
+            new.load.incrementInFlight()
+            old.load.decrementInFlight()
+            if self.shared.isClustered {
+                new.load.connectionQuota.forceAcquire()
+                old.load.connectionQuota.release()
+            }
+        }
         other.admissionState.inFlight.acquireSlotIgnoringLimit()
         self.state.inFlight.releaseSlot()
     }

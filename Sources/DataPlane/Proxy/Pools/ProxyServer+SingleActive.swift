@@ -26,12 +26,14 @@ extension ProxyServer {
     private func sweep(_ supervisor: PoolSupervisor) -> EventLoopFuture<ActiveStateMachine.Input> {
         let (gate, generation): (ActiveGate?, Int) = (supervisor.activeGate, supervisor.backendList.generation)
         let formerNames: [String] = supervisor.activeStatus?.formerNames ?? []
-        let isUp: Bool =
-            gate.flatMap { supervisor.backendList.index(of: $0) }.map { supervisor.backends[$0].state } == .up
-        let isSettled: Bool = gate?.phase == .open && isUp && supervisor.sweptGeneration == generation
+        let isSettled: Bool = gate?.phase == .open && supervisor.sweptGeneration == generation
         let results: [EventLoopFuture<Bool>] = (isSettled ? [] : self.workers).map { worker in
             worker.eventLoop.submit {
-                worker.perLoopState(of: supervisor.sharedPool)?.sweep(for: gate, formerNames: formerNames) ?? false
+                worker.perLoopState(of: supervisor.sharedPool)?.sweep(
+                    for: gate,
+                    generation: generation,
+                    formerNames: formerNames
+                ) ?? false
             }
         }
         return EventLoopFuture.whenAllSucceed(results, on: self.controlLoop).map { areClear in
@@ -47,9 +49,11 @@ extension ProxyServer {
 extension PerLoopPoolState {
     /// Returns whether this event loop follows the gate and has no sessions on other backends, and closes overdue ones.
     ///
-    /// Sessions are matched by pool name, which includes those of removed backends and from before a reload.
-    fileprivate func sweep(for gate: ActiveGate?, formerNames: [String]) -> Bool {
-        guard let gate, gate.backend != nil, gate == self.snapshot.activeGate else { return false }
+    /// Sessions are matched by pool name, which includes those of removed backends and from before a reload. TCP sessions
+    /// on the active server move to its current name.
+    fileprivate func sweep(for gate: ActiveGate?, generation: Int, formerNames: [String]) -> Bool {
+        guard let gate, gate.backend != nil, gate == self.snapshot.activeGate, self.backendList.generation == generation
+        else { return false }
         let names: [String] =
             [self.settings.name]
             + formerNames.filter { name in !self.worker.pools.contains { $0.settings.name == name } }
@@ -68,12 +72,10 @@ extension PerLoopPoolState {
         }) {
             if isStray(stream.backend) {
                 streams.append(stream)
-            } else if let index, self.snapshot.shouldCloseTCPStreamsByBackend[index] {
-                // The pool itself closes only the sessions that began under the backend's current name.
-                stream.leaveBackend(now: self.worker.now)
-            } else {
+            } else if let index {
                 // The session may predate the setting.
                 stream.requireLease(of: gate)
+                if stream.backend?.shared !== chosen { stream.moveLease(to: self.backends[index], of: self) }
             }
         }
         let clients: [ClientConnection] = self.worker.clients.connections {

@@ -92,6 +92,11 @@ extension TCPProxyStream {
         guard self.lease != nil, let pool = self.pool, let successor = pools[pool.settings.name], successor !== pool,
             let own = self.backend?.shared, let backend = successor.backends.first(where: { $0.shared === own })
         else { return }
+        self.moveLease(to: backend, of: successor)
+    }
+
+    /// Counts the stream at the backend that stands for its server after a reload.
+    func moveLease(to backend: PerLoopBackendState, of successor: PerLoopPoolState) {
         self.lease?.move(to: successor, backend: backend)
         self.pool = successor
         self.backend = backend
