@@ -10,7 +10,7 @@ package struct ActiveBackendReport: Sendable, Equatable, Codable {
     package var isSwitching: Bool = false
     /// Why members may not be using the backend, by member name.
     package var disagreements: [String: String] = [:]
-    /// Why the node has no quorum, or why its quorum does not rule out two writers.
+    /// Why the node has no quorum, and the settings that may allow two writers.
     package var warnings: [String] {
         get { nonemptyWarnings ?? [] }
         set { nonemptyWarnings = newValue.isEmpty ? nil : newValue }

@@ -117,6 +117,14 @@ struct ActiveScenarioTests {
         #expect(network.nodes[0].status.choice?.backend == "a")
     }
 
+    @Test(arguments: [nil, 2]) func another_address_for_the_active_backend_is_reported(quorum: Int?) {
+        var network = cluster(quorum: quorum)
+        network.nodes[0].backends = [ActiveTarget(name: "a", server: "c")]
+        network.advance(120)
+        #expect(network.nodes[1].status.warnings == ["n0 has a at c, but this node at a"])
+        #expect(network.writers == [quorum == nil ? "c" : "", "a", "a"])
+    }
+
     @Test func pools_side_by_side_are_not_taken_for_each_other() {
         var report = ActiveReport()
         report.entries = [.init(pool: "db", signature: 7)]

@@ -49,7 +49,7 @@ struct ActivePool: Sendable {
         (entry.side, entry.isFenced) = (side.summary, status.gate.phase == .fenced)
         (status.choice, status.formerNames) = (entry.choice, entry.formerNames)
         status.disagreements = status.gate.phase == .open || entry.isFenced ? view.disagreements(with: entry) : [:]
-        status.warnings = view.warnings(quorum: entry.quorum)
+        status.warnings = view.addressWarnings(for: entry) + view.warnings(quorum: entry.quorum)
         status.missingQuorum = entry.quorum.flatMap {
             entry.isFenced ? "no quorum: \(claim.hostCount) of the required \($0) hosts confirm the backend" : nil
         }

@@ -41,7 +41,7 @@ package struct ActiveStateMachine: Sendable {
         package var disagreements: [String: String] = [:]
         /// Why the gate is fenced, or nil if it is not.
         package internal(set) var missingQuorum: String?
-        /// The reasons why the quorum does not rule out two writers.
+        /// The settings that may allow two writers.
         package internal(set) var warnings: [String] = []
         /// The pool's earlier names, under which sessions may still be open.
         package internal(set) var formerNames: [String] = []

@@ -64,6 +64,16 @@ struct ActiveView {
         return reasons
     }
 
+    /// Names the members that have the chosen backend at another address, which may be another server.
+    func addressWarnings(for entry: ActiveReport.Entry) -> [String] {
+        guard let choice = entry.choice, let local = entry.resolve(choice.target).server else { return [] }
+        return others.compactMap { other in
+            guard other.entry.choice == choice, let server = other.entry.resolve(choice.target).server, server != local
+            else { return nil }
+            return "\(other.member.name) has \(choice.backend) at \(server), but this node at \(local)"
+        }
+    }
+
     /// Returns the reasons why the pool's quorum does not rule out two writers.
     func warnings(quorum: Int?) -> [String] {
         func text(_ quorum: Int?) -> String { quorum.map { "quorum \($0)" } ?? "no quorum setting" }

@@ -169,7 +169,7 @@ final class SingleActiveService: Service {
         metadata["backend"] = status.gate.backend.map { "\($0)" }
         for warning in status.warnings where old?.warnings.contains(warning) != true {
             self.logger.warning(
-                "quorum does not rule out two writers",
+                "configuration may allow two writers",
                 metadata: metadata.merging(["reason": "\(warning)"]) { $1 }
             )
         }
