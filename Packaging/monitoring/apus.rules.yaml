@@ -3,7 +3,8 @@ groups:
   - name: apus
     rules:
       - alert: ApusDown
-        expr: absent(apus_ready)
+        # The second operand keeps a new Prometheus quiet until its first scrape.
+        expr: absent(apus_ready) and on () (up == 0 or count_over_time(apus_ready[1d]))
         for: 1m
         labels: {severity: critical}
         annotations:
