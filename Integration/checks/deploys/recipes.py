@@ -140,8 +140,8 @@ def rolling(site, loop):
         shell(loop, RELEASE="v2")
     expect("it reaches all servers", releases() == ["v2"] * 3, releases())
     expect("an unknown host is an error", "no backend" in shell("apus drain '*/app'", 1))
-    expect("the log names the caller", re.search(r"admin command.*root.*undrain web/app1", Path("lb-1.log").read_text()))
-    expect("the other log names the node", re.search(r"override received.*undrain web/app1.*lb-1", Path("lb-2.log").read_text()))
+    expect("the log names the caller", re.search(r"caller=root .*change=undrain web/app1", Path("lb-1.log").read_text()))
+    expect("the other log names the node", re.search(r"change=undrain web/app1 .*origin=lb-1", Path("lb-2.log").read_text()))
 
 
 def ansible(play, command):
