@@ -206,6 +206,19 @@ struct HTTP2TunnelTests {
         }
     }
 
+    @Test("drain_tunnels ends the stream with a Close frame")
+    func drainedBackend() async throws {
+        let backend = try accepting { try $0.echo() }
+        try await serve(backend, pool: "drain_deadline: 0s\ndrain_tunnels: true", rest: Self.admin) { node in
+            let client = try self.client(node)
+            let stream = try open(client)
+            #expect(try await node.put("/v1/pools/main/backends/\(backend.address)", #"{"drain": true}"#).status == 200)
+            try client.read { $0.partial(on: stream).isComplete }
+            #expect(client.partial(on: stream).body == [0x88, 2, 0x03, 0xE9])
+            try await node.until(#"apus_errors_total{pool="main",reason="backend_withdrawn"}"#, is: 1)
+        }
+    }
+
     // MARK: Upgrade validation
 
     @Test("an unsupported tunnel request does not succeed")
