@@ -77,6 +77,18 @@ import Testing
         #expect(ports(harness) == [port])
     }
 
+    @Test(arguments: ["consistent_hash", "maglev", "ip_hash"])
+    func buffered_uploads_are_spread_after_a_reload_turns_hashing_on(algorithm: String) throws {
+        let harness = try ProxyHarness(", request_buffering: true")
+        defer { harness.end() }
+        let upload = "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\nx"
+        let clients = try (0..<12).map { _ in try send(upload, to: harness) }
+        try harness.reload(", request_buffering: true, algorithm: \(algorithm)")
+        for client in clients { client.send("y") }
+        harness.settle()
+        #expect(Set(ports(harness)) == [1, 2, 3])
+    }
+
     /// Returns the result for an HTTP request, a TCP stream, a UDP session, a hedge and a mirrored request.
     private func results(_ pool: PerLoopPoolState) -> [String] {
         [AdmissionCaller.request, .tcpStream, .udpSession, .extraAttempt, .mirror].map { caller in

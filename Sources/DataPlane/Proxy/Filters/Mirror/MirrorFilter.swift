@@ -38,13 +38,18 @@ private final class MirrorRequestBuilder: FilterState, RequestBodyObserver {
             pool.metrics.droppedMirrorRequests &+= 1
             return
         }
+        let hashKey: UInt64 =
+            switch pool.settings.hashKeySource {
+            case .none: BackendSelectionTable.noHashKey
+            case let source: source.hashKey(for: request)
+            }
         var copy = MirrorRequestBuffer(
             pool: pool,
             method: context.method,
             // Copy the bytes, because the request's buffer is recycled when the response starts.
             head: ByteBuffer(bytes: head.readableBytesView),
             maxBodySize: mirror.maxBodyBytes,
-            hashKey: pool.settings.hashKeySource.hashKey(for: request),
+            hashKey: hashKey,
             clientAddress: request.client.address
         )
         copy.proxyHeader = pool.settings.proxyProtocolVersion.map {

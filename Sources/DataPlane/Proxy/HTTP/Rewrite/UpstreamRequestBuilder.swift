@@ -34,7 +34,8 @@ enum UpstreamRequestBuilder {
         case .finalRecipient(let response): return .response(response)
         }
         switch pool.settings.hashKeySource {
-        case .none: exchange.pickContext.hashKey = 0
+        // A reload may switch the pool to a hash algorithm before the pick.
+        case .none: exchange.pickContext.hashKey = BackendSelectionTable.noHashKey
         case .list(let sources): BodyHashKeyExtractor.setHashKeyFromHead(exchange, rawHead, sources: sources)
         case let source: exchange.pickContext.hashKey = source.hashKey(for: exchange.requestView(rawHead))
         }
