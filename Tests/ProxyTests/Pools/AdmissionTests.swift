@@ -145,11 +145,11 @@ import Testing
         #expect(results(harness.pool) == ["switchover", "switchover", "no", "no", "no"])
     }
 
-    @Test(arguments: [(EMFILE, true), (EADDRNOTAVAIL, false)])
-    func only_a_node_wide_shortage_closes_other_backends_connections(code: CInt, isClosed: Bool) throws {
+    @Test(arguments: [EMFILE, EADDRNOTAVAIL, ENETUNREACH], ["127.0.0.1", "[::1]"])
+    func only_a_node_wide_shortage_closes_other_backends_connections(code: CInt, host: String) throws {
         let yaml = """
             listeners: {web: {address: "127.0.0.1:0", pool: main}}
-            pools: {main: {backends: ["127.0.0.1:1", "127.0.0.1:2"]}}
+            pools: {main: {backends: ["\(host):1", "\(host):2"]}}
             """
         let harness = try ProxyHarness(Configuration.load(yaml: yaml, file: "test.yaml") { _ in nil })
         defer { harness.end() }
@@ -158,6 +158,6 @@ import Testing
         idle.send("HTTP/1.1 204 No Content\r\n\r\n")
         try send(Self.get, to: harness)
         harness.refuse(errno: code)
-        #expect(idle.isClosed == isClosed)
+        #expect(idle.isClosed == (code == EMFILE))
     }
 }
