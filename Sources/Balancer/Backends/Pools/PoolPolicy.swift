@@ -31,6 +31,8 @@ package struct PoolPolicy: Sendable, Equatable {
     package let retriesOnStandby: Bool
     /// Whether traffic leaves a backend that is down even if no other is usable.
     package let alwaysLeavesDownBackends: Bool
+    /// Whether each node checks every backend itself.
+    package let checksOnEveryNode: Bool
     /// Whether sticky sessions stay on a backend that is draining or has weight 0.
     package let keepsDrainingSessions: Bool
 
@@ -59,6 +61,7 @@ package struct PoolPolicy: Sendable, Equatable {
         // A request that has none of the listed hash keys goes to the least loaded backend.
         self.usesPeerCounts =
             self.algorithm.comparesLoad || pool.hashBalanceFactor != nil || !pool.hashKeyCandidates.isEmpty
+        self.checksOnEveryNode = trustsOnlyChecks
         self.retriesOnStandby = !trustsOnlyChecks
         self.alwaysLeavesDownBackends = trustsOnlyChecks
     }

@@ -28,7 +28,7 @@ extension PoolSupervisor {
             let key = self.backendList.gossipIDs[index].rawValue
             let checkers = assignment.checkerNames(forBackend: key, count: HealthCheckerAssignment.candidatesPerBackend)
             // A node that loses its route to a backend would otherwise notice only when new connections fail.
-            self.backends[index].healthState?.alwaysChecks = self.sharedPool.configuration.isStrict
+            self.backends[index].healthState?.alwaysChecks = self.policy.checksOnEveryNode
             let isNew = self.updateHealthState(ofBackend: index) {
                 $0.setCheckerCandidates(to: checkers, excludingFaulty: self.faultyMembers, now: $1)
             }

@@ -29,7 +29,10 @@ extension PoolSupervisor {
 
     /// The gate that the pool follows, or nil without `single_active`.
     package var activeGate: ActiveGate? {
-        self.sharedPool.configuration.singleActive == nil ? nil : self.activeStatus?.gate ?? ActiveGate()
+        switch self.policy.eligibility {
+        case .lenient, .strict: nil
+        case .singleActive: self.activeStatus?.gate ?? ActiveGate()
+        }
     }
 
     package func setActiveStatus(_ status: ActiveStateMachine.Status?) {

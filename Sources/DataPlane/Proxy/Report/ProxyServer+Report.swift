@@ -33,11 +33,13 @@ extension ProxyServer {
         let active: ActiveBackendReport?
         var limitFallbackReason: String?
         let pool: Pool
+        let isSingleActive: Bool
         /// Whether the pool has a drain deadline, and TCP or UDP listeners to which it applies.
         let endsStreams: Bool
 
         init(_ supervisor: PoolSupervisor, of server: ProxyServer, withBackends: Bool = true) {
             self.pool = supervisor.sharedPool.configuration
+            self.isSingleActive = supervisor.sharedPool.settings.policy.eligibility == .singleActive
             self.endsStreams = self.pool.drainDeadline != nil && server.hasLayer4Listener(forPool: self.pool.name)
             self.backendList = supervisor.backendList
             self.backends = withBackends ? supervisor.backends : []
@@ -275,7 +277,7 @@ extension ProxyServer {
         let origin = WallClock.unixNanoseconds &- NIODeadline.now().uptimeNanoseconds
         // A check that several backends pass does not test for a role.
         let hasStandbys: Bool =
-            supervisorState.pool.singleActive != nil && supervisorState.backends.count { $0.state == .up } == 1
+            supervisorState.isSingleActive && supervisorState.backends.count { $0.state == .up } == 1
         let current = supervisorState.backends.indices.filter { isIncluded(backendList.configuredBackends[$0]) }.map {
             index in
             var backend = BackendReport(backendList.configuredBackends[index], backendList.backends[index])
