@@ -67,8 +67,6 @@ final class Worker: @unchecked Sendable {
     var idleBudget: IdleBudget = IdleBudget()
     /// When this loop may next ask all loops to close their idle connections.
     private var nextShedAt: UInt64 = 0
-    /// The same for the connections to one backend.
-    private var nextBackendShedAt: UInt64 = 0
     var requestBufferUsage = PerLoopRequestBufferUsage()
     private(set) var allWorkers: [Worker] = []
     private var wallClock = WallClock()
@@ -247,9 +245,9 @@ final class Worker: @unchecked Sendable {
         guard let code = (error as? IOError)?.errnoCode, IOError.resourceExhaustionCodes.contains(code) else { return }
         // Descriptors and memory run out for the whole node, but ports only for one destination.
         let endpoint: Endpoint? = code == EADDRNOTAVAIL ? backend.shared.endpoint : nil
-        guard now >= (endpoint == nil ? self.nextShedAt : self.nextBackendShedAt) else { return }
-        self.nextBackendShedAt = now + 100_000_000
-        if endpoint == nil { self.nextShedAt = self.nextBackendShedAt }
+        guard now >= (endpoint == nil ? self.nextShedAt : backend.nextShedAt) else { return }
+        backend.nextShedAt = now + 100_000_000
+        if endpoint == nil { self.nextShedAt = backend.nextShedAt }
         self.shedIdleConnections(idleFor: 0, to: endpoint)
         for other in self.allWorkers where other !== self {
             other.eventLoop.execute { other.shedIdleConnections(idleFor: 0, to: endpoint) }

@@ -22,6 +22,8 @@ final class PerLoopBackendState: @unchecked Sendable {
     var isLender: Bool = false
     /// The value of `counts.requests` when this loop last opened a connection.
     var requestsAtConnect: UInt64 = 0
+    /// When this loop may next ask all loops to close their idle connections to the backend.
+    var nextShedAt: UInt64 = 0
     /// Idle connections for mirrored requests.
     var idleMirrorConnections: [MirrorConnection] = []
     /// The HTTP/2 connections that accept new streams.
