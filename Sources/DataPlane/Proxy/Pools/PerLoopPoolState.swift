@@ -42,13 +42,13 @@ final class PerLoopPoolState: @unchecked Sendable {
     /// Whether idle connections may be dedicated to a client or host, by configuration or by NTLM pinning.
     var mayHavePerClientOrHostConnections: Bool
 
-    /// Whether a reload has replaced this pool.
+    /// Whether a reload has replaced or removed this pool.
     ///
     /// It finishes its requests and keeps no idle connections.
-    private(set) var isReplacedByReload = false
+    private(set) var isRetired = false
     /// The pool that has this one's name after a reload; nil if this one is still in use or was removed.
     @inline(__always)
-    var successor: PerLoopPoolState? { self.isReplacedByReload ? self.findSuccessor() : nil }
+    var successor: PerLoopPoolState? { self.isRetired ? self.findSuccessor() : nil }
     /// This pool, or the one that a reload has put in its place.
     var current: PerLoopPoolState { self.successor ?? self }
 
@@ -74,7 +74,7 @@ final class PerLoopPoolState: @unchecked Sendable {
     }
 
     private func findSuccessor() -> PerLoopPoolState? {
-        self.worker.pools.first { $0.settings.name == self.settings.name && !$0.isReplacedByReload }
+        self.worker.pools.first { $0.settings.name == self.settings.name && !$0.isRetired }
     }
 
     /// Returns the index of a backend that may come from before a reload, or nil if the pool no longer has it.
@@ -171,7 +171,7 @@ final class PerLoopPoolState: @unchecked Sendable {
 
     /// Retires the pool after a reload, moving queued requests to its successor, if any.
     func retire(successor: PerLoopPoolState?) {
-        self.isReplacedByReload = true
+        self.isRetired = true
         self.closeAllIdleConnections()
         self.admission.continueQueues(in: successor)
     }
@@ -327,6 +327,6 @@ final class PerLoopPoolState: @unchecked Sendable {
     /// Whether connections to a backend may be kept idle.
     func allowsKeepAlive(backend: PerLoopBackendState) -> Bool {
         guard let index = backend.indexInPool, self.settings.maxIdleConnections > 0 else { return false }
-        return self.snapshot.keepsIdleConnectionsByBackend[index] && !self.worker.isStopped && !self.isReplacedByReload
+        return self.snapshot.keepsIdleConnectionsByBackend[index] && !self.worker.isStopped && !self.isRetired
     }
 }

@@ -24,8 +24,10 @@ struct PoolAdmission {
         fileprivate var dispatchedArrivalTime: UInt64?
         /// Whether a timer is set to dispatch the queue of this removed pool.
         fileprivate var isPolling: Bool = false
-        /// Whether the snapshot has a hold or a gate; requests read this without retaining the shared snapshot.
-        fileprivate var mayHold: Bool = false
+        /// Whether callers may have to wait for a first health check or for the choice of a `single_active` backend.
+        ///
+        /// Requests read this without retaining the shared snapshot.
+        fileprivate var mayBeUnsettled: Bool = false
 
         /// Creates the state of a pool, whose limit also counts the running requests of the `previous` one.
         init(_ shared: SharedPoolState, _ snapshot: PoolSnapshot, previous: State?) {
@@ -38,7 +40,7 @@ struct PoolAdmission {
         func apply(_ snapshot: PoolSnapshot) {
             self.awaitedBackends = AwaitedBackends()
             self.queue.isNewestFirst = snapshot.servesNewestFirst
-            self.mayHold = snapshot.hold != nil || snapshot.activeGate != nil
+            self.mayBeUnsettled = snapshot.hold != nil || snapshot.activeGate != nil
         }
     }
 
@@ -72,8 +74,8 @@ struct PoolAdmission {
             return successor.admission.admit(caller, context, pinned: pinned, now: now)
         }
         let pick: Pick =
-            if self.state.mayHold, self.holds(caller) {
-                .blocked(self.holdReason)
+            if self.state.mayBeUnsettled, self.isUnsettled(for: caller) {
+                .blocked(self.unsettledReason)
             } else if self.hasQueuedRequests, !isQueued, context.triedBackends.isEmpty, caller.mayWait(for: .capacity) {
                 // Only first attempts line up, since a retry has had its turn.
                 self.pickPastQueue(for: context.stickySession, now: now)
@@ -109,13 +111,13 @@ struct PoolAdmission {
 
     // MARK: Picking
 
-    /// Whether the caller must wait even if the selection table has a backend for it.
-    private func holds(_ caller: AdmissionCaller) -> Bool {
+    /// Whether the caller must wait for a first health check or a switchover, even if a backend is free.
+    private func isUnsettled(for caller: AdmissionCaller) -> Bool {
         self.snapshot.activeGate?.isExpired(now: BootClock.now) == true
             || self.snapshot.hold != nil && caller.avoidsUncheckedBackends
     }
 
-    private var holdReason: AdmissionResult.Wait {
+    private var unsettledReason: AdmissionResult.Wait {
         switch self.pool.settings.policy.eligibility {
         case .lenient, .strict: .firstCheck
         case .singleActive: .switchover
@@ -262,7 +264,7 @@ struct PoolAdmission {
             return .capacity
         case .none:
             if self.pool.backendList.mayBeMissingBackends { self.shared.requestDNSLookup(now: now) }
-            return self.snapshot.hold == .all ? self.holdReason : .recovery
+            return self.snapshot.hold == .all ? self.unsettledReason : .recovery
         }
     }
 
@@ -322,7 +324,7 @@ struct PoolAdmission {
         guard self.insert(waiter) else { return waiter.rejectAsQueueFull() }
         onQueued()
         // A slot may have been freed just before the waiter was queued, and nothing else would wake it.
-        if self.pool.isReplacedByReload {
+        if self.pool.isRetired {
             self.continueQueues(in: self.pool.successor)
         } else {
             self.dispatchQueuedRequests()
@@ -331,7 +333,7 @@ struct PoolAdmission {
 
     /// Queues a waiter without calling it back yet, or returns false if the queue is full or the pool was removed.
     func enqueueForQuota(_ waiter: QuotaWaiter) -> Bool {
-        guard !self.pool.isReplacedByReload, self.insert(waiter) else { return false }
+        guard !self.pool.isRetired, self.insert(waiter) else { return false }
         // The quota may have grown just before the waiter was queued.
         self.worker.eventLoop.execute { self.dispatchQueuedRequests() }
         return true

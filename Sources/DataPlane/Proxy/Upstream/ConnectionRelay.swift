@@ -17,7 +17,7 @@ final class ConnectionRelay: ConnectionDelegate, @unchecked Sendable {
 
     let eventLoop: any EventLoop
     /// The number of inputs, data or a close, that no borrower has taken as part of a response; used from any thread.
-    let unreadInputs: Atomic<Int> = Atomic(0)
+    let unreadInputCount: Atomic<Int> = Atomic(0)
     /// Whether the backend has closed the connection; used from any thread.
     let hasPeerClosed: Atomic<Bool> = Atomic(false)
     private var connection: Connection?
@@ -48,7 +48,7 @@ final class ConnectionRelay: ConnectionDelegate, @unchecked Sendable {
     /// Only this thread can tell, since the borrower's view of the connection is always slightly out of date.
     func start(_ buffers: [ByteBuffer]) {
         guard let connection = self.connection else { return }
-        guard self.unreadInputs.load(ordering: .relaxed) == 0, !connection.hasUnreadInput else {
+        guard self.unreadInputCount.load(ordering: .relaxed) == 0, !connection.hasUnreadInput else {
             connection.delegate = nil
             connection.close()
             return self.connectionEnded(nil)
@@ -83,12 +83,12 @@ final class ConnectionRelay: ConnectionDelegate, @unchecked Sendable {
     }
 
     func received(_ bytes: ByteBuffer) {
-        self.unreadInputs.add(1, ordering: .relaxed)
+        self.unreadInputCount.add(1, ordering: .relaxed)
         self.add(.bytes(bytes))
     }
 
     func inputEnded() {
-        self.unreadInputs.add(1, ordering: .relaxed)
+        self.unreadInputCount.add(1, ordering: .relaxed)
         self.hasPeerClosed.store(true, ordering: .relaxed)
         self.add(.inputEnded)
     }

@@ -62,7 +62,7 @@ final class RelayedConnection: Connection, @unchecked Sendable {
                 self.relay.perform { $0.close() }
                 self.delegate.take()?.connectionEnded(NotSent())
             case .bytes(let bytes):
-                self.relay.unreadInputs.subtract(1, ordering: .relaxed)
+                self.relay.unreadInputCount.subtract(1, ordering: .relaxed)
                 self.delegate?.received(bytes)
             case .inputEnded: self.delegate?.inputEnded()
             case .ended(let error):
@@ -90,7 +90,7 @@ final class RelayedConnection: Connection, @unchecked Sendable {
     override var needsFlush: Bool { !self.unflushed.isEmpty }
     override var queuedBytes: Int { self.pendingBytes }
     override var unacknowledgedBytes: Int { self.pendingBytes }
-    override var mayHaveMoreInput: Bool { self.relay.unreadInputs.load(ordering: .relaxed) > 0 }
+    override var mayHaveMoreInput: Bool { self.relay.unreadInputCount.load(ordering: .relaxed) > 0 }
     override var hasPeerClosed: Bool { self.relay.hasPeerClosed.load(ordering: .relaxed) }
 
     override func read() { self.relay.perform { $0.read() } }

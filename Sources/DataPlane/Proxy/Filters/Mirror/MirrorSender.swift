@@ -43,7 +43,7 @@ final class MirrorSender {
             return successor.ensureMirrorSender().sendOrDropUnlessAwaitingQuota(requestCopy, now: now)
         }
         // The copy's PROXY header was written for the pool as it was when the request began.
-        guard self.inFlightCount < Self.maxInFlight, !self.pool.isReplacedByReload,
+        guard self.inFlightCount < Self.maxInFlight, !self.pool.isRetired,
             self.pool.settings.proxyProtocolVersion == requestCopy.pool.settings.proxyProtocolVersion
         else {
             self.drop(requestCopy)
