@@ -144,6 +144,7 @@ final class Exchange {
     func dispatch(to pool: PerLoopPoolState, now: UInt64) {
         let connection = self.connection
         if self.extras != nil { RequestBuffering.convertToContentLength(of: self) }
+        self.stats.readyAt = now
         self.pickBackend(from: pool, now: now)
         // Picking a backend may have ended this exchange.
         if connection.exchange === self, self.extras != nil {

@@ -4,6 +4,8 @@
 struct ExchangeStats {
     /// When the request head was fully received, in monotonic nanoseconds.
     var startedAt: UInt64 = 0
+    /// When the request first needed a backend, which is after any buffering; 0 before that.
+    var readyAt: UInt64 = 0
     /// When the request was sent to the backend that responded, in monotonic nanoseconds.
     var requestSentAt: UInt64 = 0
     /// When the first response byte arrived, in monotonic nanoseconds.
@@ -31,6 +33,7 @@ struct ExchangeStats {
     /// Resets the record for a new exchange.
     mutating func begin(now: UInt64) {
         self.startedAt = now
+        self.readyAt = 0
         self.requestSentAt = 0
         self.responseStartedAt = 0
         self.status = 0

@@ -28,7 +28,7 @@ final class QueuedRequest: PoolWaiter {
         return waiter
     }
 
-    var arrivalTime: UInt64 { self.exchange.stats.startedAt }
+    var arrivalTime: UInt64 { max(self.exchange.stats.startedAt, self.exchange.stats.readyAt) }
     var triedBackends: TriedBackends { self.exchange.pickContext.triedBackends }
 
     func retryBackendPick() -> Bool {
