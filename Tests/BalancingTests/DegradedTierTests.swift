@@ -25,6 +25,15 @@ import Testing
         }
     }
 
+    @Test(arguments: [BalancingAlgorithm.roundRobin, .leastConnections, .random])
+    func an_unproven_backend_gains_nothing_from_a_failing_one(algorithm: BalancingAlgorithm) {
+        let pool = TestPool(algorithm, weights: [1, 1, 1])
+        pool.update {
+            ($0[0].rating.grade, $0[0].rating.failureFactor, $0[1].rating.grade) = (.failing, 0.02, .unproven)
+        }
+        #expect(299...301 ~= pool.counts(picks: 900)[1])
+    }
+
     @Test(arguments: hashAlgorithms) func hash_keys_stay(algorithm: BalancingAlgorithm) {
         #expect(
             pool(algorithm, .failing).mapping(keys: 200) == TestPool(algorithm, weights: [1, 1]).mapping(keys: 200)

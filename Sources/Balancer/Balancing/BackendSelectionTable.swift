@@ -283,7 +283,7 @@ package final class BackendSelectionTable: Sendable {
     func failureResult(tried: TriedBackendIndices) -> BalancingAlgorithmResult {
         guard hasUntriedActiveBackend(excluding: tried) else { return .none }
         return tiers.contains {
-            ($0.id.grade != .failing || $0.id == firstTier.id) && mayGetShare(in: $0, tried: tried)
+            ($0.id.grade.takesOverflow || $0.id == firstTier.id) && mayGetShare(in: $0, tried: tried)
         } ? .awaitingShare : .full
     }
 

@@ -51,6 +51,8 @@ package struct PassiveEjection: Sendable, Equatable {
 
     /// When the ejection ends; nil while the backend is in use.
     package private(set) var ejectedUntil: Duration?
+    /// When the latest ejection began.
+    package private(set) var ejectedAt: Duration = .zero
     /// The backend's ejection count, which determines how long its next ejection lasts.
     private var ejectionCount = 0
     /// The start of the current period without ejections.
@@ -90,7 +92,7 @@ package struct PassiveEjection: Sendable, Equatable {
         if duration == limits.maxDuration {
             ejectionCount = Int((limits.maxDuration / limits.baseDuration).rounded(.up))
         }
-        ejectedUntil = now + duration
+        (ejectedAt, ejectedUntil) = (now, now + duration)
         // Do not let a passing health check end this ejection early if one ended an earlier ejection and no request has
         // succeeded since. The check evidently misses this failure.
         let isHealthCheckReliable =

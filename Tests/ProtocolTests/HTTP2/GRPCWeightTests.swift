@@ -6,7 +6,7 @@ import Testing
 
 @Suite(.sockets) struct GRPCWeightTests {
     @Test(arguments: [false, true]) func server_errors_lower_the_weight(isInTrailers: Bool) async throws {
-        let backends = try ["14", "5"].map { status in
+        let backends = try ["14", "0"].map { status in
             try Backend.http2 { peer, _ in
                 let head: TestHeaderList = [":status": "200", "content-type": "application/grpc"]
                 let whole: TestHeaderList = [

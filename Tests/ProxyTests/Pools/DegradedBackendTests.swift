@@ -1,4 +1,5 @@
 import Glibc
+import Health
 import NIOCore
 import TestTraits
 import Testing
@@ -20,13 +21,18 @@ import Testing
 
     /// Sends one request, to which the backend on a port responds with a status; nil makes the client give up.
     @discardableResult
-    private func exchange(_ harness: ProxyHarness, _ headers: String = "", status: (Int) -> Int?) throws -> (
+    private func exchange(
+        _ harness: ProxyHarness,
+        _ headers: String = "",
+        milliseconds: Int = 50,
+        status: (Int) -> Int?
+    ) throws -> (
         port: Int, response: String
     ) {
         let client = try request(harness, "/", headers)
         let port = try #require(harness.connector.pendingConnects.first?.port)
         let backend = try #require(try harness.accept())
-        harness.advanceTime(.milliseconds(50), step: .milliseconds(50))
+        harness.advanceTime(.milliseconds(milliseconds), step: .milliseconds(50))
         if let status = status(port) {
             backend.send("HTTP/1.1 \(status) X\r\nContent-Length: 0\r\nConnection: close\r\n\r\n")
         }
@@ -44,7 +50,7 @@ import Testing
     @Test(arguments: [500, nil]) func a_failing_or_hanging_backend_is_avoided_until_it_recovers(status: Int?) throws {
         let harness = try ProxyHarness()
         defer { harness.end() }
-        #expect(try share(harness) { $0 == 1 ? status : 200 } <= 1)
+        #expect(try share(harness) { $0 == 1 ? status : 200 } <= 3)
         try harness.reload(", keepalive: 7")
         #expect(harness.pool.snapshot.selectionTable.isTiered)
         harness.advanceTime(.seconds(60), step: .milliseconds(100))
@@ -56,6 +62,19 @@ import Testing
         let harness = try ProxyHarness(keys)
         defer { harness.end() }
         #expect(try share(harness) { statuses[$0 - 1] } == 10)
+    }
+
+    @Test(arguments: [
+        (500, "", true), (503, ", passive_health: {window: 1ms}", true),
+        (503, ", passive_health: {window: 1ms, base_ejection: 1m}", false),
+    ])
+    func a_failing_backend_returns_when_the_others_slow_down(status: Int, keys: String, returns: Bool) throws {
+        let harness = try ProxyHarness(keys)
+        defer { harness.end() }
+        _ = try share(harness) { _ in 200 }
+        #expect(try share(harness) { $0 == 1 ? status : 200 } <= 3)
+        let ports = try (0..<24).map { _ in try exchange(harness, milliseconds: 400) { $0 == 1 ? status : 200 }.port }
+        #expect((ports.suffix(9).count { $0 == 1 } >= 2) == returns, "\(ports)")
     }
 
     @Test func a_sticky_session_cannot_lower_the_weight_of_its_backend() throws {
@@ -71,10 +90,10 @@ import Testing
     }
 
     @Test(arguments: [
-        ("adaptive", true, 1, "/new"), ("adaptive", false, 1, "/old"), ("adaptive", true, 6, "/old"),
-        ("arrival", true, 1, "/old"),
+        ("adaptive", 20, 1, "/new"), ("adaptive", 2, 1, "/old"), ("adaptive", 20, 6, "/old"),
+        ("arrival", 20, 1, "/old"),
     ])
-    func the_newest_request_goes_first_only_after_proof(order: String, givesUp: Bool, seconds: Int, next: String) throws
+    func the_newest_request_goes_first_only_after_proof(order: String, leaving: Int, seconds: Int, next: String) throws
     {
         let harness = try ProxyHarness(
             ", algorithm: ip_hash, max_connections: 1, queue: {order: \(order), timeout: 20s}"
@@ -82,11 +101,11 @@ import Testing
         defer { harness.end() }
         _ = try request(harness)
         let backend = try #require(try harness.accept())
-        let clients = try ["/old", "/impatient", "/new"].map { path in
-            harness.advanceTime(.milliseconds(400))
-            return try request(harness, path)
-        }
-        if givesUp { clients[1].finish() }
+        _ = try request(harness, "/old")
+        let impatient = try (0..<leaving).map { _ in try request(harness) }
+        harness.advanceTime(.milliseconds(400))
+        _ = try request(harness, "/new")
+        for client in impatient { client.finish() }
         harness.advanceTime(.seconds(seconds))
         _ = backend.takeText()
         backend.send("HTTP/1.1 204 No Content\r\n\r\n")

@@ -1,6 +1,15 @@
 /// A workload and a fault for ``DegradedSimulation``; times are in seconds.
 struct DegradedScenario {
-    static let faultPeriod = 8.0..<43.0
+    /// How a faulty backend fails a request.
+    enum Failure {
+        case status(Int)
+        case refusal
+        case hang
+        /// The response stops after its head.
+        case stall
+        /// Only the first node's requests hang.
+        case badPath
+    }
 
     var rate: Double
     /// The request rate during the fault.
@@ -27,6 +36,47 @@ struct DegradedScenario {
     var zones = [0.0]
     var gossipDelay = 0.002
     var gossipLoss = 0.0
+    var failure = Failure.status(500)
+    var faultLength = 35.0
+    /// The delay from one backend's fault to the next one's.
+    var stagger = 0.0
+    /// The time after the fault in which requests still count.
+    var aftermath = 0.0
+    /// The standard deviation of the logarithm of `work`.
+    var spread = 0.4
+    /// The share of requests that every backend fails at all times.
+    var commonErrors = 0.0
+    var retries = 0
+    /// Whether a request stays in flight after its client has given up, as with HTTP/1.
+    var halfCloses = false
+    /// Whether backends drop the queued requests of clients that have given up.
+    var skipsAbandoned = false
+    /// Whether `max_connections` equals `slots`.
+    var hasLimit = false
+    var nodes = 3
+    var algorithm = "least_connections"
+    /// More keys of the pool, each preceded by a comma.
+    var settings = ""
+
+    var faultPeriod: Range<Double> { faultPeriod(of: 0).lowerBound..<faultPeriod(of: failing.count - 1).upperBound }
+    var measuredPeriod: Range<Double> { faultPeriod.lowerBound..<faultPeriod.upperBound + aftermath }
+
+    var yaml: String {
+        let limit = hasLimit ? ", max_connections: \(slots)" : ""
+        let list = (0..<backends).map { "{address: '127.0.0.1:\($0 + 1)', zone: z\(zone(of: $0))\(limit)}" }
+        return """
+            node: {zone: z0}
+            listeners: {web: {address: '127.0.0.1:0', pool: main}}
+            pools: {main: {algorithm: \(algorithm), backends: [\(list.joined(separator: ", "))]\(settings)}}
+            """
+    }
+
+    func faultPeriod(of backend: Int) -> Range<Double> {
+        let start = 8 + stagger * Double(backend)
+        return start..<start + faultLength
+    }
+
+    func roundTrip(to backend: Int) -> Double { zones[zone(of: backend)] }
 
     func zone(of backend: Int) -> Int { backend * zones.count / backends }
 
@@ -42,6 +92,50 @@ struct DegradedScenario {
         "one of two broken": .init(rate: 30, backends: 2, slots: 8, failing: [1]),
         "most broken": .init(rate: 100, slots: 16, failing: [1, 1, 1]),
         "hanging": .init(rate: 15, patience: 1, slowness: [1_000]),
+        "half broken": .init(rate: 40, slots: 10, work: 0.2, failing: [0.5]),
+        "unavailable": .init(rate: 100, slots: 8, failing: [1], failure: .status(503)),
+        "large and quiet": .init(rate: 40, backends: 200, failing: Array(repeating: 1, count: 10), faultLength: 60),
+        "pair": .init(rate: 23, backends: 2, slots: 5, work: 0.3, patience: 2, failing: [1], faultLength: 3),
+        "retrying": .init(
+            rate: 34,
+            backends: 4,
+            slots: 3,
+            work: 0.3,
+            patience: 2,
+            failing: [1],
+            faultLength: 2,
+            retries: 2
+        ),
+        "restarts": .init(
+            rate: 56,
+            backends: 4,
+            work: 0.2,
+            patience: 2,
+            failing: [1, 1, 1, 1],
+            failure: .refusal,
+            faultLength: 2,
+            stagger: 12
+        ),
+        "not found": .init(
+            rate: 60,
+            backends: 3,
+            slots: 20,
+            work: 0.2,
+            failing: [1],
+            failure: .status(404),
+            commonErrors: 0.1
+        ),
+        "stalling": .init(
+            rate: 60,
+            backends: 3,
+            slots: 20,
+            patience: 1,
+            failing: [1],
+            failure: .stall,
+            commonErrors: 0.1
+        ),
+        "rejecting": .init(rate: 40, backends: 3, slots: 20, work: 0.4, failing: [0.8], failure: .status(429)),
+        "limited": .init(rate: 37, slots: 2, work: 0.2, failing: [1], hasLimit: true),
         "slow": .init(rate: 8, slowness: [10]),
         "unequal": .init(rate: 25, slowness: [3, 3, 2]),
         "healthy": .init(rate: 80, slots: 2),

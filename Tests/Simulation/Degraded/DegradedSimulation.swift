@@ -1,95 +1,66 @@
 import Balancing
 import Base
 import Glibc
+import Gossip
+import Health
 
-/// Runs the real weigher, load coordinator and selection table against simulated backends.
+@testable import ApusConfiguration
+@testable import Backends
+
+/// Sends a scenario's requests through ``DegradedNode``s to simulated backends.
+///
+/// The production code picks the backends, classifies the outcomes and supervises the pool.
 final class DegradedSimulation {
     final class Request {
-        var (start, work, backend) = (0.0, 0.0, 0)
+        var (start, work, patience, backend, attempts) = (0.0, 0.0, 0.0, 0, 0)
+        /// Decides the node, hash key and errors, so that they do not depend on other requests.
+        var luck = FastRandomGenerator(seed: 0)
         var (latency, succeeded) = (Double?.none, false)
     }
 
-    private final class Node {
-        let name: String
-        var backends: [BackendSelectionTable.Backend]
-        var weigher: PoolWeigher
-        var coordinator: PoolLoadCoordinator
-        var table: BackendSelectionTable
-        var outcomes: [BackendOutcomes]
+    /// A client's try to get a response.
+    final class Attempt {
+        let (request, node, start): (Request, DegradedNode, Double)
+        var (backend, sentAt, tried) = (Int?.none, 0.0, TriedBackendIndices())
+        var (hasHead, isOver) = (false, false)
 
-        init(
-            _ name: String,
-            _ scenario: DegradedScenario,
-            _ algorithm: BalancingAlgorithm,
-            _ settings: PoolWeigher.Settings
-        ) {
-            self.name = name
-            backends = (0..<scenario.backends).map {
-                var backend = BackendSelectionTable.Backend(
-                    name: "\($0)",
-                    weight: 1,
-                    isUsable: true,
-                    load: BackendLoad(),
-                    zoneRank: scenario.zone(of: $0)
-                )
-                backend.distance = Int(scenario.zones[backend.zoneRank] * 1e6)
-                return backend
-            }
-            weigher = PoolWeigher(settings, now: .zero)
-            coordinator = PoolLoadCoordinator(node: name, backends: backends)
-            table = BackendSelectionTable(algorithm: algorithm, backends: [], cursor: RoundRobinCursor(node: name))
-            outcomes = backends.map { _ in BackendOutcomes() }
-            rebuild()
-        }
-
-        func rebuild() {
-            weigher.rate(&backends)
-            coordinator.setBackends(backends)
-            let shares = table.algorithm == .roundRobin ? nil : coordinator.targetTrafficShares
-            table = BackendSelectionTable(
-                algorithm: table.algorithm,
-                backends: backends,
-                reusing: table,
-                targetTrafficShares: shares,
-                spills: weigher.spills
-            )
+        init(_ request: Request, node: DegradedNode, start: Double) {
+            (self.request, self.node, self.start) = (request, node, start)
         }
     }
 
-    /// The requests that arrived during the fault.
+    /// The requests that arrived during the fault and its aftermath.
     private(set) var requests: [Request] = []
-    /// The seconds from the end of the fault until no node reduced a share because of failures.
+    /// The seconds from the end of the fault until the first backend had its full weight on all nodes.
     private(set) var recoveryTime = 0.0
+    private var hasRecovered = false
     private let scenario: DegradedScenario
-    private let nodes: [Node]
+    private let nodes: [DegradedNode]
     private var (traffic, random): (FastRandomGenerator, FastRandomGenerator)
     private let clock = SimulatedClock()
     private var busy: [Int]
-    private var queues: [[() -> Void]]
+    private var queues: [ArraySlice<Attempt>]
 
-    init(
-        _ scenario: DegradedScenario,
-        _ algorithm: BalancingAlgorithm,
-        nodes count: Int,
-        settings: PoolWeigher.Settings,
-        seed: UInt64
-    ) {
+    init(_ scenario: DegradedScenario, seed: UInt64) throws {
         self.scenario = scenario
         (traffic, random) = (FastRandomGenerator(seed: seed), FastRandomGenerator(seed: ~seed))
-        nodes = (0..<count).map { Node("node-\($0)", scenario, algorithm, settings) }
+        let pool = try Configuration.load(yaml: scenario.yaml, file: "test.yaml", checkRegex: { _ in nil }).pools[0]
+        nodes = (0..<scenario.nodes).map { DegradedNode($0, pool: pool, isClustered: scenario.nodes > 1) }
         busy = Array(repeating: 0, count: scenario.backends)
         queues = busy.map { _ in [] }
         for node in nodes {
-            node.coordinator.setMembers(nodes.map { .init(name: $0.name) })
+            node.join(nodes.map(\.member))
+            node.transport.sendPacket = { message, _ in self.gossip(from: node) { $0.receive(message) } }
+            for index in busy.indices {
+                node.supervisor.record(roundTrip: Int(scenario.roundTrip(to: index) * 1e6), ofBackend: index)
+            }
             clock.after(random.unit() / 10) { self.tick(node) }
         }
         arrive()
-        clock.run(for: DegradedScenario.faultPeriod.upperBound)
-        while requests.contains(where: { $0.latency == nil })
-            || clock.now < 120 && nodes.contains(where: { $0.backends[0].rating.failureFactor < 1 })
-        { clock.run(for: 1) }
+        clock.run(for: scenario.measuredPeriod.upperBound)
+        while requests.contains(where: { $0.latency == nil }) { clock.run(for: 1) }
         clock.stop()
-        queues = []
+        for node in nodes { node.stop() }
     }
 
     var failedShare: Double { share { !$0.succeeded } }
@@ -99,82 +70,170 @@ final class DegradedSimulation {
     }
 
     func share(ofZone zone: Int) -> Double { share { scenario.zone(of: $0.backend) == zone } }
-    func share(where matches: (Request) -> Bool) -> Double {
-        Double(requests.count(where: matches)) / Double(requests.count)
+    func share(from start: Double = 0, where matches: (Request) -> Bool) -> Double {
+        let counted = requests.filter { $0.start >= start }
+        return Double(counted.count(where: matches)) / Double(counted.count)
     }
 
-    private var isFaulty: Bool { DegradedScenario.faultPeriod.contains(clock.now) }
+    // MARK: Nodes
 
-    private func tick(_ node: Node) {
-        let now = Duration.seconds(clock.now)
-        let (outcomes, report) = (node.outcomes, node.coordinator.makeLoadReport(now: now).report)
-        node.outcomes = outcomes.map { _ in BackendOutcomes() }
-        for (index, new) in outcomes.enumerated() { node.weigher.record(new, ofBackend: index) }
-        let shared = node.weigher.isComparing ? outcomes : []
+    private func gossip(from node: DegradedNode, _ deliver: @escaping (DegradedNode) -> Void) {
         for peer in nodes where peer !== node && random.unit() >= scenario.gossipLoss {
-            clock.after(scenario.gossipDelay) { [clock] in
-                peer.coordinator.receive(report, from: node.name, now: .seconds(clock.now))
-                for (index, new) in shared.enumerated() { peer.weigher.record(new, ofBackend: index) }
+            clock.after(scenario.gossipDelay) { deliver(peer) }
+        }
+    }
+
+    private func tick(_ node: DegradedNode) {
+        node.tick(at: clock.now)
+        if node.supervisor.backendList.usesClusterWideLoad {
+            let report = node.supervisor.makeLoadReport(at: .seconds(clock.now))
+            let isSaturated = node.supervisor.saturation(at: .seconds(clock.now)) == true
+            gossip(from: node) {
+                $0.supervisor.setSaturated(isSaturated, member: node.member.identity.name)
+                $0.supervisor.receive(report, from: node.member.identity.name, at: .seconds(self.clock.now))
+                self.dispatchQueue(of: $0)
             }
         }
-        if now >= node.weigher.nextUpdateAt, node.weigher.update(now: now) { node.rebuild() }
-        node.coordinator.reshuffleTieBreakRanks(wallClockMilliseconds: UInt64(clock.now * 1_000))
-        node.coordinator.refreshTargetShares(now: now)
-        if node.backends[0].rating.failureFactor < 1 {
-            recoveryTime = clock.now - DegradedScenario.faultPeriod.upperBound
+        dispatchQueue(of: node)
+        if clock.now > scenario.faultPeriod.upperBound, !hasRecovered {
+            recoveryTime = clock.now - scenario.faultPeriod.upperBound
+            hasRecovered = nodes.map(\.supervisor.backends[0]).allSatisfy {
+                $0.rating.failureFactor == 1 && $0.isUsable
+            }
         }
         clock.after(PoolWeigher.updateInterval / .seconds(1)) { self.tick(node) }
     }
 
+    private func enqueue(_ attempt: Attempt) {
+        guard attempt.node.supervisor.sharedPool.tryEnterQueue(loopIndex: 0, rank: 0) else { return finish(attempt) }
+        attempt.node.queue.insert(attempt, at: attempt.tried.isEmpty ? attempt.node.queue.count : 0)
+        dispatchQueue(of: attempt.node)
+    }
+
+    private func dispatchQueue(of node: DegradedNode) {
+        while let attempt = node.queue.first {
+            if !attempt.isOver {
+                let key = attempt.request.start.bitPattern
+                switch node.supervisor.selectionTable.acquire(key: key, random: &random, tried: attempt.tried) {
+                case .backend(let index): forward(attempt, to: index)
+                case .none: finish(attempt)
+                case .full, .awaitingShare: return
+                }
+            }
+            node.queue.removeFirst()
+            node.supervisor.sharedPool.leaveQueue(loop: 0, firstRank: .max)
+        }
+    }
+
+    private func release(_ attempt: Attempt) -> (backend: Int, nanoseconds: UInt64)? {
+        guard let index = attempt.backend.take() else { return nil }
+        let nanoseconds = UInt64((clock.now - attempt.sentAt) * 1e9)
+        attempt.node.supervisor.backendList.backends[index].load.recordCompletion(nanoseconds: nanoseconds)
+        if !attempt.node.queue.isEmpty { clock.after(0) { self.dispatchQueue(of: attempt.node) } }
+        return (index, nanoseconds)
+    }
+
+    private func endResponse(_ attempt: Attempt, status: Int, isComplete: Bool = true) {
+        guard let (index, time) = release(attempt) else { return }
+        if status >= 500 {
+            attempt.node.record(.status(status), at: index, fingerprint: random.next(), isAimed: attempt.isOver)
+        } else {
+            attempt.node.supervisor.backendList.backends[index].failureStreak.recordSuccess()
+            attempt.node.observations[index, default: .init()]
+                .recordResponse(status: status, isComplete: isComplete, time: time, isAimed: attempt.isOver)
+        }
+        finish(attempt, succeeded: status == 200 && isComplete)
+    }
+
+    private func connectionRefused(_ attempt: Attempt) {
+        guard let (index, _) = release(attempt) else { return }
+        attempt.node.record(.connection(.connectionRefused), at: index, fingerprint: 0, isAimed: false)
+        _ = attempt.tried.insertIfNotFull(index)
+        if attempt.tried.count < 3 { enqueue(attempt) } else { finish(attempt) }
+    }
+
+    // MARK: Clients
+
     private func arrive() {
-        clock.after(traffic.exponential(mean: 1 / (isFaulty ? scenario.peak ?? scenario.rate : scenario.rate))) {
-            self.arrive()
-        }
-        let (node, request) = (nodes[random.nextIntBelow(nodes.count)], Request())
-        guard case .backend(let index) = node.table.acquire(key: 0, random: &random) else {
-            preconditionFailure("no backend")
-        }
+        let rate = scenario.faultPeriod.contains(clock.now) ? scenario.peak ?? scenario.rate : scenario.rate
+        clock.after(traffic.exponential(mean: 1 / rate)) { self.arrive() }
+        let request = Request()
         let normal = (2 * traffic.exponential(mean: 1)).squareRoot() * cos(2 * .pi * traffic.unit())
-        (request.start, request.backend) = (clock.now, index)
+        (request.start, request.luck) = (clock.now, FastRandomGenerator(seed: traffic.next()))
         request.work =
-            scenario.work * exp(0.4 * normal - 0.08)
+            scenario.work * exp(scenario.spread * (normal - scenario.spread / 2))
             * (traffic.unit() < scenario.costly.share ? scenario.costly.factor : 1)
-        if isFaulty { requests.append(request) }
-        let patience = traffic.unit() < scenario.cancelling ? traffic.unit() * scenario.work : scenario.patience
-        clock.after(patience) { self.end(request, on: node, succeeded: nil) }
-        if traffic.unit() < fault(scenario.failing, index) ?? 0 || scenario.sheds && busy[index] == scenario.slots {
-            return clock.after(0.001) { self.end(request, on: node, succeeded: false) }
+        request.patience = traffic.unit() < scenario.cancelling ? traffic.unit() * scenario.work : scenario.patience
+        if scenario.measuredPeriod.contains(clock.now) { requests.append(request) }
+        send(request)
+    }
+
+    private func send(_ request: Request) {
+        request.attempts += 1
+        let attempt = Attempt(request, node: nodes[request.luck.nextIntBelow(nodes.count)], start: clock.now)
+        clock.after(request.patience) { self.giveUp(attempt) }
+        enqueue(attempt)
+    }
+
+    private func giveUp(_ attempt: Attempt) {
+        guard let index = attempt.backend else { return finish(attempt) }
+        if attempt.hasHead { return endResponse(attempt, status: 200, isComplete: false) }
+        attempt.node.observations[index, default: .init()].recordAbandonment(
+            queued: UInt64((attempt.sentAt - attempt.start) * 1e9),
+            waited: UInt64((clock.now - attempt.sentAt) * 1e9),
+            isAimed: false
+        )
+        if !scenario.halfCloses { _ = release(attempt) }
+        finish(attempt)
+    }
+
+    private func finish(_ attempt: Attempt, succeeded: Bool = false) {
+        guard !attempt.isOver else { return }
+        attempt.isOver = true
+        let request = attempt.request
+        if !succeeded, request.attempts <= scenario.retries { return clock.after(0.1) { self.send(request) } }
+        (request.latency, request.succeeded) = (clock.now - request.start, succeeded)
+    }
+
+    // MARK: Backends
+
+    private func forward(_ attempt: Attempt, to index: Int) {
+        (attempt.backend, attempt.sentAt, attempt.request.backend) = (index, clock.now, index)
+        let delay = 0.001 + scenario.roundTrip(to: index)
+        if attempt.request.luck.unit() < fault(scenario.failing, index) ?? 0 {
+            switch scenario.failure {
+            case .status(let status): return clock.after(delay) { self.endResponse(attempt, status: status) }
+            case .refusal: return clock.after(delay) { self.connectionRefused(attempt) }
+            case .stall: return attempt.hasHead = true
+            case .badPath where attempt.node !== nodes[0]: break
+            case .hang, .badPath: return clock.after(faultLeft(at: index)) { self.endResponse(attempt, status: 500) }
+            }
         }
         if busy[index] < scenario.slots {
-            serve(request, for: node)
+            serve(attempt, at: index)
+        } else if scenario.sheds {
+            clock.after(delay) { self.endResponse(attempt, status: 503) }
         } else {
-            queues[index].append { self.serve(request, for: node) }
+            queues[index].append(attempt)
         }
+    }
+
+    private func faultLeft(at backend: Int) -> Double {
+        max(0, scenario.faultPeriod(of: backend).upperBound - clock.now)
     }
 
     private func fault(_ values: [Double], _ backend: Int) -> Double? {
-        isFaulty && backend < values.count ? values[backend] : nil
+        backend < values.count && scenario.faultPeriod(of: backend).contains(clock.now) ? values[backend] : nil
     }
 
-    private func serve(_ request: Request, for node: Node) {
-        let (index, faultLeft) = (request.backend, max(0, DegradedScenario.faultPeriod.upperBound - clock.now))
+    private func serve(_ attempt: Attempt, at index: Int) {
+        let work = attempt.isOver && scenario.skipsAbandoned ? 0 : attempt.request.work
+        let status = attempt.request.luck.unit() < scenario.commonErrors ? 500 : 200
         busy[index] += 1
-        clock.after(min(request.work * (fault(scenario.slowness, index) ?? 1), faultLeft + request.work)) { [self] in
+        clock.after(min(work * (fault(scenario.slowness, index) ?? 1), faultLeft(at: index) + work)) { [self] in
             busy[index] -= 1
-            if !queues[index].isEmpty { queues[index].removeFirst()() }
-            clock.after(scenario.zones[scenario.zone(of: index)]) { self.end(request, on: node, succeeded: true) }
+            if let next = queues[index].popFirst() { serve(next, at: index) }
+            clock.after(scenario.roundTrip(to: index)) { self.endResponse(attempt, status: status) }
         }
-    }
-
-    /// Ends a request, where a nil result means that the client canceled it.
-    private func end(_ request: Request, on node: Node, succeeded: Bool?) {
-        guard request.latency == nil else { return }
-        (request.latency, request.succeeded) = (clock.now - request.start, succeeded == true)
-        let nanoseconds = UInt64((clock.now - request.start) * 1e9)
-        node.backends[request.backend].load.recordCompletion(nanoseconds: nanoseconds)
-        var outcome = request.succeeded ? BackendOutcomes(successes: 1) : BackendOutcomes(failures: 1)
-        if request.succeeded { outcome.times.record(nanoseconds: nanoseconds) }
-        if succeeded == nil { outcome.waits.record(nanoseconds: nanoseconds) }
-        node.outcomes[request.backend].add(outcome)
     }
 }

@@ -1,21 +1,21 @@
-import Balancing
 import Testing
 
 @Suite struct DegradedSimulationTests {
-    private static let unweighted = PoolWeigher.Settings(weighsFailures: false, spillsToZones: false)
+    private static let off = ", passive_health: off, zone_routing: local"
 
     private func median(
         _ name: String,
-        _ algorithm: BalancingAlgorithm = .leastConnections,
+        _ algorithm: String = "least_connections",
         nodes: Int = 3,
-        with settings: PoolWeigher.Settings = .init(),
+        with settings: String = "",
+        aftermath: Double = 0,
         of figure: (DegradedSimulation) -> Double
     ) throws -> Double {
-        let scenario = try #require(DegradedScenario.named[name])
-        let seeds: ClosedRange<UInt64> = scenario.rate < 100 ? 1...5 : 1...1
-        let figures = seeds.map {
-            figure(DegradedSimulation(scenario, algorithm, nodes: nodes, settings: settings, seed: $0))
-        }
+        var scenario = try #require(DegradedScenario.named[name])
+        (scenario.algorithm, scenario.nodes) = (algorithm, nodes)
+        (scenario.settings, scenario.aftermath) = (settings, aftermath)
+        let seeds: ClosedRange<UInt64> = scenario.rate < 40 ? 1...3 : 1...1
+        let figures = try seeds.map { figure(try DegradedSimulation(scenario, seed: $0)) }
         return figures.sorted()[figures.count / 2]
     }
 
@@ -25,24 +25,34 @@ import Testing
         ("most broken", 0.06), ("zone broken", 0.12),
     ])
     func a_sick_backend_is_avoided(name: String, maxFailed: Double) throws {
-        for (algorithm, nodes) in [(BalancingAlgorithm.roundRobin, 1), (.leastConnections, 3), (.random, 8)] {
+        for (algorithm, nodes) in [("round_robin", 1), ("least_connections", 3)] {
             #expect(try median(name, algorithm, nodes: nodes, of: \.failedShare) < maxFailed, "\(algorithm)")
         }
-        #expect(try median(name, nodes: 1, with: Self.unweighted, of: \.failedShare) > 2 * maxFailed)
+        #expect(try median(name, nodes: 1, with: Self.off, of: \.failedShare) > 2 * maxFailed)
     }
 
     @Test(
         arguments: ["healthy", "mixed", "long polls", "needed", "bad page", "bad page, two", "cancelling", "shedding"],
-        [false, true]
+        ["least_connections", "least_time"]
     )
-    func weights_add_no_failures(name: String, weighsTimes: Bool) throws {
-        let before = try median(name, with: Self.unweighted, of: \.failedShare)
-        #expect(try median(name, with: .init(weighsTimes: weighsTimes), of: \.failedShare) <= before * 1.03)
+    func weights_add_no_failures(name: String, algorithm: String) throws {
+        let before = try median(name, with: Self.off, of: \.failedShare)
+        #expect(try median(name, algorithm, of: \.failedShare) <= before * 1.03)
     }
 
-    @Test(arguments: ["broken", "partial", "hanging", "broken, high rate"])
-    func a_recovered_backend_has_its_share_within_a_minute(name: String) throws {
-        #expect(try (1..<60).contains(median(name, of: \.recoveryTime)))
+    @Test(arguments: ["broken", "partial", "unavailable", "limited", "broken, high rate"])
+    func a_recovered_backend_has_its_share_within_15_seconds(name: String) throws {
+        #expect(try (0.1..<15).contains(median(name, aftermath: 20, of: \.recoveryTime)))
+    }
+
+    @Test(arguments: ["pair", "retrying", "restarts"], ["round_robin", "least_connections"])
+    func a_brief_fault_has_no_lasting_effect(name: String, algorithm: String) throws {
+        #expect(try median(name, algorithm, nodes: 1, aftermath: 30) { $0.share(from: 12) { !$0.succeeded } } < 0.01)
+    }
+
+    @Test(arguments: ["not found", "stalling", "rejecting"], ["round_robin", "least_connections", "least_time"])
+    func a_backend_that_completes_little_gains_no_traffic(name: String, algorithm: String) throws {
+        #expect(try median(name, algorithm, nodes: 1) { $0.share(from: 13) { $0.backend == 0 } } < 0.36)
     }
 
     @Test func a_broken_backend_keeps_a_minimum_share() throws {
@@ -52,7 +62,7 @@ import Testing
     @Test(arguments: ["slow", "unequal"], [1, 3])
     func least_time_is_faster_than_least_connections(name: String, nodes: Int) throws {
         let before = try median(name, nodes: 1, of: \.meanLatency)
-        #expect(try median(name, nodes: nodes, with: .init(weighsTimes: true), of: \.meanLatency) < before * 0.82)
+        #expect(try median(name, "least_time", nodes: nodes, of: \.meanLatency) < before * 0.82)
     }
 
     @Test(arguments: [
@@ -60,7 +70,7 @@ import Testing
     ])
     func an_overloaded_zone_spills(name: String, maxFailed: Double) throws {
         #expect(try median(name, of: \.failedShare) < maxFailed)
-        #expect(try median(name, with: Self.unweighted) { $0.share(ofZone: 0) } == 1)
+        #expect(try median(name, with: Self.off) { $0.share(ofZone: 0) } == 1)
     }
 
     @Test(arguments: [

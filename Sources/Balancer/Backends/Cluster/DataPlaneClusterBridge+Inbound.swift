@@ -115,11 +115,11 @@ extension DataPlaneClusterBridge {
     /// Applies what one of this node's event loops has observed.
     package func record(_ observations: LoopObservations) {
         // An older coordinator would compare newest-first ranks from different clocks, and starve some members.
-        for (name, time) in observations.wastedQueueTime
+        for (name, count) in observations.queueLosses
         where self.transport.minProtocolVersion >= GossipProtocolVersion.firstWithAdaptiveQueues {
             let key: PoolKey = GossipKeyHasher.poolKey(name)
             guard let pool = self.poolIndexByGossipID[key].map({ self.supervisors[$0] }),
-                pool.queueOverload.addWastedTime(time, now: pool.now())
+                pool.queueOverload.addLost(count, now: pool.now())
             else { continue }
             pool.queueOverloaded()
             if pool.queueOverload.endsAt != nil { self.transport.broadcast(.overload(key)) }

@@ -23,7 +23,9 @@ final class OutcomeCollector: @unchecked Sendable {
     func record(_ observation: BackendObservation, ofBackend index: Int, in pool: PoolSupervisor) {
         pool.record(observation, ofBackend: index)
         self.watch(pool)
-        guard !self.transport.peers.isEmpty, pool.weigher?.isComparing == true, observation.outcomes.count > 0 else {
+        guard !self.transport.peers.isEmpty, pool.weigher?.isComparing == true,
+            observation.outcomes.successes + observation.outcomes.errors > 0
+        else {
             return
         }
         let isSuspect: Bool = pool.backends[index].rating != BackendRating()
@@ -35,14 +37,14 @@ final class OutcomeCollector: @unchecked Sendable {
     func receive(_ counts: DataPlanePeerMessage.BackendOutcomeCounts, ofBackend index: Int, in pool: PoolSupervisor) {
         var outcomes: BackendOutcomes = BackendOutcomes(
             successes: Int(counts.successes),
-            failures: Int(counts.failures)
+            errors: Int(counts.failures)
         )
         outcomes.times = ResponseTimes(
             count: Double(counts.timeCount),
             mean: Double(counts.timeMean) / 1_000,
             variance: Double(counts.timeVariance) / 1_000
         )
-        pool.record(outcomes, ofBackend: index)
+        pool.record(outcomes, ofBackend: index, isLocal: false)
         self.watch(pool)
     }
 
@@ -91,7 +93,7 @@ extension DataPlanePeerMessage.BackendOutcomeCounts {
         self.init(
             key: key,
             successes: UInt32(clamping: outcomes.successes),
-            failures: UInt32(clamping: outcomes.failures)
+            failures: UInt32(clamping: outcomes.errors)
         )
         self.timeCount = UInt32(clamping: Int(outcomes.times.count))
         self.timeMean = UInt32(outcomes.times.mean * 1_000)

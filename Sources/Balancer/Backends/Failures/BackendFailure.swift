@@ -2,7 +2,7 @@ import ApusConfiguration
 import Balancing
 package import Base
 import HTTPWire
-import Health
+package import Health
 package import NIOCore
 package import Routing
 
@@ -18,8 +18,6 @@ package enum BackendFailure: Hashable, Sendable {
     case status(Int)
     /// The gRPC status reports a server error.
     case grpcStatus(Int)
-    /// The client stopped waiting for the response.
-    case abandoned
 
     /// Classifies the reason for which an exchange failed.
     package init(_ reason: LocalResponseReason) {
@@ -54,7 +52,6 @@ package enum BackendFailure: Hashable, Sendable {
         case .invalid: "invalid response"
         case .status(let status): "status \(status)"
         case .grpcStatus(let status): "gRPC status \(status)"
-        case .abandoned: "client gave up waiting"
         }
     }
 }
@@ -75,13 +72,32 @@ package struct PassiveHealthRules: Sendable {
         self.repeatedFailureWindow = health.deduplicationWindow
     }
 
+    /// Adds a failure to a backend's streak if it counts toward ejection, and returns whether the threshold is reached.
+    ///
+    /// `fingerprint` identifies the failed request, and is evaluated only if needed.
+    package func count(
+        _ failure: BackendFailure,
+        in streak: ConsecutiveFailureCounter,
+        fingerprint: @autoclosure () -> UInt64,
+        now: Duration
+    ) -> Bool {
+        guard self.countsTowardEjection(failure) else { return false }
+        if case .connection = failure { return streak.recordFailureAndCheckThreshold(self.consecutiveFailureThreshold) }
+        return streak.recordFailure(
+            requestHash: fingerprint(),
+            ignoringRepeatsWithin: self.repeatedFailureWindow,
+            threshold: self.consecutiveFailureThreshold,
+            now: now
+        )
+    }
+
     /// Whether a failure counts toward passive ejection.
     ///
     /// An invalid response counts as 502, the status that the client receives.
     package func countsTowardEjection(_ failure: BackendFailure) -> Bool {
         switch failure {
         case .connection, .timeout: true
-        case .grpcStatus, .abandoned: false
+        case .grpcStatus: false
         case .invalid: self.failureStatuses.contains { $0.contains(502) }
         case .status(let status): self.failureStatuses.contains { $0.contains(status) }
         }

@@ -92,17 +92,3 @@ extension ProxyProtocolHeader.Version {
         self = version == .v1 ? .v1 : .v2
     }
 }
-
-extension BalancingAlgorithm {
-    init(_ algorithm: Pool.Algorithm) {
-        self =
-            switch algorithm {
-            case .roundRobin: .roundRobin
-            case .leastConnections, .leastTime: .leastConnections
-            case .random: .random
-            case .ipHash: .ipHash
-            case .consistentHash: .consistentHash
-            case .maglev: .maglev
-            }
-    }
-}

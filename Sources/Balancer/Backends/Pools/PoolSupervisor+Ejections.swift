@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Balancing
 import Base
 import Gossip
 import Health
@@ -6,12 +7,19 @@ import Logging
 
 /// Passive health checks, which eject a backend after consecutive failures.
 extension PoolSupervisor {
+    /// How long an ejection lasts even though requests are queued for the other backends.
+    private static let minEjectionWhileQueueing: Duration = .seconds(2)
+
+    /// Whether ejections adapt to the pool's load, because the configuration sets no times for them.
+    private var hasDefaultEjections: Bool { self.sharedPool.configuration.passiveHealth?.hasExplicitTimes == false }
+
     /// Handles a backend that has reached the threshold of consecutive failures.
     package func failureThresholdReached(backend backendState: SharedBackendState, lastFailure: BackendFailure) {
         guard let backend = self.backendList.index(of: backendState) else { return }
         // Trigger an active check to see whether the backend fails for all requests.
         _ = self.updateHealthState(ofBackend: backend) { $0.recordFailureThresholdReached(now: $1) }
         guard let limits = self.ejectionLimits else { return }
+        if self.hasDefaultEjections, self.weigher?.isOverloaded == true { return }
         let now = self.now()
         let ejected = self.backends.count(where: \.isEjected)
         let isAllowed = ejected < limits.maxEjected(of: self.backends.count)
@@ -54,9 +62,12 @@ extension PoolSupervisor {
         guard self.backendList.canEjectBackends, let health = self.sharedPool.configuration.passiveHealth else {
             return nil
         }
+        // In a busy pool, another try costs a tiny fraction of the requests, unless clients are tied to the backend.
+        let isRetryCheap: Bool =
+            self.weigher?.isBusy == true && self.backendList.stickyTable == nil && self.policy.weighsFailures
         return PassiveEjection.Limits(
             baseDuration: health.baseEjectionTime,
-            maxDuration: health.maxEjectionTime,
+            maxDuration: self.hasDefaultEjections && isRetryCheap ? health.baseEjectionTime : health.maxEjectionTime,
             maxEjectedPercent: health.maxEjectedPercent
         )
     }
@@ -65,7 +76,28 @@ extension PoolSupervisor {
     func endExpiredEjections(now: Duration) -> Bool {
         var isChanged = false
         for index in self.backends.indices where self.backends[index].ejection?.endIfExpired(now: now) == true {
+            self.forgetFailures(ofBackend: index)
             self.ejectionEnded(forBackend: index)
+            isChanged = true
+        }
+        return isChanged
+    }
+
+    /// Ends default ejections if the other backends cannot absorb the traffic, and returns whether there were any.
+    ///
+    /// The backends keep their reduced weights, so they take only the excess.
+    func endEjectionsIfOverloaded(under conditions: PoolWeigher.Conditions, now: Duration) -> Bool {
+        let isOverloaded: Bool = self.weigher?.isOverloaded == true
+        guard conditions.hasEjections, self.hasDefaultEjections, isOverloaded || conditions.isQueueing else {
+            return false
+        }
+        var isChanged: Bool = false
+        for index in self.backends.indices {
+            guard let since = self.backends[index].ejection?.ejectedAt,
+                isOverloaded || now - since >= Self.minEjectionWhileQueueing,
+                self.backends[index].ejection?.endEjection(now: now) == true
+            else { continue }
+            self.ejectionEnded(forBackend: index, ["reason": "the other backends are overloaded"])
             isChanged = true
         }
         return isChanged
@@ -86,11 +118,11 @@ extension PoolSupervisor {
     }
 
     /// Resets a backend's failure streak after its ejection.
-    func ejectionEnded(forBackend backendIndex: Int) {
+    func ejectionEnded(forBackend backendIndex: Int, _ metadata: Logger.Metadata = [:]) {
         self.backends[backendIndex].sharedState.failureStreak.recordSuccess()
         // Resetting the failure streak with `recordSuccess()` also flags a successful request. Clear that flag, since there was none.
         _ = self.backends[backendIndex].sharedState.failureStreak.takeSucceededSinceLastCall()
         self.backends[backendIndex].downCauses.clearEjection()
-        self.log(backendIndex: backendIndex, "backend ejection ended", [:])
+        self.log(backendIndex: backendIndex, "backend ejection ended", metadata)
     }
 }

@@ -2,25 +2,26 @@ import ApusConfiguration
 import Balancing
 import Base
 import Gossip
+import Health
 import Logging
 
 /// Weights by failures and response times, from the outcomes of live requests.
 extension PoolSupervisor {
     /// The settings of the pool's weigher, or nil if the pool needs none.
     var weigherSettings: PoolWeigher.Settings? {
-        let pool: Pool = self.sharedPool.configuration
-        guard !BalancingAlgorithm(pool.algorithm).isHashBased, self.backends.count > 1 else { return nil }
-        // Without its failures, `least_time` would prefer a backend that fails fast.
-        let isTimed: Bool = pool.algorithm == .leastTime
+        let policy: PoolPolicy = self.policy
+        guard policy.weighsFailures || policy.ejects || self.zoneMap != nil, self.backends.count > 1 else { return nil }
         return PoolWeigher.Settings(
-            weighsFailures: pool.passiveHealth != nil && !pool.isStrict || isTimed,
-            weighsTimes: isTimed,
-            spillsToZones: pool.zoneRouting == .nearest
+            weighsFailures: policy.weighsFailures,
+            weighsTimes: policy.weighsTimes,
+            spillsToZones: self.sharedPool.configuration.zoneRouting == .nearest,
+            comparesLoad: policy.algorithm.comparesLoad
         )
     }
 
     func record(_ observation: BackendObservation, ofBackend index: Int) {
-        if observation.hasSuccess { self.backends[index].recentFailures = nil }
+        self.queueOverload.addServed(observation.served)
+        if observation.served > 0 { self.backends[index].recentFailures = nil }
         if observation.failureStreak > 0, let last = observation.lastFailure {
             let earlier: Int = self.backends[index].recentFailures?.count ?? 0
             self.backends[index].recentFailures = (earlier + observation.failureStreak, last)
@@ -33,19 +34,17 @@ extension PoolSupervisor {
                 now: self.now()
             )
         }
-        var outcomes: BackendOutcomes = observation.outcomes
-        outcomes.failures += observation.connectFailures
-        self.record(outcomes, ofBackend: index)
+        self.record(observation.outcomes, ofBackend: index, isLocal: true)
     }
 
-    func record(_ outcomes: BackendOutcomes, ofBackend index: Int) {
+    func record(_ outcomes: BackendOutcomes, ofBackend index: Int, isLocal: Bool) {
         // The weigher is created on first use, since thousands of pools may get no traffic.
         if self.weigher == nil, let settings = self.weigherSettings {
             var entries: [BackendSelectionTable.Backend] = self.backupTiers(now: self.now()).activeBackends
             self.weigher = PoolWeigher(settings, now: self.now())
             self.weigher?.rate(&entries)
         }
-        self.weigher?.record(outcomes, ofBackend: index)
+        self.weigher?.record(outcomes, ofBackend: index, isLocal: isLocal)
     }
 
     /// Updates the weights if that is due, and returns whether they need further updates without new outcomes.
@@ -53,8 +52,28 @@ extension PoolSupervisor {
         let now: Duration = self.now()
         guard let due = self.weigher?.nextUpdateAt else { return false }
         guard now >= due else { return true }
-        if self.weigher?.update(now: now) == true { self.publishSnapshot() }
+        let conditions: PoolWeigher.Conditions = self.weigherConditions
+        let isChanged: Bool = self.weigher?.update(under: conditions, now: now) == true
+        if self.endEjectionsIfOverloaded(under: conditions, now: now) || isChanged { self.publishSnapshot() }
         return self.weigher?.isSettled == false
+    }
+
+    private var weigherConditions: PoolWeigher.Conditions {
+        var conditions: PoolWeigher.Conditions = PoolWeigher.Conditions()
+        conditions.hasEjections = self.backends.indices.contains { self.backends[$0].state == .ejected }
+        guard self.backendList.hasConnectionLimits else { return conditions }
+        var (inFlight, limit): (Double, Double) = (0, 0)
+        for index in self.backends.indices
+        where self.selectionTable.acceptsNewRequests(index) && self.backends[index].rating.failureFactor == 1 {
+            inFlight += Double(
+                self.selectionTable.inFlightCount(ofBackend: index) + self.remoteInFlightCount(ofBackend: index)
+            )
+            limit += Double(self.backends[index].configuration.maxConnections ?? .max)
+        }
+        conditions.isNearLimits =
+            2 * inFlight >= min(limit, Double(self.sharedPool.configuration.maxConnections ?? .max))
+        conditions.isQueueing = 2 * inFlight >= limit && self.sharedPool.queuedRequestCount > 0
+        return conditions
     }
 
     /// Adds the ratings to the entries of the next selection table.
@@ -63,7 +82,7 @@ extension PoolSupervisor {
         self.weigher?.rate(&entries)
         for index in entries.indices {
             let isNewlyDegraded: Bool =
-                self.backends[index].rating.grade == .healthy && entries[index].rating.grade != .healthy
+                self.backends[index].rating.failureFactor == 1 && entries[index].rating.failureFactor < 1
             self.backends[index].rating = entries[index].rating
             guard isNewlyDegraded, self.degradedLog.allow(self.backendList.gossipIDs[index], at: self.now()) else {
                 continue

@@ -22,7 +22,7 @@ extension PoolSupervisor {
 
     func rankZones() {
         let pool: Pool = self.sharedPool.configuration
-        guard let local = self.dependencies.zone, !local.isEmpty, !BalancingAlgorithm(pool.algorithm).isHashBased,
+        guard let local = self.dependencies.zone, !local.isEmpty, self.policy.usesZones,
             case let names = Set(self.backends.lazy.map(\.zoneName)), names.count > 1
         else { return self.zoneMap = nil }
         self.zoneMap = self.zoneMap ?? ZoneMap()

@@ -1,22 +1,37 @@
 /// The results of the requests that ended at one backend during a short period.
+///
+/// Members share only `successes`, `errors` and `times`, since the rest may be due to one node's network or clients.
 package struct BackendOutcomes: Sendable, Equatable {
     package var successes: Int
-    package var failures: Int
-    /// The times to the first byte of successful responses.
+    /// Failures that the backend itself reported.
+    package var errors: Int
+    /// Requests that got no response.
+    package var losses: Int = 0
+    /// Requests that prove neither health nor failure, such as those that got 404.
+    package var inconclusive: Int = 0
+    /// Requests that failed for lack of capacity, which is not held against the backend.
+    package var shed: Int = 0
+    /// The times to the first byte of successful HTTP responses.
     package var times: ResponseTimes = ResponseTimes()
     /// How long requests waited without getting a response.
     package var waits: ResponseTimes = ResponseTimes()
+    /// Response times that can reveal overload but must not change weights, as in sticky sessions and TCP.
+    package var unweightedTimes: ResponseTimes = ResponseTimes()
 
-    package init(successes: Int = 0, failures: Int = 0) {
-        (self.successes, self.failures) = (successes, failures)
+    package init(successes: Int = 0, errors: Int = 0) {
+        (self.successes, self.errors) = (successes, errors)
     }
 
-    package var count: Int { successes + failures }
+    package var count: Int { successes + errors + losses + inconclusive }
 
     package mutating func add(_ other: BackendOutcomes) {
         successes += other.successes
-        failures += other.failures
+        errors += other.errors
+        losses += other.losses
+        inconclusive += other.inconclusive
+        shed += other.shed
         times.add(other.times)
         waits.add(other.waits)
+        unweightedTimes.add(other.unweightedTimes)
     }
 }

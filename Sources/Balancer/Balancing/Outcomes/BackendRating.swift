@@ -6,8 +6,13 @@ package struct BackendRating: Sendable, Equatable {
         case healthy
         /// Fails more often than the others, but takes the requests that they have no capacity for.
         case degraded
-        /// Fails most requests, so that waiting for another backend is better.
+        /// Has not shown that it serves requests as the others do, and so gets no more than its configured share.
+        case unproven
+        /// Fails nearly all requests.
         case failing
+
+        /// Whether such a backend is better than waiting for a slot at another.
+        var takesOverflow: Bool { self == .healthy || self == .degraded }
     }
 
     /// The lowest factor, which leaves a backend enough requests to show that it has recovered.

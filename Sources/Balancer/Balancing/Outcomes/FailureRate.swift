@@ -1,15 +1,12 @@
-import Base
-
 /// Decaying counts of requests and of their failures.
 struct FailureRate: Sendable {
-    /// The number of standard deviations by which a backend may fail more often than others by chance.
-    private static let tolerance: Double = 2
-    /// How steeply the share falls: about one percentage point of excess failures halves it.
-    private static let steepness: Double = 60
+    /// The smallest difference between two rates that matters, however many requests confirm it.
+    private static let minDifference: Double = 0.005
 
     var failures: Double = 0
     var count: Double = 0
 
+    var successes: Double { count - failures }
     var value: Double { count > 0 ? min(1, max(0, failures / count)) : 0 }
 
     static func + (one: FailureRate, other: FailureRate) -> FailureRate {
@@ -22,15 +19,20 @@ struct FailureRate: Sendable {
         FailureRate(failures: rate.failures * factor, count: rate.count * factor)
     }
 
-    /// Returns 1 if chance explains the difference from `others`, and otherwise falls with the excess failures.
+    /// Returns by how much this rate exceeds `other`, beyond what chance explains within some standard deviations.
     ///
     /// This is a two-proportion z-test with a continuity correction.
-    func factor(comparedWith others: FailureRate) -> Double {
-        guard others.count >= 1 else { return 1 }
-        let pooled: Double = (self + others).value
-        let spread: Double = 1 + count / others.count
-        let deviation: Double = (count * pooled * (1 - pooled) * spread).squareRoot()
-        let excess: Double = failures - count * others.value - Self.tolerance * deviation - spread / 2
-        return Math.exp(-Self.steepness * max(0, excess) / (count + 2))
+    func excess(over other: FailureRate, deviations: Double) -> Double {
+        guard other.count >= 1, failures > 0 else { return 0 }
+        let pooled: Double = (self + other).value
+        let spread: Double = 1 + count / other.count
+        let margin: Double = (count * pooled * (1 - pooled) * spread).squareRoot() + spread / 4
+        return max(0, value - other.value - deviations * margin / count - Self.minDifference)
+    }
+}
+
+extension FailureRate {
+    init(failures: Int, successes: Int) {
+        self.init(failures: Double(failures), count: Double(failures + successes))
     }
 }

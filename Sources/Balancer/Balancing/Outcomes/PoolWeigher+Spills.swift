@@ -1,6 +1,6 @@
 import Base
 
-/// Detects overloaded tiers, and finds faster ones that can take their excess.
+/// Detects overloaded zones, and finds faster ones that can take their excess.
 extension PoolWeigher {
     /// The response times of a tier that is not overloaded, on the scale of ``ResponseTimes/mean``.
     struct Baseline: Sendable {
@@ -16,8 +16,6 @@ extension PoolWeigher {
         var distance: Double = 0
     }
 
-    /// The ratio to its usual response time above which a tier is overloaded.
-    private static let overloadRatio: Double = 1.5
     /// The smallest gain for which requests are moved, in microseconds.
     private static let minGain: Double = 5_000
     /// The numbers of samples that a tier needs to count as measured, and that it keeps.
@@ -28,20 +26,20 @@ extension PoolWeigher {
     mutating func planSpills(after seconds: Double) -> [TierSpill] {
         var tiers: [Tier] = []
         for (rank, zone) in zones.enumerated() {
-            for grade in [BackendRating.Grade.healthy, .degraded] {
-                let members: [Int] = zone.filter { histories[$0].rating.grade == grade }
-                guard !members.isEmpty else { continue }
-                tiers.append(measure(Tier(id: TierID(zoneRank: rank, grade: grade), members: members), after: seconds))
-            }
+            let members: [Int] = zone.filter { histories[$0].rating.grade == .healthy }
+            guard !members.isEmpty else { continue }
+            tiers.append(measure(Tier(id: TierID(zoneRank: rank, grade: .healthy), members: members), after: seconds))
         }
         var spills: [TierSpill] = []
-        for tier in tiers where tier.id.grade == .healthy {
-            let others: [Tier] = tiers.filter {
-                $0.id != tier.id && (settings.spillsToZones || $0.id.zoneRank == tier.id.zoneRank)
+        for tier in tiers {
+            if settings.spillsToZones {
+                spills += relieve(tier, with: tiers.filter { $0.id != tier.id }, after: seconds)
             }
-            spills += relieve(tier, with: others, after: seconds)
-            let rate: FailureRate = tier.members.reduce(FailureRate()) { $0 + histories[$1].rate }
-            if hasFailures, rate.failures > 5, rate.value > 0.5,
+            let rates: [FailureRate] = [
+                tier.members.reduce(FailureRate()) { $0 + histories[$1].errors.rate },
+                tier.members.reduce(FailureRate()) { $0 + histories[$1].losses.rate },
+            ]
+            if hasFailures, rates.contains(where: { $0.failures > 5 && $0.value > 0.5 }),
                 let next = tiers.first(where: { $0.id.zoneRank > tier.id.zoneRank })
             {
                 spills.append(TierSpill(from: tier.id, to: next.id, kind: .probe))
@@ -82,7 +80,7 @@ extension PoolWeigher {
         let error: Double = (max(0.1, baseline.variance) / times.count).squareRoot()
         baseline.mean = min(baseline.mean, times.mean + 1.5 * error)
         let (usual, current): (Double, Double) = (Math.exp(baseline.mean), Math.exp(times.mean - error) - Self.minGain)
-        guard current > usual * Self.overloadRatio else { return [] }
+        guard current > usual * PoolOverload.ratio else { return [] }
         // A tier that only ever gets the excess of another cannot measure its baseline.
         for other in others {
             let inherited: Baseline = Baseline(
@@ -97,7 +95,7 @@ extension PoolWeigher {
             let margin: Double = 0.1 + (baseline.variance / max(1, other.times.count)).squareRoot()
             let expected: Double =
                 isMeasured
-                ? Math.exp(other.times.mean + margin) : usual * Self.overloadRatio + other.distance - tier.distance
+                ? Math.exp(other.times.mean + margin) : usual * PoolOverload.ratio + other.distance - tier.distance
             return expected < current
                 ? TierSpill(from: tier.id, to: other.id, kind: isMeasured ? .excess : .trial) : nil
         }

@@ -2,43 +2,38 @@ import Base
 
 /// Rates the backends of one pool by their recent responses.
 ///
-/// It performs no I/O. Its owner records the outcomes from all event loops and members, calls ``update(now:)``, and
+/// It performs no I/O. Its owner records the outcomes from all event loops and members, calls ``update(under:now:)``, and
 /// builds a new ``BackendSelectionTable`` when that returns true. See `docs/development/balancing.md`.
 package struct PoolWeigher: Sendable {
     package struct Settings: Sendable, Equatable {
         package var weighsFailures: Bool
         package var weighsTimes: Bool
         package var spillsToZones: Bool
+        /// Whether the algorithm prefers idle backends, and so also those that reject requests quickly.
+        package var comparesLoad: Bool
 
-        package init(weighsFailures: Bool = true, weighsTimes: Bool = false, spillsToZones: Bool = true) {
-            (self.weighsFailures, self.weighsTimes, self.spillsToZones) = (weighsFailures, weighsTimes, spillsToZones)
+        package init(weighsFailures: Bool, weighsTimes: Bool, spillsToZones: Bool, comparesLoad: Bool) {
+            (self.weighsFailures, self.weighsTimes) = (weighsFailures, weighsTimes)
+            (self.spillsToZones, self.comparesLoad) = (spillsToZones, comparesLoad)
         }
     }
 
-    /// What is known about one backend.
-    struct History: Sendable {
-        /// The outcomes since the last update.
-        var pending: BackendOutcomes = BackendOutcomes()
-        /// The outcomes of a period that is the same for all backends, so that errors they share cancel out.
-        var rate: FailureRate = FailureRate()
-        /// The last few outcomes, however old.
-        var latestRate: FailureRate = FailureRate()
-        var times: ResponseTimes = ResponseTimes()
-        /// This backend's part of the latest response times of its tier.
-        var tierTimes: ResponseTimes = ResponseTimes()
-        var baseline: Baseline?
-        /// The failure factor before rounding.
-        var factor: Double = 1
-        var rating: BackendRating = BackendRating()
+    /// The state of the pool that outcomes do not show.
+    package struct Conditions: Sendable {
+        package var hasEjections: Bool = false
+        /// Whether the healthy backends are so near their `max_connections` that these bound their response times.
+        package var isNearLimits: Bool = false
+        /// Whether requests wait for a slot at those backends.
+        package var isQueueing: Bool = false
+
+        package init() {}
     }
 
     package static let updateInterval: Duration = .milliseconds(100)
     /// The range of the time constant with which outcomes are forgotten, in seconds.
     private static let memory: ClosedRange<Double> = 1...15
-    /// The numbers of samples per backend above which the memory gets shorter.
-    private static let (maxOutcomes, maxLatestOutcomes, maxTimes): (Double, Double, Double) = (100, 8, 10)
-    /// The seconds in which a reduced share may double.
-    private static let doublingTime: Double = 5
+    /// The number of outcomes per backend above which the memory gets shorter.
+    private static let maxOutcomes: Double = 100
 
     package let settings: Settings
     package private(set) var spills: [TierSpill] = []
@@ -47,9 +42,12 @@ package struct PoolWeigher: Sendable {
     /// Whether any backend has failed recently.
     private(set) var hasFailures: Bool = false
     private(set) var backends: [BackendSelectionTable.Backend] = []
-    var histories: [History] = []
+    var histories: [BackendHistory] = []
     /// The indices of the backends that accept requests, by zone rank.
     private(set) var zones: [[Int]] = []
+    private(set) var overload: PoolOverload = PoolOverload()
+    /// Whether any backend is demoted or ejected.
+    private var isTrafficMoved: Bool = false
     private var updatedAt: Duration
 
     package init(_ settings: Settings, now: Duration) {
@@ -57,23 +55,31 @@ package struct PoolWeigher: Sendable {
     }
 
     /// Whether nothing can change before the next outcome.
-    package var isSettled: Bool { spills.isEmpty && histories.allSatisfy { $0.rating == BackendRating() } }
+    package var isSettled: Bool {
+        spills.isEmpty && !isOverloaded && histories.allSatisfy { $0.rating == BackendRating() }
+    }
+
+    /// Whether the healthy backends cannot absorb the traffic of the demoted and ejected ones.
+    package var isOverloaded: Bool { overload.relief > 0 }
+
+    /// Whether the backends get at least about three requests a second each.
+    package var isBusy: Bool { meanCount(of: \.errors) >= Self.maxOutcomes / 3 }
 
     /// Whether outcomes can currently change a decision, in which case members share them.
     package var isComparing: Bool { hasFailures || settings.weighsTimes || zones.count > 1 }
 
     /// When the next update is due, which is later for large pools and for those with nothing to compare.
     package var nextUpdateAt: Duration {
-        updatedAt + max(isComparing ? .zero : .seconds(1), .microseconds(100) * backends.count)
+        updatedAt + max(isComparing || isTrafficMoved ? .zero : .seconds(1), .microseconds(100) * backends.count)
     }
 
     /// Sets the backends of the next table, and fills in their ratings.
     package mutating func rate(_ new: inout [BackendSelectionTable.Backend]) {
         if !new.elementsEqual(backends, by: { $0.load === $1.load }) {
-            let known: [ObjectIdentifier: History] = Dictionary(
+            let known: [ObjectIdentifier: BackendHistory] = Dictionary(
                 zip(backends.map { ObjectIdentifier($0.load) }, histories)
             ) { $1 }
-            histories = new.map { known[ObjectIdentifier($0.load)] ?? History() }
+            histories = new.map { known[ObjectIdentifier($0.load)] ?? BackendHistory() }
         }
         zones = Array(repeating: [], count: 1 + (new.lazy.map(\.zoneRank).max() ?? 0))
         for index in new.indices {
@@ -83,29 +89,44 @@ package struct PoolWeigher: Sendable {
         backends = new
     }
 
-    package mutating func record(_ outcomes: BackendOutcomes, ofBackend index: Int) {
+    package mutating func record(_ outcomes: BackendOutcomes, ofBackend index: Int, isLocal: Bool) {
         histories[index].pending.add(outcomes)
-        if outcomes.failures > 0, settings.weighsFailures { hasFailures = true }
+        if isLocal { histories[index].pendingLocal.add(outcomes) }
+        if outcomes.errors + outcomes.losses > 0, settings.weighsFailures { hasFailures = true }
     }
 
-    /// Discards the history of a backend that has probably restarted.
+    /// Discards the failures of a backend that has probably restarted.
     package mutating func reset(_ load: BackendLoad, at index: Int) {
-        if backends.indices.contains(index), backends[index].load === load { histories[index] = History() }
+        if backends.indices.contains(index), backends[index].load === load { histories[index].forgetFailures() }
     }
 
     /// Applies the recorded outcomes, and returns whether a rating or a spill changed.
-    package mutating func update(now: Duration) -> Bool {
+    package mutating func update(under conditions: Conditions, now: Duration) -> Bool {
         let seconds: Double = max(0, (now - updatedAt) / .seconds(1))
         let before: ([BackendRating], [TierSpill]) = (histories.map(\.rating), spills)
         updatedAt = now
         addPendingOutcomes(after: seconds)
-        if hasFailures { weighFailures(after: seconds) }
+        if settings.weighsFailures { compareBackends() }
+        isTrafficMoved =
+            conditions.hasEjections
+            || zones.joined().contains { histories[$0].failureFactor < 1 || histories[$0].isUnproductive }
+        overload.update(
+            healthy: zones.joined().compactMap {
+                histories[$0].failureFactor == 1 && !histories[$0].isUnproductive ? histories[$0].strain : nil
+            },
+            isTrafficMoved: isTrafficMoved,
+            after: seconds
+        )
+        if settings.weighsFailures { weighFailures(under: conditions) }
         if settings.weighsTimes { for zone in zones { weighTimes(of: zone) } }
-        spills = planSpills(after: seconds)
+        spills = zones.count > 1 ? planSpills(after: seconds) : []
         for spill in spills where spill.kind == .excess && spill.to.zoneRank > spill.from.zoneRank {
             spilledAt[spill.from.zoneRank] = now
         }
-        for index in histories.indices { histories[index].pending = BackendOutcomes() }
+        for index in histories.indices {
+            (histories[index].pending, histories[index].pendingLocal) = (BackendOutcomes(), BackendOutcomes())
+        }
+        hasFailures = hasFailures && histories.contains { $0.errors.rate.failures + $0.losses.rate.failures > 0.25 }
         return before != (histories.map(\.rating), spills)
     }
 
@@ -116,60 +137,23 @@ package struct PoolWeigher: Sendable {
         max(Math.exp(-seconds / memory.lowerBound), min(Math.exp(-seconds / memory.upperBound), limit / max(1, count)))
     }
 
-    private mutating func addPendingOutcomes(after seconds: Double) {
-        let meanCount: Double = histories.reduce(0) { $0 + $1.rate.count } / Double(max(1, histories.count))
-        let kept: Double = Self.retention(of: meanCount, limit: Self.maxOutcomes, after: seconds)
-        for index in histories.indices {
-            var history: History = histories[index]
-            let new: FailureRate = FailureRate(
-                failures: Double(history.pending.failures),
-                count: Double(history.pending.count)
-            )
-            history.rate = history.rate * kept + new
-            history.latestRate = history.latestRate * Math.exp(-new.count / Self.maxLatestOutcomes) + new
-            // A wait is only a lower bound on the response time, so it must not make a backend look faster.
-            if history.times.count > 0, history.pending.waits.mean > history.times.mean {
-                history.pending.times.add(history.pending.waits)
-            }
-            history.times.decay(by: Self.retention(of: history.times.count, limit: Self.maxTimes, after: seconds))
-            history.times.add(history.pending.times)
-            history.rating.speedFactor = 1
-            histories[index] = history
-        }
+    private func meanCount(of history: (BackendHistory) -> FailureHistory) -> Double {
+        histories.reduce(0) { $0 + history($1).rate.count } / Double(max(1, histories.count))
     }
 
-    private mutating func weighFailures(after seconds: Double) {
-        // A few running requests count as successes, or a pool of long streams would have nothing to compare with.
-        let rates: [FailureRate] = histories.indices.map {
-            histories[$0].rate + FailureRate(count: Double(min(10, backends[$0].load.inFlight)))
-        }
-        let healthy: [FailureRate] = histories.indices.map {
-            histories[$0].rating.grade == .healthy ? rates[$0] : FailureRate()
-        }
-        let sums: [FailureRate] = zones.map { zone in zone.reduce(FailureRate()) { $0 + healthy[$1] } }
-        let total: FailureRate = sums.reduce(FailureRate(), +)
-        for (index, own) in rates.enumerated() {
-            var factor: Double = min(1, histories[index].factor * Math.exp2(seconds / Self.doublingTime))
-            if backends[index].acceptsWork {
-                let (others, zone): (FailureRate, FailureRate) = (
-                    total - healthy[index], sums[backends[index].zoneRank]
-                )
-                // Return traffic quickly if moving it has only moved the errors.
-                if others.value > max(0.05, own.value * 0.75) { factor *= Math.exp2(4 * seconds) }
-                factor = min(factor, own.factor(comparedWith: others), own.factor(comparedWith: total - zone))
-            }
-            histories[index].factor = max(BackendRating.minFactor, factor)
-        }
-        // Factors are relative, so the best backend in service always has its full share.
-        let best: Double = zones.joined().lazy.map { [histories] in histories[$0].factor }.max() ?? 1
+    private mutating func addPendingOutcomes(after seconds: Double) {
+        let kept: (all: Double, local: Double) = (
+            Self.retention(of: meanCount(of: \.errors), limit: Self.maxOutcomes, after: seconds),
+            Self.retention(of: meanCount(of: \.losses), limit: Self.maxOutcomes, after: seconds)
+        )
+        let keptStrain: (times: Double, failures: Double) = overload.retention(after: seconds)
+        let areUsual: Bool = !isTrafficMoved || overload.isUsual
         for index in histories.indices {
-            histories[index].factor = min(1, histories[index].factor / best)
-            let factor: Float = BackendRating.step(histories[index].factor)
-            histories[index].rating.failureFactor = factor
-            histories[index].rating.grade =
-                factor == 1 ? .healthy : histories[index].latestRate.value > 0.5 ? .failing : .degraded
+            let inFlight: Int = backends[index].load.inFlight
+            histories[index].strain.decay(times: keptStrain.times, failures: keptStrain.failures)
+            histories[index].update(keeping: kept, areUsual: areUsual, inFlight: inFlight, after: seconds)
+            histories[index].rating = BackendRating()
         }
-        hasFailures = histories.contains { $0.rate.failures > 0.25 || $0.factor < 1 }
     }
 
     private mutating func weighTimes(of zone: [Int]) {
@@ -180,9 +164,13 @@ package struct PoolWeigher: Sendable {
         func margin(_ times: ResponseTimes) -> Double { 1.25 * (variance / times.count).squareRoot() }
         // In a large pool, the very fastest backends are fastest by chance.
         let fast: Double = times.map { $0.mean + margin($0) }.sorted()[times.count / 8]
+        // While backends are mostly idle, only a steep weight keeps requests from a slow one. Once they are busy, least
+        // connections does that too, and a steep weight would leave needed capacity unused.
+        let concurrency: Double = timed.reduce(0) { $0 + histories[$1].concurrency } / Double(timed.count)
+        let exponent: Double = min(3, max(1, 4 - concurrency))
         for (index, own) in zip(timed, times) {
             histories[index].rating.speedFactor = BackendRating.step(
-                Math.exp(-3 * max(0, own.mean - margin(own) - fast))
+                Math.exp(-exponent * max(0, own.mean - margin(own) - fast))
             )
         }
     }

@@ -1,25 +1,34 @@
+import Base
+
 /// Detects that requests wait in a pool's queue for longer than their clients do.
 ///
-/// A long queue alone is no proof, since patient clients are best served in order.
+/// Neither a long queue nor a few impatient clients are proof, since patient clients are best served in order.
 package struct QueueOverload: Sendable {
-    /// The total time that abandoned and timed-out requests must have spent in the queue.
-    private static let minWastedTime: Duration = .milliseconds(300)
+    /// The fractions of requests that must be lost to the queue for an overload to begin, and to continue.
+    private static let (minLostToBegin, minLostToContinue): (Double, Double) = (0.3, 0.1)
+    /// The number of latest requests from which that fraction is taken.
+    private static let sampleCount: Double = 32
     private static let window: Duration = .seconds(5)
 
     /// When the overload ends without further proof, or nil if there is none.
     package var endsAt: Duration?
-    private var wastedTime: Duration = .zero
-    private var countedSince: Duration = .zero
+    private var lostFraction: Double = 0
+    private var served: Int = 0
     private var provenAt: Duration?
 
     package init() {}
 
-    /// Adds the queue time of requests that got no response, and returns true on proof, at most once a second.
-    package mutating func addWastedTime(_ time: Duration, now: Duration) -> Bool {
-        if now - countedSince > Self.window { (wastedTime, countedSince) = (.zero, now) }
-        wastedTime += time
-        guard wastedTime >= Self.minWastedTime, provenAt.map({ now - $0 >= .seconds(1) }) ?? true else { return false }
-        (wastedTime, countedSince, provenAt) = (.zero, now, now)
+    package mutating func addServed(_ count: Int) { served &+= count }
+
+    /// Adds requests that timed out in the queue or whose clients left, and returns true on proof, at most once a second.
+    package mutating func addLost(_ lost: Int, now: Duration) -> Bool {
+        let total: Double = Double(lost) + Double(served)
+        lostFraction += (Double(lost) / total - lostFraction) * (1 - Math.exp(-total / Self.sampleCount))
+        served = 0
+        guard lostFraction >= (endsAt == nil ? Self.minLostToBegin : Self.minLostToContinue),
+            provenAt.map({ now - $0 >= .seconds(1) }) ?? true
+        else { return false }
+        provenAt = now
         return true
     }
 

@@ -44,7 +44,7 @@ extension BackendSelectionTable {
         if let index = acquire(tier: chosen, random: &random, tried: tried) { return index }
         var canWait: Bool = false
         for position in tiers.indices {
-            if tiers[position].id.grade != .failing {
+            if tiers[position].id.grade.takesOverflow {
                 canWait = canWait || tiers[position].usableBackends.hasUntriedBackend(excluding: tried)
             } else if canWait {
                 break
@@ -89,7 +89,7 @@ extension BackendSelectionTable {
     private func lessLoadedTier(than position: Int, random: inout FastRandomGenerator) -> Int {
         if tiers[position].id.grade != .healthy {
             // A degraded backend gets no request that a load-based algorithm would have kept from it.
-            guard algorithm != .roundRobin, let healthy = tiers.firstIndex(where: { $0.id.grade == .healthy }) else {
+            guard algorithm.comparesLoad, let healthy = tiers.firstIndex(where: { $0.id.grade == .healthy }) else {
                 return position
             }
             let own: Float = load(ofTier: position, adding: 0, random: &random)

@@ -38,11 +38,9 @@ struct BackendTier: Sendable {
         weights = Self.integerWeights(of: backends, at: chosen)
         let kept = previous?.weights == weights ? previous : nil
         roundRobinSchedule =
-            algorithm == .roundRobin && id.grade == .healthy
+            algorithm.takesTurns && id.grade == .healthy
             ? kept?.roundRobinSchedule ?? RoundRobinSchedule(weights: weights) : nil
-        let isDrawn =
-            id.grade != .healthy || algorithm == .random
-            || algorithm == .leastConnections && weights.min() != weights.max()
+        let isDrawn: Bool = id.grade != .healthy || algorithm.draws(among: weights)
         aliasTable = isDrawn ? kept?.aliasTable ?? WeightedSamplingAliasTable(weights: weights) : nil
     }
 

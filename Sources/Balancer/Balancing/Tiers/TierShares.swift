@@ -5,7 +5,7 @@
 /// on to the next. Backends that are down, draining, failing or in slow start lower the usable share.
 ///
 /// Within a zone, degraded backends get a fixed share. A lower weight would not restrain them under least connections,
-/// where a backend that fails fast always looks idle.
+/// where a backend that fails fast always looks idle. Unproven backends get none of the share that others lose.
 package struct TierShares: Sendable {
     private static let overprovisioningFactor: Float = 1.4
     /// The share that leaves a zone for a ``TierSpill/Kind/probe``.
@@ -17,15 +17,16 @@ package struct TierShares: Sendable {
     package init(_ backends: [BackendSelectionTable.Backend], spills: [TierSpill] = []) {
         var totals: [Float] = Array(repeating: 0, count: TierID.maxZoneRanks)
         var usable: [Float] = totals
+        var nominal: [Float] = totals
         var weights: [TierID: Float] = [:]
         let backupTier: Int = backends.first(where: \.acceptsWork)?.backupTier ?? 0
         for backend in backends where backend.acceptsWork || backend.backupTier <= backupTier {
             totals[backend.zoneRank] += Float(backend.weight)
             guard backend.acceptsWork else { continue }
-            let weight: Float =
-                Float(backend.weight) * min(1, max(0.01, backend.weightFactor)) * backend.rating.failureFactor
-            usable[backend.zoneRank] += weight
-            weights[backend.tier, default: 0] += weight
+            let weight: Float = Float(backend.weight) * min(1, max(0.01, backend.weightFactor))
+            nominal[backend.zoneRank] += weight
+            usable[backend.zoneRank] += weight * backend.rating.failureFactor
+            weights[backend.tier, default: 0] += weight * backend.rating.failureFactor
         }
         var rest: Float = 1
         // The farthest zone with a healthy backend takes whatever remains.
@@ -38,8 +39,12 @@ package struct TierShares: Sendable {
             rest -= share
             return share
         }
-        tiers = weights.sorted { $0.key < $1.key }.map {
-            ($0.key, zoneShares[$0.key.zoneRank] * $0.value / usable[$0.key.zoneRank])
+        tiers = weights.sorted { $0.key < $1.key }.map { id, weight in
+            let rank: Int = id.zoneRank
+            let unproven: Float = weights[TierID(zoneRank: rank, grade: .unproven)] ?? 0
+            let gain: Float =
+                id.grade == .unproven ? 1 : (nominal[rank] - unproven) / max(weight, usable[rank] - unproven)
+            return (id, zoneShares[rank] * weight * gain / nominal[rank])
         }
     }
 }

@@ -6,10 +6,12 @@ package struct TierID: Sendable, Hashable, Comparable {
     package let zoneRank: Int
     package let grade: BackendRating.Grade
 
-    /// Orders tiers by preference: by distance, except that failing backends come last.
+    /// Orders tiers by preference: by distance, except that unproven and failing backends come last.
     package static func < (one: TierID, other: TierID) -> Bool { one.order < other.order }
 
-    private var order: Int { grade == .failing ? 2 * Self.maxZoneRanks + zoneRank : 2 * zoneRank + grade.rawValue }
+    private var order: Int {
+        grade.takesOverflow ? 2 * zoneRank + grade.rawValue : grade.rawValue * Self.maxZoneRanks + zoneRank
+    }
 }
 
 /// Permission to move requests from one tier to another.

@@ -24,13 +24,13 @@ final class ObservationBuffer {
         self.backends.append(backend)
     }
 
-    func addWastedQueueTime(_ nanoseconds: UInt64, in pool: PerLoopPoolState) {
+    func addQueueLoss(in pool: PerLoopPoolState) {
         self.scheduleFlush()
-        self.batch.wastedQueueTime[pool.settings.name, default: .zero] += .nanoseconds(nanoseconds)
+        self.batch.queueLosses[pool.settings.name, default: 0] += 1
     }
 
     private func scheduleFlush() {
-        guard self.backends.isEmpty, self.batch.wastedQueueTime.isEmpty else { return }
+        guard self.backends.isEmpty, self.batch.queueLosses.isEmpty else { return }
         self.eventLoop.assumeIsolated().scheduleTask(in: TimeAmount(PoolWeigher.updateInterval)) { self.flush() }
     }
 
@@ -44,22 +44,17 @@ final class ObservationBuffer {
 }
 
 /// Observations for weighting.
-///
-/// A request `isAimed` if the client could choose its backend. Its outcome is shown to operators but changes no weight.
 extension PerLoopPoolState {
-    func observeRoundTrip(of connection: Connection?, to backend: PerLoopBackendState) {
-        guard self.snapshot.hasZones, backend.observation.roundTrip == nil else { return }
+    /// Changes a backend's observation, and includes it in the next batch.
+    @inline(__always)
+    func observe(_ backend: PerLoopBackendState, _ change: (inout BackendObservation) -> Void) {
         if !backend.hasObservation { self.worker.observations.add(backend) }
-        backend.observation.roundTrip = connection?.roundTrip
+        change(&backend.observation)
     }
 
-    func observeSuccess(at backend: PerLoopBackendState, isAimed: Bool = false, nanoseconds: UInt64? = nil) {
-        if !backend.hasObservation { self.worker.observations.add(backend) }
-        backend.observation.hasSuccess = true
-        backend.observation.failureStreak = 0
-        guard !isAimed else { return }
-        backend.observation.outcomes.successes &+= 1
-        if let nanoseconds { backend.observation.outcomes.times.record(nanoseconds: nanoseconds) }
+    func observeRoundTrip(of connection: Connection?, to backend: PerLoopBackendState) {
+        guard self.snapshot.hasZones, backend.observation.roundTrip == nil else { return }
+        self.observe(backend) { $0.roundTrip = connection?.roundTrip }
     }
 
     func observe(
@@ -68,18 +63,6 @@ extension PerLoopPoolState {
         isAimed: Bool = false,
         waited: UInt64? = nil
     ) {
-        if !backend.hasObservation { self.worker.observations.add(backend) }
-        // Clients also give up on healthy backends, such as during long polls.
-        if failure != .abandoned {
-            backend.observation.failureStreak += 1
-            backend.observation.lastFailure = failure
-        }
-        guard !isAimed else { return }
-        if failure.isConnectFailure {
-            backend.observation.connectFailures += 1
-        } else {
-            backend.observation.outcomes.failures += 1
-        }
-        if let waited { backend.observation.outcomes.waits.record(nanoseconds: waited) }
+        self.observe(backend) { $0.record(failure, waited: waited, isAimed: isAimed) }
     }
 }

@@ -16,17 +16,17 @@ extension PerLoopPoolState {
     }
 
     func recordFailure(_ failure: BackendFailure, backend: PerLoopBackendState, of exchange: Exchange) {
+        exchange.stats.backendStatus = 0
         let waited: UInt64? =
             failure == .timeout && exchange.stateMachine.response == .pending
             ? self.worker.now &- exchange.stats.requestSentAt : nil
         self.observe(failure, at: backend, isAimed: exchange.isAimed || exchange.stats.isAbandoned, waited: waited)
-        exchange.stats.backendStatus = 0
         self.countFailure(failure, backend: backend, requestFingerprint: exchange.clientAndPathHash)
     }
 
     /// Records the success of a tunnel, TCP stream, UDP session or mirrored request.
-    func recordSuccess(backend: PerLoopBackendState, isAimed: Bool = false) {
-        self.observeSuccess(at: backend, isAimed: isAimed)
+    func recordSuccess(backend: PerLoopBackendState, after time: UInt64? = nil, isAimed: Bool = false) {
+        self.observe(backend) { $0.recordReply(after: time, isAimed: isAimed) }
         backend.failureStreak.recordSuccess()
     }
 
@@ -39,24 +39,23 @@ extension PerLoopPoolState {
         backend: PerLoopBackendState,
         requestFingerprint: @autoclosure () -> UInt64
     ) {
-        backend.counts.failures &+= 1
-        self.worker.unloggedFailures.add(failure, of: backend.shared, pool: self.settings.name)
+        self.reportFailure(failure, backend: backend)
         backend.shared.recordRequestFailure(failure)
         if self.backendList.usesClusterWideLoad { backend.load.recordFailure() }
-        guard let rules = self.backendList.passiveHealthRules, rules.countsTowardEjection(failure) else { return }
-        let streak = backend.failureStreak
-        let isReached =
-            if case .connection = failure {
-                streak.recordFailureAndCheckThreshold(rules.consecutiveFailureThreshold)
-            } else {
-                streak.recordFailure(
-                    requestHash: requestFingerprint(),
-                    ignoringRepeatsWithin: rules.repeatedFailureWindow,
-                    threshold: rules.consecutiveFailureThreshold,
-                    now: .nanoseconds(Int64(clamping: self.worker.now))
-                )
-            }
+        guard let rules = self.backendList.passiveHealthRules else { return }
+        let isReached: Bool = rules.count(
+            failure,
+            in: backend.failureStreak,
+            fingerprint: requestFingerprint(),
+            now: .nanoseconds(Int64(clamping: self.worker.now))
+        )
         if isReached { self.shared.failureThresholdReached(backend: backend.shared, lastFailure: failure) }
+    }
+
+    /// Adds a failure to the metrics and the log.
+    private func reportFailure(_ failure: BackendFailure, backend: PerLoopBackendState) {
+        backend.counts.failures &+= 1
+        self.worker.unloggedFailures.add(failure, of: backend.shared, pool: self.settings.name)
     }
 
     /// Records a connect error or a broken connection.

@@ -191,7 +191,7 @@ extension TCPProxyStream {
     func observeWastedWait(now: UInt64) {
         guard let pool = self.pool, pool.hasConnectionLimits, now &- self.arrivalTime >= Exchange.minAbandonedWait
         else { return }
-        self.worker.observations.addWastedQueueTime(now &- self.arrivalTime, in: pool)
+        self.worker.observations.addQueueLoss(in: pool)
     }
 
     private func releaseResourcesAndLog(now: UInt64) {

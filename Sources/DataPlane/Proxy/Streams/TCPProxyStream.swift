@@ -107,7 +107,7 @@ final class TCPProxyStream: TimerWheelEntry, PoolWaiter {
             self.stats.countBytesIn(count)
         case .backend:
             if self.stats.bytesOut == 0, let backend = self.backend {
-                self.pool?.recordSuccess(backend: backend)
+                self.pool?.recordSuccess(backend: backend, after: self.worker.now &- self.stats.connectedAt)
             }
             self.stats.countBytesOut(count)
         }

@@ -1,4 +1,3 @@
-import ApusConfiguration
 import Backends
 
 /// What the end of an exchange says about its backend.
@@ -25,16 +24,16 @@ extension Exchange {
         if grpcStatus != 0, GRPCStatus.serverErrorName(grpcStatus) != nil {
             return pool.observe(.grpcStatus(grpcStatus), at: backend, isAimed: self.isAimed)
         }
-        let usesTimes: Bool = pool.settings.policy.weighsTimes || pool.snapshot.hasZones
-        // Client errors are usually fast too, and a response that precedes the end of the request has no response time.
-        let isTimed: Bool =
-            usesTimes && isComplete && self.stats.backendStatus < 400 && grpcStatus == 0
-            && self.stats.responseStartedAt >= self.stats.requestSentAt
-        pool.observeSuccess(
-            at: backend,
-            isAimed: self.isAimed || self.stats.isAbandoned,
-            nanoseconds: isTimed ? self.stats.responseStartedAt &- self.stats.requestSentAt : nil
-        )
+        let (sentAt, respondedAt): (UInt64, UInt64) = (self.stats.requestSentAt, self.stats.responseStartedAt)
+        let isAimed: Bool = self.isAimed || self.stats.isAbandoned
+        pool.observe(backend) {
+            $0.recordResponse(
+                status: grpcStatus == 0 ? self.stats.backendStatus : GRPCStatus.httpStatus(ofClientError: grpcStatus),
+                isComplete: isComplete,
+                time: respondedAt >= sentAt ? respondedAt &- sentAt : nil,
+                isAimed: isAimed
+            )
+        }
     }
 
     /// Records that the client has closed its connection or stream.
@@ -52,8 +51,7 @@ extension Exchange {
             || self.connection.stream?.isGRPC == true
         guard isWaiting, now >= since &+ Self.minAbandonedWait else { return }
         self.stats.isAbandoned = true
-        // A client that spent most of its patience in the queue says nothing about the backend.
-        guard now - since >= pickedAt &- self.stats.startedAt else { return }
-        pool.observe(.abandoned, at: backend, isAimed: self.isAimed, waited: now - since)
+        let queued: UInt64 = pickedAt - min(pickedAt, self.stats.readyAt)
+        pool.observe(backend) { $0.recordAbandonment(queued: queued, waited: now - since, isAimed: self.isAimed) }
     }
 }

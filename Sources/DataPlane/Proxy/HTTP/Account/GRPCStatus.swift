@@ -13,6 +13,9 @@ enum GRPCStatus {
         default: nil
         }
     }
+
+    /// Returns 429 for RESOURCE_EXHAUSTED, and 400 for the other client errors.
+    static func httpStatus(ofClientError status: Int) -> Int { status == 8 ? 429 : 400 }
 }
 
 extension Exchange {

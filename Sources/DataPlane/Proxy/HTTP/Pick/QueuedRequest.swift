@@ -109,7 +109,7 @@ final class QueuedRequest: PoolWaiter {
         self.hasUnreportedWait = false
         let waited: UInt64 = max(self.queuedAt, self.exchange.attempt?.lease.acquiredAt ?? now) - self.queuedAt
         guard waited >= max(Exchange.minAbandonedWait, (now &- self.queuedAt) / 4) else { return }
-        pool.worker.observations.addWastedQueueTime(waited, in: pool)
+        pool.worker.observations.addQueueLoss(in: pool)
     }
 
     func rejectAsQueueFull() {

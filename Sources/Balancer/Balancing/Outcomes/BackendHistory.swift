@@ -1,0 +1,89 @@
+import Base
+
+/// What a ``PoolWeigher`` knows about one backend.
+struct BackendHistory: Sendable {
+    /// The number of response times above which older ones fade faster.
+    private static let maxTimes: Double = 10
+    /// The time constants of `settledInFlight` and `concurrency`, in seconds.
+    private static let (inFlightMemory, concurrencyMemory): (Double, Double) = (60, 3)
+    /// The range of the seconds between the trials of a failing backend, which grow with the length of its fault.
+    private static let trialInterval: ClosedRange<Double> = 1...4
+
+    /// The outcomes since the last update, on all nodes and on this one.
+    var (pending, pendingLocal): (BackendOutcomes, BackendOutcomes) = (BackendOutcomes(), BackendOutcomes())
+    /// The errors on all nodes.
+    var errors: FailureHistory = FailureHistory()
+    /// The losses and the inconclusive requests on this node.
+    var (losses, inconclusive): (FailureHistory, FailureHistory) = (FailureHistory(), FailureHistory())
+    var strain: BackendStrain = BackendStrain()
+    var times: ResponseTimes = ResponseTimes()
+    /// This backend's part of the latest response times of its zone.
+    var tierTimes: ResponseTimes = ResponseTimes()
+    var baseline: PoolWeigher.Baseline?
+    var rating: BackendRating = BackendRating()
+    /// The mean number of requests that await a response head, on all nodes.
+    private(set) var concurrency: Double = 0
+    /// The recent growth of this node's in-flight requests, whose outcomes the failure rates still lack.
+    private(set) var unfinished: Double = 0
+    private var settledInFlight: Double = 0
+    private var (secondsUnused, secondsFailing): (Double, Double) = (0, 0)
+
+    var failureFactor: Double { max(BackendRating.minFactor, errors.factor * losses.factor) }
+    var isFailing: Bool { errors.isFailing || losses.isFailing }
+    var hasSuccesses: Bool { errors.rate.successes > 0.1 }
+
+    /// Whether the backend completes much less than the others, or nothing but errors.
+    var isUnproductive: Bool {
+        inconclusive.relativeSuccess != nil && inconclusive.rate.value > 0.1
+            || !hasSuccesses && errors.rate.failures > 2
+    }
+
+    var isTrialDue: Bool {
+        secondsUnused >= min(Self.trialInterval.upperBound, max(Self.trialInterval.lowerBound, secondsFailing / 3))
+    }
+
+    /// Applies the pending outcomes.
+    ///
+    /// - Parameters:
+    ///   - kept: The fractions of the earlier outcomes that remain.
+    ///   - areUsual: Whether the outcomes belong in the baseline for overload.
+    ///   - inFlight: This node's requests at the backend.
+    ///   - seconds: The time since the last update.
+    mutating func update(
+        keeping kept: (all: Double, local: Double),
+        areUsual: Bool,
+        inFlight: Int,
+        after seconds: Double
+    ) {
+        let local: BackendOutcomes = pendingLocal
+        errors.add(FailureRate(failures: pending.errors, successes: pending.successes), keeping: kept.all)
+        losses.add(FailureRate(failures: local.losses, successes: local.successes), keeping: kept.local)
+        inconclusive.add(FailureRate(failures: local.inconclusive, successes: local.successes), keeping: kept.local)
+        secondsUnused = pending.count > 0 || inFlight > 0 ? 0 : secondsUnused + seconds
+        secondsFailing = isFailing ? secondsFailing + seconds : 0
+        unfinished = max(0, Double(inFlight) - settledInFlight)
+        settledInFlight += (Double(inFlight) - settledInFlight) * min(1, seconds / Self.inFlightMemory)
+
+        // A wait is only a lower bound on the response time, so it must not make a backend look faster.
+        if times.count > 0, pending.waits.mean > times.mean { pending.times.add(pending.waits) }
+        times.decay(by: PoolWeigher.retention(of: times.count, limit: Self.maxTimes, after: seconds))
+        times.add(pending.times)
+        concurrency *= Math.exp(-seconds / Self.concurrencyMemory)
+        concurrency += Double(pending.successes) * Math.exp(times.mean) / 1e6 / Self.concurrencyMemory
+
+        var allTimes: ResponseTimes = pending.times
+        allTimes.add(pending.unweightedTimes)
+        strain.add(
+            allTimes,
+            FailureRate(failures: local.errors + local.losses + local.shed, successes: local.successes),
+            areUsual: areUsual && failureFactor == 1,
+            after: seconds
+        )
+    }
+
+    mutating func forgetFailures() {
+        (pending, pendingLocal) = (BackendOutcomes(), BackendOutcomes())
+        (errors, losses, inconclusive) = (FailureHistory(), FailureHistory(), FailureHistory())
+        (times, tierTimes, rating) = (ResponseTimes(), ResponseTimes(), BackendRating())
+    }
+}

@@ -1,0 +1,69 @@
+/// Gives less traffic to backends that fail more than the others, as far as those can absorb it.
+extension PoolWeigher {
+    /// The factor of a failing backend while requests are queued and one of them should test it.
+    private static let trialFactor: Double = 0.5
+    /// The factor of a demoted backend that has its share back, which is below 1 so that reports still name it.
+    private static let relievedFactor: Float = 0.99
+
+    /// Finds the backends that fail, or succeed, significantly more or less often than the others.
+    mutating func compareBackends() {
+        compare(reference: \.inconclusive.rate) { $0.inconclusive.compare(with: $1, otherZones: $2) }
+        // The absence of failures at a backend that completes little says nothing against the others.
+        compare {
+            $0.inconclusive.isFailing ? FailureRate() : $0.errors.rate
+        } apply: {
+            $0.errors.compare(with: $1, otherZones: $2)
+        }
+        // A new backend has lost no long polls only because none has ended yet.
+        compare {
+            let doubt: Double = $0.failureFactor == 1 ? $0.unfinished : 0
+            return $0.inconclusive.isFailing
+                ? FailureRate() : $0.losses.rate + FailureRate(failures: doubt, count: doubt)
+        } apply: {
+            $0.losses.compare(with: $1, otherZones: $2)
+        }
+    }
+
+    /// Calls `apply` for each backend with the sums of `reference` over the other backends and over the other zones.
+    private mutating func compare(
+        reference: (BackendHistory) -> FailureRate,
+        apply: (inout BackendHistory, FailureRate, FailureRate) -> Void
+    ) {
+        let rates: [FailureRate] = histories.indices.map {
+            backends[$0].acceptsWork ? reference(histories[$0]) : FailureRate()
+        }
+        let sums: [FailureRate] = zones.map { zone in zone.reduce(FailureRate()) { $0 + rates[$1] } }
+        let total: FailureRate = sums.reduce(FailureRate(), +)
+        for index in histories.indices {
+            apply(&histories[index], total - rates[index], total - sums[backends[index].zoneRank])
+        }
+    }
+
+    mutating func weighFailures(under conditions: Conditions) {
+        let isAnyHealthy: Bool = zones.joined().contains {
+            histories[$0].failureFactor == 1 && !histories[$0].isUnproductive
+        }
+        guard isAnyHealthy else { return }
+        let hasDemoted: [Bool] = zones.map { zone in zone.contains { histories[$0].failureFactor < 1 } }
+        for (index, history) in zip(histories.indices, histories) {
+            if history.failureFactor < 1 {
+                histories[index].rating = rating(ofDemoted: history, under: conditions)
+            } else if overload.relief < PoolOverload.severe,
+                hasDemoted[backends[index].zoneRank]
+                    ? history.isUnproductive || !history.hasSuccesses : history.isUnproductive && settings.comparesLoad
+            {
+                histories[index].rating.grade = .unproven
+            }
+        }
+    }
+
+    private func rating(ofDemoted history: BackendHistory, under conditions: Conditions) -> BackendRating {
+        // Waiting for a slot is better than failing, for as long as the healthy backends lose no requests.
+        let relief: Double = history.isFailing && conditions.isNearLimits ? overload.byFailures : overload.relief
+        let trial: Double = history.isFailing && conditions.isQueueing && history.isTrialDue ? Self.trialFactor : 0
+        var rating: BackendRating = BackendRating()
+        rating.failureFactor = min(Self.relievedFactor, BackendRating.step(max(history.failureFactor, relief, trial)))
+        rating.grade = relief >= PoolOverload.severe ? .healthy : history.isFailing ? .failing : .degraded
+        return rating
+    }
+}
