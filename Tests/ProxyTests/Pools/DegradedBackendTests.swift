@@ -77,6 +77,19 @@ import Testing
         #expect((ports.suffix(9).count { $0 == 1 } >= 2) == returns, "\(ports)")
     }
 
+    @Test(arguments: [("a", 0), ("ab", 1)])
+    func a_backend_may_close_a_stalled_upload(body: String, failures: Int) throws {
+        let harness = try ProxyHarness()
+        defer { harness.end() }
+        try harness.client().send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n\(body)")
+        harness.settle()
+        let backend = try #require(try harness.accept())
+        harness.advanceTime(.seconds(1))
+        backend.close()
+        harness.settle()
+        #expect(harness.pool.backends.reduce(0) { $0 + $1.shared.failureStreak.count } == failures)
+    }
+
     @Test func a_sticky_session_cannot_lower_the_weight_of_its_backend() throws {
         let harness = try ProxyHarness(", sticky: {cookie: {name: s}}")
         defer { harness.end() }

@@ -149,6 +149,7 @@ extension Exchange {
     ///
     /// Returns false if the client was disconnected as too slow.
     func clientWritabilityChanged(now: UInt64) -> Bool {
+        self.stats.hasClientBlocked = true
         guard SlowClientGuard.enforceMinimumDownloadRate(self, now: now) else { return false }
         if self.connection.isWritable {
             self.extras?.bodyFilter?.clientBecameWritable()

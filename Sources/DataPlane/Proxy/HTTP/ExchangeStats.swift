@@ -16,6 +16,8 @@ struct ExchangeStats {
     var backendStatus: Int = 0
     /// Whether the client stopped waiting for the response.
     var isAbandoned: Bool = false
+    /// Whether the response had to pause because the client was not reading.
+    var hasClientBlocked: Bool = false
     /// The gRPC status, or nil for other requests.
     var grpcStatus: Int?
     /// Bytes of the response sent to the client, head included.
@@ -39,6 +41,7 @@ struct ExchangeStats {
         self.status = 0
         self.backendStatus = 0
         self.isAbandoned = false
+        self.hasClientBlocked = false
         self.bytesOut = 0
         self.retries = 0
         self.routeNumber = 0

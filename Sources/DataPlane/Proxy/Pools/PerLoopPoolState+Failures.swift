@@ -17,6 +17,7 @@ extension PerLoopPoolState {
 
     func recordFailure(_ failure: BackendFailure, backend: PerLoopBackendState, of exchange: Exchange) {
         exchange.stats.backendStatus = 0
+        guard !exchange.isClientToBlame(for: failure) else { return self.reportFailure(failure, backend: backend) }
         let waited: UInt64? =
             failure == .timeout && exchange.stateMachine.response == .pending
             ? self.worker.now &- exchange.stats.requestSentAt : nil

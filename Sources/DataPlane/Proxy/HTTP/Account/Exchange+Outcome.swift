@@ -6,6 +6,8 @@ extension Exchange {
     ///
     /// Some clients half-close as soon as they have sent their request.
     static let minAbandonedWait: UInt64 = 10_000_000
+    /// The shortest time for which a backend is assumed to wait for a slow client, in nanoseconds.
+    private static let minBackendPatience: UInt64 = 500_000_000
 
     /// Whether the client could choose the backend, by a sticky cookie or a pinned connection.
     var isAimed: Bool {
@@ -34,6 +36,14 @@ extension Exchange {
                 isAimed: isAimed
             )
         }
+    }
+
+    /// Whether the backend may have given up because the client was slow to send or to read.
+    func isClientToBlame(for failure: BackendFailure) -> Bool {
+        guard failure != .timeout, !failure.isConnectFailure, self.stats.readyAt > 0,
+            self.worker.now &- self.stats.readyAt >= Self.minBackendPatience
+        else { return false }
+        return self.stats.hasClientBlocked || self.stateMachine.request == .receivingBody
     }
 
     /// Records that the client has closed its connection or stream.
