@@ -1,0 +1,58 @@
+import Base
+
+extension DegradedScenario {
+    /// Draws a pool, its load, its clients and at most one fault.
+    init(seed: UInt64) {
+        var random = FastRandomGenerator(seed: seed &* 0x9E37_79B9_7F4A_7C15)
+        func draw<Value>(_ values: Value...) -> Value { values[random.nextIntBelow(values.count)] }
+        self.init(rate: 0)
+        backends = draw(2, 2, 3, 3, 4, 4, 5, 6, 8, 12, 20, draw(50, 100, 200))
+        slots = backends > 20 ? draw(1, 2) : draw(2, 4, 8)
+        // Large pools get longer requests, which bounds the run time.
+        work = max(draw(0.05, 0.1, 0.2, 0.3), Double(backends * slots) / 300)
+        spread = draw(0.2, 0.4, 0.9)
+        rate = (0.3 + 0.6 * random.unit()) * Double(backends * slots) / work
+        patience = max(6 * work, draw(1, 2, 2, 5, 10))
+        (retries, halfCloses, cancelling) = (draw(0, 0, 2), draw(false, true), draw(0, 0, 0, 0.05))
+        (sheds, skipsAbandoned) = draw((false, false), (false, false), (false, true), (slots > 2, false))
+        commonErrors = draw(0, 0, 0, 0.02)
+        (nodes, hasLimit) = (draw(1, 3), draw(false, false, false, true))
+        algorithm = draw(
+            "round_robin",
+            "round_robin",
+            "least_connections",
+            "least_connections",
+            "least_time",
+            "random",
+            draw("ip_hash", "consistent_hash", "maglev")
+        )
+        if backends >= 4 { zones = draw([0], [0], [0], [0, 0.02]) }
+        (faultLength, aftermath) = (draw(2, 3, 5, 10, 20, 30), 30)
+        let count = max(1, backends / draw(10, 5, 3))
+        switch random.nextIntBelow(12) {
+        case 0: break
+        case 1, 2: slowness = Array(repeating: draw(3, 10, 1_000), count: count)
+        case 3:
+            (failure, failing, faultLength, stagger) = (.refusal, Array(repeating: 1, count: min(4, backends)), 2, 8)
+        case 4: (failure, failing) = (.refusal, Array(repeating: 1, count: count))
+        case 5: (failure, failing) = (draw(.status(404), .status(429), .stall), Array(repeating: 1, count: count))
+        default:
+            failure = draw(.status(500), .status(500), .status(503), .status(503), .hang, .badPath)
+            failing = Array(repeating: draw(0.15, 0.3, 0.6, 1, 1, 1), count: count)
+        }
+    }
+
+    /// The same scenario without passive health checks; `least_time` always has them, so it becomes least connections.
+    var control: DegradedScenario {
+        var control = self
+        control.settings += ", passive_health: off"
+        if algorithm == "least_time" { control.algorithm = "least_connections" }
+        return control
+    }
+
+    /// Whether there is a fault, and the other backends could serve all requests at 80 % load.
+    var hasRoom: Bool {
+        let faulty = stagger > 0 ? 1 : max(failing.count, slowness.count)
+        return faulty > 0 && rate * work <= 0.8 * Double((backends - faulty) * slots)
+    }
+}
