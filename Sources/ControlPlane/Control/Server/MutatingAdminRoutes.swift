@@ -13,6 +13,8 @@ enum MutatingAdminRoutes {
     ///
     /// A 1 MiB file can contain many more.
     private static let maxReportedErrors = 1_000
+    /// How long the response to an undrain waits for the new health check, so that it can report the result.
+    private static let maxCheckWait: Duration = .seconds(3)
 
     /// `PUT /v1/pools/{pool}/backends/{backend}`, `PUT /v1/node`, `POST /v1/reload`, `POST /v1/members/check` and
     /// `DELETE /v1/members/{member}`.
@@ -79,7 +81,14 @@ enum MutatingAdminRoutes {
         if !command.change.isReset { _ = try await findBackend(target, in: handlers) }
         let outcome = await handlers.applyBackendOverride(command)
         try throwIfFailed(outcome)
-        let backend = try? await findBackend(target, in: handlers)
+        let deadline: ContinuousClock.Instant = .now + maxCheckWait
+        let unconfirmed: [String: String]? = await handlers.unconfirmedMembers(target.pool, target.backend)
+        var backend: BackendReport? = try? await findBackend(target, in: handlers)
+        while command.change == .drain(false), backend?.state == .unchecked, .now < deadline,
+            (try? await Task.sleep(for: .milliseconds(10))) != nil
+        {
+            backend = try? await findBackend(target, in: handlers)
+        }
         let pool: PoolReport? = await handlers.poolState(target.pool)
         let backendOverride = await handlers.backendOverrides().first {
             $0.pool == target.pool && $0.backend == target.backend && $0.change == command.change.reportedChange
@@ -89,7 +98,7 @@ enum MutatingAdminRoutes {
                 pool: target.pool,
                 backend: backend,
                 persistenceError: outcome.persistenceError,
-                unconfirmedMembers: await handlers.unconfirmedMembers(target.pool, target.backend),
+                unconfirmedMembers: unconfirmed,
                 expiresWhenBackendLeavesPool: backendOverride?.expiresWhenBackendLeavesPool,
                 backendCount: pool?.backends.count,
                 upCount: pool?.backends.count(where: \.isServing)
