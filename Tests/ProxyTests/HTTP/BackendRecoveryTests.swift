@@ -171,6 +171,18 @@ struct BackendRecoveryTests {
         }
     }
 
+    @Test("a paused request is not sent after its client has left")
+    func departedClient() throws {
+        try self.runScript(", retries: {wait: 30s}") { harness in
+            harness.drain([0])
+            let clients = try (0..<20).map { _ in try self.sendRequest(harness, "POST", body: "order") }
+            for client in clients.dropLast() { client.finish() }
+            harness.drain([])
+            #expect(try self.serve(harness).count == 1)
+            #expect(clients[19].takeText().hasPrefix("HTTP/1.1 200 "))
+        }
+    }
+
     @Test("a request that reached a backend is not resent to it", arguments: ["GET", "POST"])
     func sent(method: String) throws {
         try self.runScript { harness in

@@ -42,8 +42,15 @@ final class RecoveryQueue: TimerWheelEntry {
         if self.waiterCount > 0 { self.scheduleRetry() }
     }
 
-    /// Retries backend selection for the oldest waiting request.
-    func retryOldestRequest() { _ = self.oldestWaiter?.retryBackendPick() }
+    /// Retries backend selection for the oldest request whose client is still there.
+    func retryOldestRequest() {
+        // A connection with an unread body is not being read, so its close raises no event.
+        let now: UInt64 = self.pool.worker.now
+        while let request = self.oldestWaiter as? QueuedRequest, request.hasClientDisconnected(now: now) {
+            request.clientHalfClosed(now: now)
+        }
+        _ = self.oldestWaiter?.retryBackendPick()
+    }
 
     private func scheduleRetry() {
         let worker = self.pool.worker

@@ -85,7 +85,7 @@ final class QueuedRequest: PoolWaiter {
     }
 
     /// Whether the client of a queued request has closed or half-closed its connection.
-    private func hasClientDisconnected(now: UInt64) -> Bool {
+    func hasClientDisconnected(now: UInt64) -> Bool {
         // Some clients half-close right after sending a request, so do not treat that as a disconnect during the first
         // second of waiting for cluster-wide quota.
         guard now > self.arrivalTime &+ 1_000_000_000 || self.isQueuedAtFullPool else { return false }
