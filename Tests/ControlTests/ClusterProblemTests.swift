@@ -30,6 +30,7 @@ struct ClusterProblemTests {
 
     @Test("each pool has at most one problem, which includes its effect on readiness")
     func pools() {
+        #expect(lines(overview([])).first == "error: api has no backends")
         #expect(
             lines(overview([.up, .down], failures: 300)) == [
                 "error: 50% of the requests to api fail, most of them at b0; b1 of api is down: refused"

@@ -189,6 +189,13 @@ def blue_green(commands):
             shell("deploy", HOST="app1", RELEASE="v5")
             shell(re.sub(r"\.1([12]):", lambda match: f".1{3 - int(match[1])}:", commands))
     expect("the removal waits for another node's request", slow.result() == (200, "app1 v4"), slow.result())
+    shell("apus backend add web 10.0.1.12:8000 --wait && apus drain web/app1")
+    with ThreadPoolExecutor() as clients:
+        clients.submit(request, "127.0.0.2", path="/slow")
+        wait_until(lambda: '"in_flight":1' in request("127.0.0.1", 9901, "/v1/pools/web/backends/10.0.1.12:8000", "GET")[1])
+        remove = "apus backend remove web 10.0.1.12:8000 --wait"
+        expect("removing the last backend warns", "no backend left" in shell(f"{remove} --timeout 100ms", 1))
+        expect("a wait that timed out can be repeated", "nothing in flight" in shell(f"{remove} && apus undrain web/app1 --wait"))
     shell("apus backend add web 10.0.1.12:8000 && apus drain web/10.0.1.12:8000 && apus backend remove web 10.0.1.12:8000")
     expect("a leftover drain stops the next release", "still drained" in shell(commands, 1))
     shell("apus overrides remove web/10.0.1.12:8000")

@@ -47,6 +47,10 @@ extension AddRemoveBackendResponse {
 }
 
 extension Console {
+    static func warnOfNoBackend(in pool: String) {
+        self.printError("apus: warning: \(pool) has no backend left that is up")
+    }
+
     static func warnIfNotPersisted(_ reason: String?, members: [String: String]?) {
         for (member, reason) in (members ?? [:]).sorted(by: <) {
             self.printError(TextSanitizer.sanitize("apus: \(member) has not confirmed storing the change: \(reason)"))

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Control
+import Statistics
 import Terminal
 
 /// `apus backend`: changes pool membership at runtime.
@@ -104,13 +105,27 @@ struct BackendsCommand: ParsableCommand {
                 change: .remove,
                 expiresAfter: expires?.duration
             )
-            let response = try admin.withClient { try $0.send(command) }
+            let response: AddRemoveBackendResponse = try admin.withClient { client in
+                do {
+                    return try client.send(command)
+                } catch AdminClientError.rejected(404, _)
+                    where wait && members(client).contains(where: { $0.state == .draining })
+                {
+                    // An earlier command has removed the backend, whose requests are still running.
+                    return AddRemoveBackendResponse(pool: pool, address: backend, backendOverride: nil)
+                }
+            }
             Console.print("\(response.pool)/\(response.address): removed")
+            if response.upCount == 0 { Console.warnOfNoBackend(in: pool) }
             response.printWarnings()
             _ = response.reportOverrides()
             guard wait else { return admin.warnOfUnreachableMembers() }
             let waiter: BackendWait = BackendWait(admin, timeout: timeout)
             for target in response.targets { try waiter.untilGone(target) }
+        }
+
+        private func members(_ client: AdminClient) -> [BackendStatus.Member] {
+            (try? client.status(ofBackend: backend, inPool: pool).members) ?? []
         }
     }
 

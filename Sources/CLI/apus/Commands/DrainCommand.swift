@@ -54,7 +54,7 @@ struct DrainCommand: ParsableCommand {
         let targets: [BackendArgument] = try admin.apply(command) { target, response in
             if let up = response.upCount, let all = response.backendCount {
                 Console.print("\(target): draining; \(up) of \(all) backends remain up")
-                if up == 0 { Console.printError("apus: warning: \(target.pool) has no backend left that is up") }
+                if up == 0 { Console.warnOfNoBackend(in: target.pool) }
             } else {
                 Console.print("\(target): draining")
             }

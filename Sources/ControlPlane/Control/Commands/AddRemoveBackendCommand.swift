@@ -55,6 +55,8 @@ package struct AddRemoveBackendResponse: Codable, Sendable, Equatable {
     package var backendNames: [String]?
     /// The drains and weights of the backend, which outlast its removal; nil from older releases.
     package var overrides: [BackendOverrideReport]?
+    /// The number of backends that are serving on this node after a removal; otherwise nil.
+    package var upCount: Int?
 
     package init(
         pool: String,
@@ -75,6 +77,6 @@ package struct AddRemoveBackendResponse: Codable, Sendable, Equatable {
         case persistenceError = "not_kept"
         case unconfirmedMembers = "not_confirmed"
         case outdatedMembers = "earlier_releases"
-        case backendNames = "names", overrides
+        case backendNames = "names", overrides, upCount = "backends_up"
     }
 }

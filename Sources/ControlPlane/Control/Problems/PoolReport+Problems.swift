@@ -22,6 +22,10 @@ extension PoolReport {
     /// Describes the pool's failures in one problem, since they usually have one cause.
     func healthProblem(isNoNodeReady: Bool) -> ClusterProblem? {
         let down: [BackendReport] = backends.filter { $0.state == .down && !$0.isStandby || $0.downElsewhere != nil }
+        // A dynamic pool may be scaled to zero on purpose, and its samples omit the backends until it is used.
+        if backends.isEmpty, configurationSource == nil {
+            return ClusterProblem(.error, .poolDown, [pool, " has no backends"])
+        }
         if hasOnlyUnusableBackends {
             let condition: String = backends.contains { $0.state == .up } ? "is up and has a weight" : "is up"
             let text: Part = " has no backend that \(condition)\(isNoNodeReady ? ", and no node is ready" : "")"

@@ -1,4 +1,5 @@
 import NIOHTTP1
+import Statistics
 
 /// The routes that add backends to pools and remove them.
 enum AddRemoveBackendRoutes {
@@ -33,6 +34,9 @@ enum AddRemoveBackendRoutes {
         switch await handlers.changeBackendList(command) {
         case .done(var response):
             response.unconfirmedMembers = await handlers.unconfirmedMembers(response.pool, response.address)
+            if command.change == .remove {
+                response.upCount = await handlers.poolState(response.pool)?.backends.count(where: \.isServing)
+            }
             let verb: String = command.change == .remove ? "remove" : "add"
             return try .json(response).confirming("\(verb) \(response.pool)/\(response.address)")
         case .invalid(let message): throw ControlServerRouter.Rejection(.badRequest, message)
