@@ -238,14 +238,16 @@ struct CommandServerTests {
     @Test(
         "command paths reject other methods",
         arguments: [
-            ("/v1/pools/api/backends/one", "put, delete"), ("/v1/pools/api/backends/a%2Fb", "put, delete"),
-            ("/v1/pools/x/backends/a/b", "put, delete"), ("/v1/pools/api/backends", "post"), ("/v1/node", "put"),
+            ("/v1/pools/api/backends/one", "get, head, put, delete"),
+            ("/v1/pools/api/backends/a%2Fb", "get, head, put, delete"),
+            ("/v1/pools/x/backends/a/b", "get, head, put, delete"), ("/v1/pools/api/backends", "post"),
+            ("/v1/node", "put"),
         ]
     )
     func otherMethods(path: String, allowed: String) async throws {
         let responses = try await ServerHarness.with(ServerHarness.admin()) { endpoint in
             var responses: [String] = []
-            for method in ["GET", "PATCH", "OPTIONS"] {
+            for method in ["GET", "PATCH", "OPTIONS"] where !allowed.contains(method.lowercased()) {
                 let request = "\(method) \(path) HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"
                 responses.append(try await ServerHarness.exchange(request, with: endpoint))
             }

@@ -307,7 +307,7 @@ struct AccessLogTests {
     func quietRoute() async throws {
         let routes =
             "routes: [{match: {path: /quiet}, pool: main, access_log: off}, "
-            + "{match: {body: {prefix: x}}, respond: {status: 200}, access_log: off}, {pool: main}]"
+            + "{match: {body: {regex: x}}, respond: {status: 200}, access_log: off}, {pool: main}]"
         let lines = try await lines(Backend.responding(), routes: routes) { node in
             let client = try node.client()
             _ = try client.get("/quiet")

@@ -6,7 +6,7 @@ import Testing
     @Test func namesEveryCommandWithItsOptions() throws {
         let documented = try ManualPage(text: Manual.text(of: "apus.1")).optionsBySubsection
         let known = try KnownCommands.options
-        let options = ["admin", "token-file", "expires", "keep", "wait", "timeout"]
+        let options = ["admin", "token-file", "expires", "keep", "wait", "timeout", "min-up"]
         #expect(known["drain"] == options, "cannot introspect the commands")
         #expect(Set(known.keys).subtracting(documented.keys).sorted() == [], "commands that apus(1) lacks")
         #expect(Set(documented.keys).subtracting(known.keys).sorted() == [], "unknown commands in apus(1)")
