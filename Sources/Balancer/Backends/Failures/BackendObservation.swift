@@ -42,6 +42,7 @@ package struct BackendObservation: Sendable {
 
     package mutating func record(_ failure: BackendFailure, waited: UInt64?, isAimed: Bool) {
         (self.failureStreak, self.lastFailure) = (self.failureStreak + 1, failure)
+        if failure == .status(503), !isAimed { self.outcomes.unavailable += 1 }
         switch failure {
         case .status, .grpcStatus, .invalid: if !isAimed { self.outcomes.errors += 1 }
         case .connection, .timeout: self.recordLoss(waited: waited, isAimed: isAimed)

@@ -21,6 +21,8 @@ struct BackendHistory: Sendable {
     var tierTimes: ResponseTimes = ResponseTimes()
     var baseline: PoolWeigher.Baseline?
     var rating: BackendRating = BackendRating()
+    /// Whether traffic had been moved for some time when the backend was last healthy.
+    var hasTakenMovedTraffic: Bool = false
     /// The mean number of requests that await a response head, on all nodes.
     private(set) var concurrency: Double = 0
     /// The recent growth of this node's in-flight requests, whose outcomes the failure rates still lack.
@@ -37,6 +39,13 @@ struct BackendHistory: Sendable {
         inconclusive.relativeSuccess != nil && inconclusive.rate.value > 0.1
             || !hasSuccesses && errors.rate.failures > 2
     }
+
+    var isHealthy: Bool { failureFactor == 1 && !isUnproductive }
+
+    /// Whether the backend shows how the pool copes with moved traffic.
+    ///
+    /// That includes one that began to lose some requests only under this traffic.
+    var showsStrain: Bool { isHealthy || hasTakenMovedTraffic && errors.factor == 1 && !isFailing && !isUnproductive }
 
     var isTrialDue: Bool {
         secondsUnused >= min(Self.trialInterval.upperBound, max(Self.trialInterval.lowerBound, secondsFailing / 3))
@@ -73,12 +82,7 @@ struct BackendHistory: Sendable {
 
         var allTimes: ResponseTimes = pending.times
         allTimes.add(pending.unweightedTimes)
-        strain.add(
-            allTimes,
-            FailureRate(failures: local.errors + local.losses + local.shed, successes: local.successes),
-            areUsual: areUsual && failureFactor == 1,
-            after: seconds
-        )
+        strain.add(allTimes, local, areUsual: areUsual && failureFactor == 1, after: seconds)
     }
 
     mutating func forgetFailures() {

@@ -16,20 +16,25 @@ struct BackendStrain: Sendable {
     private(set) var usualFailures: FailureRate = FailureRate()
     private var secondsMeasured: Double = 0
 
-    /// Adds new outcomes, which also update the baseline if they are `usual` or there is none yet.
-    mutating func add(_ times: ResponseTimes, _ rate: FailureRate, areUsual: Bool, after seconds: Double) {
+    /// Adds new outcomes, which also update the baseline if they are usual or there is none yet.
+    mutating func add(_ times: ResponseTimes, _ local: BackendOutcomes, areUsual: Bool, after seconds: Double) {
         if usualTimes.count > 0 { secondsMeasured += seconds }
         if usualTimes.count > 0, times.count > 0 {
             slowdown.add(
                 ResponseTimes(count: times.count, mean: times.mean - usualTimes.mean, variance: times.variance)
             )
         }
+        let rate: FailureRate = FailureRate(
+            failures: local.errors + local.losses + local.shed,
+            successes: local.successes
+        )
         failures = failures + rate
         guard areUsual || !hasBaseline else { return }
         let kept: Double = Math.exp(-seconds / Self.memory)
         if usualTimes.count * kept > 2 * Self.minSamples { usualTimes.decay(by: kept) }
         usualTimes.add(times)
-        usualFailures = usualFailures * kept + rate
+        // A backend that responds with 503 has no capacity to spare, even if it has long done so.
+        usualFailures = usualFailures * kept + rate - FailureRate(failures: Double(local.unavailable))
     }
 
     mutating func decay(times: Double, failures: Double) {

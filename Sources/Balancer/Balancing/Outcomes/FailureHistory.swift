@@ -4,6 +4,8 @@ import Base
 struct FailureHistory: Sendable {
     /// The number of outcomes from which a demoted backend's success rate is taken.
     private static let latestCount: Double = 10
+    /// The power of the relative success rate that gives the factor.
+    private static let exponent: Double = 5
     /// The relative success rate below which a backend counts as completing no requests.
     private static let minSuccessRate: Double = 0.3
     /// The value of `streakChance` below which the earlier failures are forgotten.
@@ -23,7 +25,10 @@ struct FailureHistory: Sendable {
     /// The fraction of its share that the backend should get.
     var factor: Double {
         guard let ratio = relativeSuccess else { return 1 }
-        return min(Self.maxDemotedFactor, max(ratio * ratio * ratio * ratio, BackendRating.minFactor / streakChance))
+        return min(
+            Self.maxDemotedFactor,
+            max(Math.exp(Self.exponent * Math.log(ratio)), BackendRating.minFactor / streakChance)
+        )
     }
 
     /// Whether the backend has failed nearly all of its latest requests, including the last.

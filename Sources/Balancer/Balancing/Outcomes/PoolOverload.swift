@@ -12,8 +12,12 @@ struct PoolOverload: Sendable {
     private static let harmlessDelay: Double = 20_000
     /// The relief for each further multiple of the usual time, and for an increase of the failure rate by 1.
     private static let (reliefPerRatio, reliefPerFailureRate): (Double, Double) = (1.5, 8)
-    /// How much the relief may fall per second; it rises at once.
+    /// How much the relief may fall per second.
     private static let releaseRate: Double = 0.2
+    /// How much failures may raise the relief per update, since they may come from a backend that is about to be demoted.
+    private static let maxRise: Double = 0.1
+    /// The relief that counts as overload, and the seconds for which it then counts as recent.
+    private static let (minRelief, recentSeconds): (Double, Double) = (0.25, 3)
     /// The numbers of latest samples that the measures rest on.
     private static let (maxTimes, maxOutcomes): (Double, Double) = (12, 40)
     /// The seconds of full relief after which the slowness must have another cause, and becomes the baseline.
@@ -24,8 +28,10 @@ struct PoolOverload: Sendable {
     private var slowdown: ResponseTimes = ResponseTimes()
     private var failures: FailureRate = FailureRate()
     private var secondsAtFullRelief: Double = 0
+    private var secondsSinceOverload: Double = .infinity
 
     var relief: Double { max(byTimes, byFailures) }
+    var isRecent: Bool { secondsSinceOverload < Self.recentSeconds }
 
     /// Whether the latest outcomes belong in the baseline even while traffic is moved.
     var isUsual: Bool { relief == 0 && slowdown.mean <= 0 || secondsAtFullRelief > Self.maxFullRelief }
@@ -55,7 +61,11 @@ struct PoolOverload: Sendable {
             newByFailures = failures.excess(over: usualFailures, deviations: 2) * Self.reliefPerFailureRate
         }
         byTimes = min(Self.severe, max(0, newByTimes, byTimes - Self.releaseRate * seconds))
-        byFailures = min(Self.severe, max(0, newByFailures, byFailures - Self.releaseRate * seconds))
+        byFailures = min(
+            Self.severe,
+            max(0, min(newByFailures, byFailures + Self.maxRise), byFailures - Self.releaseRate * seconds)
+        )
+        secondsSinceOverload = relief > Self.minRelief ? 0 : secondsSinceOverload + seconds
         secondsAtFullRelief = relief >= 1 ? secondsAtFullRelief + seconds : 0
     }
 }

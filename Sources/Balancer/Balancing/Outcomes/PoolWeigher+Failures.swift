@@ -40,15 +40,12 @@ extension PoolWeigher {
     }
 
     mutating func weighFailures(under conditions: Conditions) {
-        let isAnyHealthy: Bool = zones.joined().contains {
-            histories[$0].failureFactor == 1 && !histories[$0].isUnproductive
-        }
-        guard isAnyHealthy else { return }
+        guard zones.joined().contains(where: { histories[$0].isHealthy }) else { return }
         let hasDemoted: [Bool] = zones.map { zone in zone.contains { histories[$0].failureFactor < 1 } }
         for (index, history) in zip(histories.indices, histories) {
             if history.failureFactor < 1 {
                 histories[index].rating = rating(ofDemoted: history, under: conditions)
-            } else if overload.relief < PoolOverload.severe,
+            } else if overload.relief < maxRestrainedRelief(failsFast: true),
                 hasDemoted[backends[index].zoneRank]
                     ? history.isUnproductive || !history.hasSuccesses : history.isUnproductive && settings.comparesLoad
             {
@@ -57,13 +54,22 @@ extension PoolWeigher {
         }
     }
 
+    /// Returns the relief from which the algorithm treats a backend like the healthy ones.
+    ///
+    /// A load-based algorithm gives a backend that fails fast more than its share, which is the last way to shed load.
+    private func maxRestrainedRelief(failsFast: Bool) -> Double {
+        failsFast && settings.comparesLoad ? PoolOverload.severe : 1
+    }
+
     private func rating(ofDemoted history: BackendHistory, under conditions: Conditions) -> BackendRating {
         // Waiting for a slot is better than failing, for as long as the healthy backends lose no requests.
         let relief: Double = history.isFailing && conditions.isNearLimits ? overload.byFailures : overload.relief
         let trial: Double = history.isFailing && conditions.isQueueing && history.isTrialDue ? Self.trialFactor : 0
         var rating: BackendRating = BackendRating()
         rating.failureFactor = min(Self.relievedFactor, BackendRating.step(max(history.failureFactor, relief, trial)))
-        rating.grade = relief >= PoolOverload.severe ? .healthy : history.isFailing ? .failing : .degraded
+        rating.grade =
+            relief >= maxRestrainedRelief(failsFast: history.errors.factor < 1 || history.isFailing)
+            ? .healthy : history.isFailing ? .failing : .degraded
         return rating
     }
 }

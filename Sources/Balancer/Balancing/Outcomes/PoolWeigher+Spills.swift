@@ -26,12 +26,14 @@ extension PoolWeigher {
     mutating func planSpills(after seconds: Double) -> [TierSpill] {
         var tiers: [Tier] = []
         for (rank, zone) in zones.enumerated() {
-            let members: [Int] = zone.filter { histories[$0].rating.grade == .healthy }
-            guard !members.isEmpty else { continue }
-            tiers.append(measure(Tier(id: TierID(zoneRank: rank, grade: .healthy), members: members), after: seconds))
+            for grade in [BackendRating.Grade.healthy, .degraded] {
+                let members: [Int] = zone.filter { histories[$0].rating.grade == grade }
+                guard !members.isEmpty else { continue }
+                tiers.append(measure(Tier(id: TierID(zoneRank: rank, grade: grade), members: members), after: seconds))
+            }
         }
         var spills: [TierSpill] = []
-        for tier in tiers {
+        for tier in tiers where tier.id.grade == .healthy {
             if settings.spillsToZones {
                 spills += relieve(tier, with: tiers.filter { $0.id != tier.id }, after: seconds)
             }

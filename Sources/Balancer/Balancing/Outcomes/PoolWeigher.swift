@@ -34,6 +34,8 @@ package struct PoolWeigher: Sendable {
     private static let memory: ClosedRange<Double> = 1...15
     /// The number of outcomes per backend above which the memory gets shorter.
     private static let maxOutcomes: Double = 100
+    /// The time within which backends that share a fault are usually all demoted.
+    private static let detectionSpread: Duration = .seconds(2)
 
     package let settings: Settings
     package private(set) var spills: [TierSpill] = []
@@ -46,8 +48,8 @@ package struct PoolWeigher: Sendable {
     /// The indices of the backends that accept requests, by zone rank.
     private(set) var zones: [[Int]] = []
     private(set) var overload: PoolOverload = PoolOverload()
-    /// Whether any backend is demoted or ejected.
-    private var isTrafficMoved: Bool = false
+    /// Since when some backend has been demoted or ejected.
+    private var trafficMovedAt: Duration?
     private var updatedAt: Duration
 
     package init(_ settings: Settings, now: Duration) {
@@ -56,11 +58,11 @@ package struct PoolWeigher: Sendable {
 
     /// Whether nothing can change before the next outcome.
     package var isSettled: Bool {
-        spills.isEmpty && !isOverloaded && histories.allSatisfy { $0.rating == BackendRating() }
+        spills.isEmpty && !isOverloaded && overload.relief == 0 && histories.allSatisfy { $0.rating == BackendRating() }
     }
 
     /// Whether the healthy backends cannot absorb the traffic of the demoted and ejected ones.
-    package var isOverloaded: Bool { overload.relief > 0 }
+    package var isOverloaded: Bool { overload.isRecent }
 
     /// Whether the backends get at least about three requests a second each.
     package var isBusy: Bool { meanCount(of: \.errors) >= Self.maxOutcomes / 3 }
@@ -70,7 +72,7 @@ package struct PoolWeigher: Sendable {
 
     /// When the next update is due, which is later for large pools and for those with nothing to compare.
     package var nextUpdateAt: Duration {
-        updatedAt + max(isComparing || isTrafficMoved ? .zero : .seconds(1), .microseconds(100) * backends.count)
+        updatedAt + max(isComparing || trafficMovedAt != nil ? .zero : .seconds(1), .microseconds(100) * backends.count)
     }
 
     /// Sets the backends of the next table, and fills in their ratings.
@@ -107,16 +109,7 @@ package struct PoolWeigher: Sendable {
         updatedAt = now
         addPendingOutcomes(after: seconds)
         if settings.weighsFailures { compareBackends() }
-        isTrafficMoved =
-            conditions.hasEjections
-            || zones.joined().contains { histories[$0].failureFactor < 1 || histories[$0].isUnproductive }
-        overload.update(
-            healthy: zones.joined().compactMap {
-                histories[$0].failureFactor == 1 && !histories[$0].isUnproductive ? histories[$0].strain : nil
-            },
-            isTrafficMoved: isTrafficMoved,
-            after: seconds
-        )
+        measureOverload(hasEjections: conditions.hasEjections, after: seconds)
         if settings.weighsFailures { weighFailures(under: conditions) }
         if settings.weighsTimes { for zone in zones { weighTimes(of: zone) } }
         spills = zones.count > 1 ? planSpills(after: seconds) : []
@@ -147,13 +140,27 @@ package struct PoolWeigher: Sendable {
             Self.retention(of: meanCount(of: \.losses), limit: Self.maxOutcomes, after: seconds)
         )
         let keptStrain: (times: Double, failures: Double) = overload.retention(after: seconds)
-        let areUsual: Bool = !isTrafficMoved || overload.isUsual
+        let areUsual: Bool = trafficMovedAt == nil || overload.isUsual
         for index in histories.indices {
             let inFlight: Int = backends[index].load.inFlight
             histories[index].strain.decay(times: keptStrain.times, failures: keptStrain.failures)
             histories[index].update(keeping: kept, areUsual: areUsual, inFlight: inFlight, after: seconds)
             histories[index].rating = BackendRating()
         }
+    }
+
+    private mutating func measureOverload(hasEjections: Bool, after seconds: Double) {
+        let isMoved: Bool = hasEjections || zones.joined().contains { !histories[$0].isHealthy }
+        trafficMovedAt = isMoved ? trafficMovedAt ?? updatedAt : nil
+        let hasLasted: Bool = trafficMovedAt.map { updatedAt - $0 > Self.detectionSpread } ?? false
+        for index in histories.indices where histories[index].isHealthy {
+            histories[index].hasTakenMovedTraffic = hasLasted
+        }
+        overload.update(
+            healthy: zones.joined().compactMap { histories[$0].showsStrain ? histories[$0].strain : nil },
+            isTrafficMoved: isMoved,
+            after: seconds
+        )
     }
 
     private mutating func weighTimes(of zone: [Int]) {
