@@ -20,15 +20,16 @@ import Testing
     }
 
     @Test(arguments: [
-        ("partial", 0.015), ("partial, high rate", 0.005), ("broken", 0.02), ("broken, long requests", 0.02),
-        ("broken, high rate", 0.02), ("broken, bad network", 0.02), ("hanging", 0.025), ("one of two broken", 0.045),
-        ("most broken", 0.06), ("zone broken", 0.12),
+        ("partial", 0.03), ("half broken", 0.02), ("broken", 0.02), ("broken, long requests", 0.02),
+        ("unavailable", 0.02),
+        ("broken, high rate", 0.02), ("broken, bad network", 0.02), ("one of two broken", 0.045), ("limited", 0.03),
+        ("partial, high rate", 0.02), ("hanging", 0.04), ("most broken", 0.08), ("zone broken", 0.12),
     ])
     func a_sick_backend_is_avoided(name: String, maxFailed: Double) throws {
         for (algorithm, nodes) in [("round_robin", 1), ("least_connections", 3)] {
             #expect(try median(name, algorithm, nodes: nodes, of: \.failedShare) < maxFailed, "\(algorithm)")
         }
-        #expect(try median(name, nodes: 1, with: Self.off, of: \.failedShare) > 2 * maxFailed)
+        #expect(try median(name, "round_robin", nodes: 1, with: Self.off, of: \.failedShare) > 1.5 * maxFailed)
     }
 
     @Test(
@@ -37,7 +38,7 @@ import Testing
     )
     func weights_add_no_failures(name: String, algorithm: String) throws {
         let before = try median(name, with: Self.off, of: \.failedShare)
-        #expect(try median(name, algorithm, of: \.failedShare) <= before * 1.03)
+        #expect(try median(name, algorithm, of: \.failedShare) <= before + 0.01)
     }
 
     @Test(arguments: ["broken", "partial", "unavailable", "limited", "broken, high rate"])

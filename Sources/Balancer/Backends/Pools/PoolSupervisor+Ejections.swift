@@ -7,11 +7,18 @@ import Logging
 
 /// Passive health checks, which eject a backend after consecutive failures.
 extension PoolSupervisor {
-    /// How long an ejection lasts even though requests are queued for the other backends.
+    /// How long an ejection lasts even though requests are queued for the other backends, if weights cannot replace it.
     private static let minEjectionWhileQueueing: Duration = .seconds(2)
 
     /// Whether ejections adapt to the pool's load, because the configuration sets no times for them.
     private var hasDefaultEjections: Bool { self.sharedPool.configuration.passiveHealth?.hasExplicitTimes == false }
+
+    /// Whether a reduced weight keeps requests from a backend, which it does not for hash keys and sticky sessions.
+    private var weightsSuffice: Bool { self.policy.weighsFailures && self.backendList.stickyTable == nil }
+
+    private func needsAllBackends(under conditions: PoolWeigher.Conditions) -> Bool {
+        self.weigher?.isOverloaded == true || conditions.isQueueing && self.weightsSuffice
+    }
 
     /// Handles a backend that has reached the threshold of consecutive failures.
     package func failureThresholdReached(backend backendState: SharedBackendState, lastFailure: BackendFailure) {
@@ -19,7 +26,7 @@ extension PoolSupervisor {
         // Trigger an active check to see whether the backend fails for all requests.
         _ = self.updateHealthState(ofBackend: backend) { $0.recordFailureThresholdReached(now: $1) }
         guard let limits = self.ejectionLimits else { return }
-        if self.hasDefaultEjections, self.weigher?.isOverloaded == true { return }
+        if self.hasDefaultEjections, self.needsAllBackends(under: self.weigherConditions) { return }
         let now = self.now()
         let ejected = self.backends.count(where: \.isEjected)
         let isAllowed = ejected < limits.maxEjected(of: self.backends.count)
@@ -62,9 +69,9 @@ extension PoolSupervisor {
         guard self.backendList.canEjectBackends, let health = self.sharedPool.configuration.passiveHealth else {
             return nil
         }
-        // In a busy pool, another try costs a tiny fraction of the requests, unless clients are tied to the backend.
+        // In a busy pool, another try costs a tiny fraction of the requests.
         let isRetryCheap: Bool =
-            self.weigher?.isBusy == true && self.backendList.stickyTable == nil && self.policy.weighsFailures
+            self.weigher?.isBusy == true && self.weightsSuffice
         return PassiveEjection.Limits(
             baseDuration: health.baseEjectionTime,
             maxDuration: self.hasDefaultEjections && isRetryCheap ? health.baseEjectionTime : health.maxEjectionTime,
@@ -87,7 +94,7 @@ extension PoolSupervisor {
     ///
     /// The backends keep their reduced weights, so they take only the excess.
     func endEjectionsIfOverloaded(under conditions: PoolWeigher.Conditions, now: Duration) -> Bool {
-        let isOverloaded: Bool = self.weigher?.isOverloaded == true
+        let isOverloaded: Bool = self.needsAllBackends(under: conditions)
         guard conditions.hasEjections, self.hasDefaultEjections, isOverloaded || conditions.isQueueing else {
             return false
         }

@@ -58,7 +58,7 @@ extension PoolSupervisor {
         return self.weigher?.isSettled == false
     }
 
-    private var weigherConditions: PoolWeigher.Conditions {
+    var weigherConditions: PoolWeigher.Conditions {
         var conditions: PoolWeigher.Conditions = PoolWeigher.Conditions()
         conditions.hasEjections = self.backends.indices.contains { self.backends[$0].state == .ejected }
         guard self.backendList.hasConnectionLimits else { return conditions }

@@ -31,6 +31,7 @@ struct BackendHistory: Sendable {
     private var (secondsUnused, secondsFailing): (Double, Double) = (0, 0)
 
     var failureFactor: Double { max(BackendRating.minFactor, errors.factor * losses.factor) }
+    var relativeSuccess: Double { (errors.relativeSuccess ?? 1) * (losses.relativeSuccess ?? 1) }
     var isFailing: Bool { errors.isFailing || losses.isFailing }
     var hasSuccesses: Bool { errors.rate.successes > 0.1 }
 

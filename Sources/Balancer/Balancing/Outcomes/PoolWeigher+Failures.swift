@@ -42,9 +42,11 @@ extension PoolWeigher {
     mutating func weighFailures(under conditions: Conditions) {
         guard zones.joined().contains(where: { histories[$0].isHealthy }) else { return }
         let hasDemoted: [Bool] = zones.map { zone in zone.contains { histories[$0].failureFactor < 1 } }
+        let totalWeight: Int = zones.joined().reduce(0) { $0 + backends[$1].weight }
         for (index, history) in zip(histories.indices, histories) {
             if history.failureFactor < 1 {
-                histories[index].rating = rating(ofDemoted: history, under: conditions)
+                let others: Double = max(0, Double(totalWeight) / Double(max(1, backends[index].weight)) - 1)
+                histories[index].rating = rating(ofDemoted: history, others: others, under: conditions)
             } else if overload.relief < maxRestrainedRelief(failsFast: true),
                 hasDemoted[backends[index].zoneRank]
                     ? history.isUnproductive || !history.hasSuccesses : history.isUnproductive && settings.comparesLoad
@@ -61,12 +63,20 @@ extension PoolWeigher {
         failsFast && settings.comparesLoad ? PoolOverload.severe : 1
     }
 
-    private func rating(ofDemoted history: BackendHistory, under conditions: Conditions) -> BackendRating {
+    /// Rates a demoted backend; `others` is the weight of the other backends as a multiple of its own.
+    private func rating(ofDemoted history: BackendHistory, others: Double, under conditions: Conditions)
+        -> BackendRating
+    {
         // Waiting for a slot is better than failing, for as long as the healthy backends lose no requests.
         let relief: Double = history.isFailing && conditions.isNearLimits ? overload.byFailures : overload.relief
         let trial: Double = history.isFailing && conditions.isQueueing && history.isTrialDue ? Self.trialFactor : 0
+        // The others' load rises by at most the odds of a failure, so that a small pool risks little for a small gain.
+        let floor: Double = history.relativeSuccess - (1 - history.relativeSuccess) * others
         var rating: BackendRating = BackendRating()
-        rating.failureFactor = min(Self.relievedFactor, BackendRating.step(max(history.failureFactor, relief, trial)))
+        rating.failureFactor = min(
+            Self.relievedFactor,
+            BackendRating.step(max(history.failureFactor, floor, relief, trial))
+        )
         rating.grade =
             relief >= maxRestrainedRelief(failsFast: history.errors.factor < 1 || history.isFailing)
             ? .healthy : history.isFailing ? .failing : .degraded
