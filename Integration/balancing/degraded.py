@@ -4,13 +4,13 @@ import argparse
 import asyncio
 import signal
 import sys
-from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from statistics import fmean, median
 
 from envoy import EnvoyGroup, http_filter
+from faults import Fault, run_fault
 from proxies import BASELINE, BenchmarkError, ProxyGroup, Setup, Tuning
-from traffic import WARM_UP_SECONDS, Backend, Client, Sample, listen, replay
+from traffic import Sample
 from workloads import ServiceTime, Workload
 
 SECONDS = 35
@@ -20,6 +20,16 @@ EJECTION = replace(
     PLAIN,
     haproxy="default-server check inter 1s rise 30 observe layer7 error-limit 2 on-error mark-down",
     envoy={"outlier_detection": {"consecutive_5xx": 2, "max_ejection_percent": 50}},
+)
+OTHER_HOST = {
+    "name": "previous_hosts",
+    "typed_config": {"@type": "type.googleapis.com/envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate"},
+}
+RETRIES = replace(
+    PLAIN,
+    haproxy="option redispatch 1\ndefault-server check inter 1s rise 1",
+    envoy={"outlier_detection": {"base_ejection_time": "1s", "interval": "0.5s", "max_ejection_percent": 50}},
+    envoy_route={"retry_policy": {"retry_on": "connect-failure,reset", "num_retries": 5, "retry_host_predicate": [OTHER_HOST]}},
 )
 GRADIENT = {
     "concurrency_limit_params": {"concurrency_update_interval": "0.5s"},
@@ -36,17 +46,16 @@ SHEDDING = replace(
 class Scenario:
     workload: Workload
     tuning: Tuning
-    # The first backend's fault, which begins after the warm-up.
-    failure_rate: float = 0
-    slowdown: float = 1
+    fault: Fault
     patience: float = 10
 
 
 SCENARIOS = {
-    "One of five backends fails 30% of requests": Scenario(Workload(5, 4, WORK, 0.3), EJECTION, failure_rate=0.3),
-    "One of five fails all requests": Scenario(Workload(5, 4, WORK, 0.3), EJECTION, failure_rate=1),
-    "One of five is ten times slower": Scenario(Workload(5, 4, WORK, 0.08), PLAIN, slowdown=10),
-    "1.5 times the capacity, clients wait 1 s": Scenario(Workload(3, 2, WORK, 1.5, has_limit=True), SHEDDING, patience=1),
+    "One of five backends fails 30% of requests": Scenario(Workload(5, 4, WORK, 0.3), EJECTION, Fault(SECONDS, failure_rate=0.3)),
+    "One of five fails all requests": Scenario(Workload(5, 4, WORK, 0.3), EJECTION, Fault(SECONDS, failure_rate=1)),
+    "One of five is ten times slower": Scenario(Workload(5, 4, WORK, 0.08), PLAIN, Fault(SECONDS, slowdown=10)),
+    "Four at 70% load restart in turn, clients wait 2 s": Scenario(Workload(4, 4, WORK, 0.7), RETRIES, Fault(2, restarts=4), patience=2),
+    "1.5 times the capacity, clients wait 1 s": Scenario(Workload(3, 2, WORK, 1.5, has_limit=True), SHEDDING, Fault(0), patience=1),
 }
 CONTENDERS: dict[str, tuple[type[ProxyGroup], Setup]] = {
     "1 Apus node": (ProxyGroup, Setup(is_apus=True, nodes=1)),
@@ -58,24 +67,8 @@ CONTENDERS: dict[str, tuple[type[ProxyGroup], Setup]] = {
 
 async def run(scenario: Scenario, seed: int) -> list[list[Sample]]:
     """Returns the samples of each contender."""
-    workload = scenario.workload
-    clients: list[Client] = []
-    faulty: list[Backend] = []
-
-    def begin_fault() -> None:
-        for backend in faulty:
-            backend.failure_rate, backend.slowdown = scenario.failure_rate, scenario.slowdown
-
-    with ExitStack() as cleanup:
-        for group, setup in CONTENDERS.values():
-            backends = [Backend(workload.workers) for _ in range(workload.backends)]
-            limit = workload.workers if workload.has_limit else None
-            clients.append(Client(group(setup, await listen(backends, cleanup), limit, cleanup, scenario.tuning), scenario.patience))
-            faulty.append(backends[0])
-        await asyncio.gather(*(client.proxies.wait_until_ready() for client in clients))
-        asyncio.get_running_loop().call_later(WARM_UP_SECONDS, begin_fault)
-        await replay(workload.schedule(seed, WARM_UP_SECONDS + SECONDS), clients)
-    return [client.samples for client in clients]
+    contenders = [(group, setup, scenario.tuning) for group, setup in CONTENDERS.values()]
+    return await run_fault(scenario.workload, scenario.fault, contenders, scenario.patience, SECONDS, seed)
 
 
 def cell(runs: list[list[Sample]]) -> str:

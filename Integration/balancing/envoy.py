@@ -26,7 +26,7 @@ class EnvoyGroup(ProxyGroup):
             "load_assignment": {"cluster_name": "bench", "endpoints": [{"lb_endpoints": endpoints}]},
             **self.tuning.envoy,
         }
-        route = {"match": {"prefix": "/"}, "route": {"cluster": "bench"}}
+        route = {"match": {"prefix": "/"}, "route": {"cluster": "bench", **self.tuning.envoy_route}}
         manager = {
             "@type": f"{EXTENSIONS}.network.http_connection_manager.v3.HttpConnectionManager",
             "stat_prefix": "bench",

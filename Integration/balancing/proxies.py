@@ -37,12 +37,21 @@ BASELINE = Setup(is_apus=False, nodes=1)
 
 @dataclass(frozen=True)
 class Tuning:
-    """Additional settings for an Apus pool, an HAProxy section or an Envoy cluster and its filters."""
+    """Additional settings for an Apus pool, an HAProxy section or an Envoy cluster, its route and its filters."""
 
     apus: dict[str, object] = field(default_factory=dict)
     haproxy: str = ""
     envoy: dict[str, object] = field(default_factory=dict)
+    envoy_route: dict[str, object] = field(default_factory=dict)
     envoy_filters: list[object] = field(default_factory=list)
+
+
+def reserve_port(cleanup: ExitStack) -> int:
+    """Binds a port without listening, so that only a server with SO_REUSEADDR that names the port can use it."""
+    holder = cleanup.enter_context(socket.socket())
+    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    holder.bind((HOST, 0))
+    return int(holder.getsockname()[1])
 
 
 class ProxyGroup:
@@ -52,7 +61,7 @@ class ProxyGroup:
         self.setup, self.limit, self.cleanup, self.tuning = setup, limit, cleanup, tuning
         self.backends = [f"{HOST}:{port}" for port in backend_ports]
         self.directory = Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="apus-balancing-")))
-        self.ports = [self.reserve_port() for _ in range(setup.nodes)]
+        self.ports = [reserve_port(self.cleanup) for _ in range(setup.nodes)]
         self.start()
 
     def start(self) -> None:
@@ -60,13 +69,6 @@ class ProxyGroup:
             self.start_apus()
         else:
             self.start_haproxy()
-
-    def reserve_port(self) -> int:
-        """Binds a port without listening, so that only a server with SO_REUSEADDR that names the port can use it."""
-        holder = self.cleanup.enter_context(socket.socket())
-        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.bind((HOST, 0))
-        return int(holder.getsockname()[1])
 
     def spawn(self, command: list[str], file_name: str, configuration: str) -> None:
         path = self.directory / file_name
@@ -89,7 +91,7 @@ class ProxyGroup:
         key = self.directory / "key"
         key.touch(mode=0o600)
         key.write_bytes(subprocess.check_output([APUS, "keygen"]))
-        members = [f"{HOST}:{self.reserve_port()}" for _ in self.ports]
+        members = [f"{HOST}:{reserve_port(self.cleanup)}" for _ in self.ports]
         limit = {"max_connections": self.limit} if self.limit else {}
         pool = {
             "algorithm": "least_connections",

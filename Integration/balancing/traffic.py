@@ -7,7 +7,7 @@ from contextlib import ExitStack, closing, suppress
 from dataclasses import dataclass
 from random import Random
 
-from proxies import HOST, ProxyGroup, Setup, Tuning
+from proxies import HOST, ProxyGroup, Setup, Tuning, reserve_port
 from workloads import Arrival, Workload
 
 WARM_UP_SECONDS = 5
@@ -33,21 +33,40 @@ class Backend:
         self.worker_free_at = [0.0] * workers
         self.in_flight = 0
         self.failure_rate, self.slowdown, self.random = 0.0, 1.0, Random(0)
+        self.failure_status, self.port = 500, 0
+        self.idle: set[asyncio.StreamWriter] = set()
+
+    async def start(self, cleanup: ExitStack) -> None:
+        self.server = await asyncio.start_server(self.serve, HOST, self.port)
+        cleanup.callback(self.server.close)
+
+    async def restart(self, seconds: float, cleanup: ExitStack) -> None:
+        """Refuses connections for a while, but finishes the running requests."""
+        self.server.close()
+        for writer in self.idle:
+            writer.close()
+        await asyncio.sleep(seconds)
+        await self.start(cleanup)
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         with closing(writer), suppress(OSError, EOFError, asyncio.CancelledError):
             while head := await reader.readuntil(HEAD_END):
                 if self.random.random() < self.failure_rate:
-                    writer.write(b"HTTP/1.1 500 Broken\r\nContent-Length: 0" + HEAD_END)
+                    writer.write(b"HTTP/1.1 %d Broken\r\nContent-Length: 0" % self.failure_status + HEAD_END)
                     continue
                 flag = OVER_LIMIT_HEADER if self.in_flight >= len(self.worker_free_at) else b""
                 now = time.monotonic()
                 done_at = max(now, self.worker_free_at[0]) + self.slowdown * float(head.split()[1].lstrip(b"/"))
                 heapq.heapreplace(self.worker_free_at, done_at)
                 self.in_flight += 1
+                self.idle.discard(writer)
                 await asyncio.sleep(done_at - now)
                 self.in_flight -= 1
-                writer.write(b"HTTP/1.1 204 No Content" + flag + HEAD_END)
+                is_last = not self.server.is_serving()
+                writer.write(b"HTTP/1.1 204 No Content" + flag + b"\r\nConnection: close" * is_last + HEAD_END)
+                if is_last:
+                    break
+                self.idle.add(writer)
 
 
 class Client:
@@ -86,12 +105,10 @@ class Client:
 
 
 async def listen(backends: list[Backend], cleanup: ExitStack) -> list[int]:
-    ports = []
     for backend in backends:
-        server = await asyncio.start_server(backend.serve, HOST, 0)
-        cleanup.callback(server.close)
-        ports.append(server.sockets[0].getsockname()[1])
-    return ports
+        backend.port = reserve_port(cleanup)
+        await backend.start(cleanup)
+    return [backend.port for backend in backends]
 
 
 async def deploy(setup: Setup, workload: Workload, cleanup: ExitStack) -> Client:
