@@ -17,7 +17,8 @@ try_parsers() {
 }
 
 simulate_clusters() {
-    APUS_SIMULATION_SEEDS=10000 "$APUS_ROOT/Integration/test.sh" --filter '^Simulation\.|RolloutInvariantTests|RolloutHistoryTests'
+    APUS_SIMULATION_SEEDS=10000 "$APUS_ROOT/Integration/test.sh" --filter '^Simulation\.|RolloutInvariantTests|RolloutHistoryTests' \
+        --skip DrawnScenarioTests
 }
 
 # HeapTrimmerTests measures glibc's allocator, which the sanitizer replaces.
@@ -39,6 +40,7 @@ build_package() {
 
 step "randomized parser tests, ten minutes" try_parsers
 step "cluster simulations, 10,000 seeds" simulate_clusters
+step "drawn backend faults, 1,000 seeds" env APUS_SIMULATION_SEEDS=1000 "$APUS_ROOT/Integration/test.sh" --filter DrawnScenarioTests
 step "plain swift test" swift test --package-path "$APUS_ROOT"
 step "fuzzing" "$APUS_ROOT/Integration/fuzz.sh"
 step "data plane tests under AddressSanitizer" test_with_sanitizer
@@ -47,6 +49,7 @@ needed_step "release build" build_apus
 export APUS
 # The limit is far above the noise, so it is only exceeded when every request has become slower.
 step "quick benchmark" "$APUS_ROOT/Integration/bench.sh" --quick --limit 2.0
+step "drawn backend faults on real nodes" python3 -B "$APUS_ROOT/Integration/balancing/drawn.py"
 step "cluster timing" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-cluster.sh"
 step "dashboard timing" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-page.sh"
 step "OIDC session cookie overhead" env APUS_TIMED=1 APUS_COST_ROUNDS=45 "$APUS_ROOT/Integration/check-openid.sh"
