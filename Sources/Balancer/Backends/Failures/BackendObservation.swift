@@ -1,4 +1,5 @@
 package import Balancing
+import Routing
 
 /// What one event loop has seen of a backend since its last report to the control plane.
 ///
@@ -45,6 +46,8 @@ package struct BackendObservation: Sendable {
         if failure == .status(503), !isAimed { self.outcomes.unavailable += 1 }
         switch failure {
         case .status, .grpcStatus, .invalid: if !isAimed { self.outcomes.errors += 1 }
+        // Such a request is retried, and a reduced weight would outlast the restart that caused it.
+        case .connection(.connectionRefused): break
         case .connection, .timeout: self.recordLoss(waited: waited, isAimed: isAimed)
         }
     }
