@@ -77,6 +77,21 @@ import Testing
         #expect((ports.suffix(9).count { $0 == 1 } >= 2) == returns, "\(ports)")
     }
 
+    @Test func a_brief_fault_moves_no_sessions_to_busy_backends() throws {
+        let harness = try ProxyHarness(", sticky: {cookie: {name: s}}, passive_health: {window: 1ms}")
+        defer { harness.end() }
+        let first = try exchange(harness) { _ in 200 }
+        let cookie = try #require(first.response.split { $0 == " " || $0 == ";" }.first { $0.hasPrefix("s=") })
+        for _ in 0..<3 {
+            _ = try request(harness)
+            _ = try #require(try harness.accept())
+        }
+        let ports = try (0..<18).map { _ in
+            try exchange(harness, "Cookie: \(cookie)\r\n", milliseconds: 600) { $0 == first.port ? 503 : 200 }.port
+        }
+        #expect(ports.count { $0 == first.port } == 15)
+    }
+
     @Test(arguments: [("a", 0), ("ab", 1)])
     func a_backend_may_close_a_stalled_upload(body: String, failures: Int) throws {
         let harness = try ProxyHarness()

@@ -9,6 +9,8 @@ import Logging
 extension PoolSupervisor {
     /// How long an ejection lasts even though requests are queued for the other backends, if weights cannot replace it.
     private static let minEjectionWhileQueueing: Duration = .seconds(2)
+    /// How long a backend of a busy pool with sticky sessions must respond with errors before it is ejected.
+    private static let stickyGracePeriod: Duration = .seconds(5)
 
     /// Whether ejections adapt to the pool's load, because the configuration sets no times for them.
     private var hasDefaultEjections: Bool { self.sharedPool.configuration.passiveHealth?.hasExplicitTimes == false }
@@ -28,6 +30,7 @@ extension PoolSupervisor {
         guard let limits = self.ejectionLimits else { return }
         if self.hasDefaultEjections, self.needsAllBackends(under: self.weigherConditions) { return }
         let now = self.now()
+        if case .status = lastFailure, self.defersEjection(ofBackend: backend, now: now) { return }
         let ejected = self.backends.count(where: \.isEjected)
         let isAllowed = ejected < limits.maxEjected(of: self.backends.count)
         var ejection = self.backends[backend].ejection ?? PassiveEjection()
@@ -62,6 +65,19 @@ extension PoolSupervisor {
         case .alreadyEjected:
             break
         }
+    }
+
+    /// Whether to wait out a brief fault, because sessions that leave a backend never return and may overload the others.
+    private func defersEjection(ofBackend index: Int, now: Duration) -> Bool {
+        guard self.hasDefaultEjections, self.backendList.stickyTable != nil else { return false }
+        if let since = self.backends[index].ejectionDeferredAt { return now - since < Self.stickyGracePeriod }
+        let othersInFlight: Int = self.backends.indices.reduce(0) {
+            $1 == index
+                ? $0 : $0 + self.selectionTable.inFlightCount(ofBackend: $1) + self.remoteInFlightCount(ofBackend: $1)
+        }
+        guard othersInFlight > 1 else { return false }
+        self.backends[index].ejectionDeferredAt = now
+        return true
     }
 
     /// The limits on ejections; nil where no backend may be ejected.

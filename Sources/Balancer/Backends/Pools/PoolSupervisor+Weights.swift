@@ -21,7 +21,10 @@ extension PoolSupervisor {
 
     func record(_ observation: BackendObservation, ofBackend index: Int) {
         self.queueOverload.addServed(observation.served)
-        if observation.served > 0 { self.backends[index].recentFailures = nil }
+        if observation.served > 0 {
+            self.backends[index].recentFailures = nil
+            self.backends[index].ejectionDeferredAt = nil
+        }
         if observation.failureStreak > 0, let last = observation.lastFailure {
             let earlier: Int = self.backends[index].recentFailures?.count ?? 0
             self.backends[index].recentFailures = (earlier + observation.failureStreak, last)

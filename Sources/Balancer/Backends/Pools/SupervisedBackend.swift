@@ -31,6 +31,8 @@ package struct SupervisedBackend: Sendable {
     var completedCountWhenUnused: Int
     /// The failures since the last success, of any kind and whether or not they can eject the backend.
     @Boxed var recentFailures: (count: Int, last: BackendFailure)?
+    /// When an ejection was first put off since the last success.
+    @Boxed var ejectionDeferredAt: Duration?
 
     // MARK: As of the current snapshot
 
