@@ -283,8 +283,8 @@ is_run_elsewhere() {
 check_all_are_run() {
     local line
     for line in "${COMMANDS[@]}"; do
-        # Integration/checks/tutorial runs this whole page.
-        if [[ $line == docs/getting-started.md:* ]]; then continue; fi
+        # Integration/checks/tutorial and Integration/checks/deploys run these whole pages.
+        if [[ $line == docs/getting-started.md:* || $line == docs/deploying.md:* ]]; then continue; fi
         if [[ $'\n'$(printf '%s\n' "${RUN[@]}")$'\n' == *$'\n'"$line"$'\n'* ]] || is_run_elsewhere "${line#*: }"; then continue; fi
         fail "no check runs the command in $line"
     done
