@@ -275,12 +275,14 @@ import Testing
             }
         }
         var (bad, good, batch) = (BackendObservation(), BackendObservation(), LoopObservations())
-        (bad.outcomes.failures, good.outcomes.successes) = (100, 100)
-        good.outcomes.times.record(nanoseconds: 1_000_000)
+        for _ in 0..<100 {
+            bad.record(.status(500), waited: nil, isAimed: false)
+            good.recordResponse(status: 200, isComplete: true, time: 1_000_000, isAimed: false)
+        }
         batch.backends = Array(zip(pools[0].backendList.backends, [bad, good]))
         bridges[0].record(batch)
         pools[0].advanceTime(by: .milliseconds(1))
-        _ = pools[1].weigher?.update(now: pools[1].now())
+        _ = pools[1].weigher?.update(under: .init(), now: pools[1].now())
         pools[1].publishSnapshot()
         #expect(1...3 ~= self.picks(pools[1], 102)[0])
     }
