@@ -96,6 +96,7 @@ import Testing
     func a_backend_may_close_a_stalled_upload(body: String, failures: Int) throws {
         let harness = try ProxyHarness()
         defer { harness.end() }
+        harness.advanceTime(.milliseconds(10))
         try harness.client().send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n\(body)")
         harness.settle()
         let backend = try #require(try harness.accept())
