@@ -74,7 +74,8 @@ import Testing
         expectCoverage(
             of: HAProxyKeywordTable.rulesByKeyword,
             families: HAProxyKeywordTable.rulesByKeywordPrefix,
-            by: lines.map { ($0.keyword, $0.arguments) }
+            by: lines.map { ($0.keyword, $0.arguments) },
+            neverUnneeded: ["http-response return"]
         )
         for (keyword, table) in [
             ("server", HAProxyKeywordTable.serverOptionRules), ("bind", HAProxyKeywordTable.bindOptionRules),
