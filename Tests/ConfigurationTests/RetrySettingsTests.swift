@@ -23,7 +23,7 @@ import Testing
             retries: {on: [503, reset, 429, 503], attempts: 2, per_try_timeout: 1s, hedge: true, non_idempotent: true, \
             wait: 0s, budget: 5%, limit: 9}
             """
-        let expected = RetrySettings(
+        var expected = RetrySettings(
             retriesOnConnectFailure: false,
             retriesOnReset: true,
             retriableStatuses: [429, 503],
@@ -35,6 +35,7 @@ import Testing
             budgetPercent: 5,
             maxConcurrentRetries: 9
         )
+        expected.waitsForUndrain = true
         #expect(try load(Sample.pool(line)).pools[0].retries == expected)
         #expect(try load(Sample.pool("retries: {on: connect_failure}")).pools[0].retries?.retriesOnReset == false)
     }
