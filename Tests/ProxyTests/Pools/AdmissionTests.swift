@@ -22,7 +22,7 @@ import Testing
 
     private func ports(_ harness: ProxyHarness) -> [Int] { harness.connector.pendingConnects.map(\.port) }
 
-    @Test(arguments: ["refusal", "tcp", "status", "timeout", "hedge"], [1, 2])
+    @Test(arguments: ["refused", "tcp", "status", "timeout", "hedge"], [1, 2])
     func a_retry_after_a_reload_avoids_tried_and_drained_backends(trigger: String, drained: Int) throws {
         let keys = ", retries: {on: [503, connect_failure], per_try_timeout: 1s, hedge: \(trigger == "hedge")}"
         let harness = try trigger == "tcp" ? ProxyHarness(listener: ", protocol: tcp") : ProxyHarness(keys)
@@ -33,7 +33,7 @@ import Testing
         try harness.reload(", timeouts: {connect: 4s}")
         harness.drain([drained])
         switch trigger {
-        case "refusal", "tcp": harness.refuse()
+        case "refused", "tcp": harness.refuse()
         case "status": try harness.accept()?.send("HTTP/1.1 503 Busy\r\nContent-Length: 0\r\n\r\n")
         default: try harness.accept()
         }

@@ -33,8 +33,8 @@ extension DegradedScenario {
         case 0: break
         case 1, 2: slowness = Array(repeating: draw(3, 10, 1_000), count: count)
         case 3:
-            (failure, failing, faultLength, stagger) = (.refusal, Array(repeating: 1, count: min(4, backends)), 2, 8)
-        case 4: (failure, failing) = (.refusal, Array(repeating: 1, count: count))
+            (failure, failing, faultLength, stagger) = (.refused, Array(repeating: 1, count: min(4, backends)), 2, 8)
+        case 4: (failure, failing) = (.refused, Array(repeating: 1, count: count))
         case 5: (failure, failing) = (draw(.status(404), .status(429), .stall), Array(repeating: 1, count: count))
         default:
             failure = draw(.status(500), .status(500), .status(503), .status(503), .hang, .badPath)

@@ -3,7 +3,7 @@ struct DegradedScenario {
     /// How a faulty backend fails a request.
     enum Failure {
         case status(Int)
-        case refusal
+        case refused
         case hang
         /// The response stops after its head.
         case stall
@@ -111,7 +111,7 @@ struct DegradedScenario {
             work: 0.2,
             patience: 2,
             failing: [1, 1, 1, 1],
-            failure: .refusal,
+            failure: .refused,
             faultLength: 2,
             stagger: 12
         ),

@@ -203,7 +203,7 @@ final class DegradedSimulation {
         if attempt.request.luck.unit() < fault(scenario.failing, index) ?? 0 {
             switch scenario.failure {
             case .status(let status): return clock.after(delay) { self.endResponse(attempt, status: status) }
-            case .refusal: return clock.after(delay) { self.connectionRefused(attempt) }
+            case .refused: return clock.after(delay) { self.connectionRefused(attempt) }
             case .stall: return attempt.hasHead = true
             case .badPath where attempt.node !== nodes[0]: break
             case .hang, .badPath: return clock.after(faultLeft(at: index)) { self.endResponse(attempt, status: 500) }
