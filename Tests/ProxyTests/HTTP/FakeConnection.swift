@@ -142,7 +142,7 @@ final class FakeConnection: Connection {
 
     override var mayHaveMoreInput: Bool { false }
     override var hasPeerClosed: Bool { self.hasFinished }
-    override var hasUnreadInput: Bool { self.hasFinished || !self.waiting.isEmpty }
+    override var isUnfitForReuse: Bool { self.hasFinished || !self.waiting.isEmpty }
 
     override func endOutput() {
         self.flush()

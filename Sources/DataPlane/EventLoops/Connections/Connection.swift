@@ -97,8 +97,10 @@ open class Connection: SocketEventSource {
     /// Whether there may be more received bytes to deliver; false when all that had arrived was delivered.
     open var mayHaveMoreInput: Bool { preconditionFailure("abstract") }
 
-    /// Whether the peer has sent data or a close that the delegate has not seen; this may take a system call.
-    open var hasUnreadInput: Bool { false }
+    /// Whether data, a close or a GOAWAY has reached this idle connection, unseen by its delegate.
+    ///
+    /// This may take a system call.
+    open var isUnfitForReuse: Bool { false }
 
     // MARK: Closing
 

@@ -236,7 +236,7 @@ package final class SocketConnection: Connection, @unchecked Sendable {
 
     package override var hasPeerClosed: Bool { self.socket >= 0 && StreamSocket.hasPeerClosed(self.socket) }
 
-    package override var hasUnreadInput: Bool { self.socket < 0 || StreamSocket.isReadable(self.socket) }
+    package override var isUnfitForReuse: Bool { self.socket < 0 || StreamSocket.isReadable(self.socket) }
 
     // MARK: Closing
 

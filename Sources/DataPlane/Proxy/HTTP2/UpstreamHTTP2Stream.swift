@@ -11,8 +11,7 @@ final class UpstreamHTTP2Stream: StreamConnectionAdapter, @unchecked Sendable {
 
     private let connection: UpstreamHTTP2Connection
     override var roundTrip: Int? { self.connection.transport?.roundTrip }
-    /// Whether the backend has retired the connection, which a stream without a request does not notice.
-    override var hasUnreadInput: Bool {
+    override var isUnfitForReuse: Bool {
         self.connection.isClosed || self.connection.session.hasReceivedGoAway
     }
     private var endStreamTimer: Scheduled<Void>?

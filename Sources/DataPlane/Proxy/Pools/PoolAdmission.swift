@@ -47,7 +47,7 @@ struct PoolAdmission {
     /// The index of a backend that already counts the request, or the reason why there is none.
     private enum Pick: Equatable {
         case backend(Int)
-        case blocked(AdmissionResult.Wait)
+        case blocked(WaitReason)
     }
 
     private let pool: PerLoopPoolState
@@ -97,7 +97,7 @@ struct PoolAdmission {
     }
 
     /// Whether a retry lacks only a slot of the pool's own limit, which ending the running attempt would free.
-    func lacksOnlyPoolSlot(_ reason: AdmissionResult.Wait, tried: TriedBackends) -> Bool {
+    func lacksOnlyPoolSlot(_ reason: WaitReason, tried: TriedBackends) -> Bool {
         let pool: PerLoopPoolState = self.pool.current
         guard let slots = pool.shared.requestSlots else { return false }
         switch reason {
@@ -117,7 +117,7 @@ struct PoolAdmission {
             || self.snapshot.hold != nil && caller.avoidsUncheckedBackends
     }
 
-    private var unsettledReason: AdmissionResult.Wait {
+    private var unsettledReason: WaitReason {
         switch self.pool.settings.policy.eligibility {
         case .lenient, .strict: .firstCheck
         case .singleActive: .switchover
@@ -237,7 +237,7 @@ struct PoolAdmission {
     }
 
     /// Tells the control plane what a request without a lease is lacking, and returns that.
-    private func recordMiss(_ choice: BalancingAlgorithmResult, now: UInt64) -> AdmissionResult.Wait {
+    private func recordMiss(_ choice: BalancingAlgorithmResult, now: UInt64) -> WaitReason {
         switch choice {
         case .backend(let index):
             self.pool.backends[index].load.decrementInFlight()

@@ -48,7 +48,7 @@ final class ConnectionRelay: ConnectionDelegate, @unchecked Sendable {
     /// Only this thread can tell, since the borrower's view of the connection is always slightly out of date.
     func start(_ buffers: [ByteBuffer]) {
         guard let connection = self.connection else { return }
-        guard self.unreadInputCount.load(ordering: .relaxed) == 0, !connection.hasUnreadInput else {
+        guard self.unreadInputCount.load(ordering: .relaxed) == 0, !connection.isUnfitForReuse else {
             connection.delegate = nil
             connection.close()
             return self.connectionEnded(nil)

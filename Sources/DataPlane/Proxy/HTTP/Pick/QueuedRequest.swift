@@ -130,8 +130,7 @@ final class QueuedRequest: PoolWaiter {
     /// Queues the request in the current pool, or ends it if it cannot wait.
     ///
     /// `reason` is why earlier attempts failed.
-    func wait(for wait: AdmissionResult.Wait, in pool: PerLoopPoolState, after reason: LocalResponseReason, now: UInt64)
-    {
+    func wait(for wait: WaitReason, in pool: PerLoopPoolState, after reason: LocalResponseReason, now: UInt64) {
         let pool: PerLoopPoolState = pool.current
         self.exchange.changePool(to: pool)
         // A paused request keeps its deadline during the check that follows an undrain.
