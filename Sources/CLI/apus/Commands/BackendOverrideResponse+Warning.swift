@@ -19,10 +19,12 @@ extension AddRemoveBackendResponse {
         (self.backendNames ?? [self.address]).map { BackendArgument(pool: self.pool, backend: $0) }
     }
 
-    /// Prints the drains and weights that apply to the backend, and returns whether one keeps all traffic from it.
-    func reportOverrides() -> Bool {
-        let overrides: [BackendOverrideReport] = self.overrides ?? []
-        for entry in overrides {
+    /// Whether an override drains the backend or sets its weight to 0.
+    var isKeptFromTraffic: Bool { (self.overrides ?? []).contains { $0.weight ?? 0 == 0 } }
+
+    /// Prints the drains and weights that still apply to the backend.
+    func warnOfOverrides() {
+        for entry in self.overrides ?? [] {
             let target: String = "\(entry.pool)/\(entry.backend)"
             let (state, remedy): (String, String) =
                 entry.weight.map { ("still has weight \($0)", "weight \(target) --reset") } ?? (
@@ -34,7 +36,6 @@ extension AddRemoveBackendResponse {
                 )
             )
         }
-        return overrides.contains { $0.weight ?? 0 == 0 }
     }
 
     /// Warns if the change was not saved to disk, or if some cluster members run a release too old to apply it.

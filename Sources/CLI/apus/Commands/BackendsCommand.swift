@@ -33,14 +33,9 @@ struct BackendsCommand: ParsableCommand {
         @Option(help: "Remove the backend automatically after this time, such as 1h.")
         var expires: DurationArgument?
 
-        @Flag(help: "Wait until the backend is up on every reachable node; exit with 1 if it is drained.")
-        var wait: Bool = false
-
-        @Option(help: "Give up waiting after this time, and exit with 1. Default: 5m.")
-        var timeout: DurationArgument?
+        @OptionGroup var wait: WaitOptions<BackendIsUp>
 
         func validate() throws {
-            if timeout != nil, !wait { throw ValidationError("--timeout requires --wait") }
             if pool.isEmpty { throw ValidationError("the pool's name is empty") }
             if let weight, !(0...256).contains(weight) {
                 throw ValidationError("the weight must be 0 to 256, got \(weight)")
@@ -59,11 +54,12 @@ struct BackendsCommand: ParsableCommand {
             Console.print("\(response.pool)/\(response.address): \(state)")
             response.printWarnings()
             admin.warnOfUnreachableMembers()
-            if response.reportOverrides(), wait {
+            response.warnOfOverrides()
+            guard wait.isRequested else { return }
+            if response.isKeptFromTraffic {
                 throw ExitStatus.failure("\(response.pool)/\(response.address) was added, but gets no traffic")
             }
-            guard wait else { return }
-            let waiter: BackendWait = BackendWait(admin, timeout: timeout)
+            let waiter: BackendWait = BackendWait(admin, timeout: wait.timeout)
             for target in response.targets { try waiter.untilUp(target, isAdded: true) }
         }
     }
@@ -87,14 +83,9 @@ struct BackendsCommand: ParsableCommand {
         @Option(help: "Undo the removal of a configured backend after this time, such as 1h.")
         var expires: DurationArgument?
 
-        @Flag(help: "Wait until the backend has nothing in flight on any node; exit with 1 if a member is unreachable.")
-        var wait: Bool = false
-
-        @Option(help: "Give up waiting after this time, and exit with 1.")
-        var timeout: DurationArgument?
+        @OptionGroup var wait: WaitOptions<BackendIsIdle>
 
         func validate() throws {
-            if timeout != nil, !wait { throw ValidationError("--timeout requires --wait") }
             if pool.isEmpty || backend.isEmpty { throw ValidationError("the pool and backend names must not be empty") }
         }
 
@@ -109,7 +100,7 @@ struct BackendsCommand: ParsableCommand {
                 do {
                     return try client.send(command)
                 } catch AdminClientError.rejected(404, _)
-                    where wait && members(client).contains(where: { $0.state == .draining })
+                    where wait.isRequested && members(client).contains(where: { $0.state == .draining })
                 {
                     // An earlier command has removed the backend, whose requests are still running.
                     return AddRemoveBackendResponse(pool: pool, address: backend, backendOverride: nil)
@@ -118,9 +109,9 @@ struct BackendsCommand: ParsableCommand {
             Console.print("\(response.pool)/\(response.address): removed")
             if response.upCount == 0 { Console.warnOfNoBackend(in: pool) }
             response.printWarnings()
-            _ = response.reportOverrides()
-            guard wait else { return admin.warnOfUnreachableMembers() }
-            let waiter: BackendWait = BackendWait(admin, timeout: timeout)
+            response.warnOfOverrides()
+            guard wait.isRequested else { return admin.warnOfUnreachableMembers() }
+            let waiter: BackendWait = BackendWait(admin, timeout: wait.timeout)
             for target in response.targets { try waiter.untilGone(target) }
         }
 

@@ -25,20 +25,13 @@ struct DrainCommand: ParsableCommand {
     @Flag(help: "Keep the backend drained even if it temporarily leaves service discovery.")
     var keep = false
 
-    @Flag(
-        help: "Wait until the backend has nothing in flight on any node; exit with 1 if a member is unreachable."
-    )
-    var wait = false
-
-    @Option(help: "Give up waiting after this time, such as 5m, and exit with 1; the backend stays drained.")
-    var timeout: DurationArgument?
+    @OptionGroup var wait: WaitOptions<BackendIsIdle>
 
     @Option(help: "Drain nothing and exit with 1 if fewer than this many backends of a pool would remain up.")
     var minUp: Int?
 
     func validate() throws {
         if let minUp, minUp < 0 { throw ValidationError("--min-up must be 0 or more, got \(minUp)") }
-        if timeout != nil, !wait { throw ValidationError("--timeout requires --wait") }
         if expires != nil, keep { throw ValidationError("--expires and --keep are mutually exclusive") }
     }
 
@@ -61,7 +54,7 @@ struct DrainCommand: ParsableCommand {
             response.printOverrideExpiryNote()
             response.warnIfNotPersisted()
         }
-        if wait { try waitUntilIdle(targets) } else { admin.warnOfUnreachableMembers() }
+        if wait.isRequested { try waitUntilIdle(targets) } else { admin.warnOfUnreachableMembers() }
     }
 
     private func waitUntilIdle(_ targets: [BackendArgument]) throws {
@@ -83,7 +76,12 @@ struct DrainCommand: ParsableCommand {
                     now: now
                 )
                 if case .waiting = outcome, let found { printer.update(found, admin, now: now) }
-                return try outcome.conclude(target, unreachable: unreachable, timeout: timeout?.duration, elapsed: now)
+                return try outcome.conclude(
+                    target,
+                    unreachable: unreachable,
+                    timeout: wait.timeout?.duration,
+                    elapsed: now
+                )
                     ? nil : (monitor, printer)
             }
             if pending.isEmpty { return }

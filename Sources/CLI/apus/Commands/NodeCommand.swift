@@ -51,15 +51,10 @@ struct NodeCommand: ParsableCommand {
         @Flag(help: "Drain all instances of the node's host; the drain survives restarts.")
         var host = false
 
-        @Flag(help: "Wait until the host has no clients and is safe to power off; requires --host.")
-        var wait = false
-
-        @Option(help: "Give up waiting after this time, such as 5m, and exit with 1; the host stays drained.")
-        var timeout: DurationArgument?
+        @OptionGroup var wait: WaitOptions<HostIsIdle>
 
         func validate() throws {
-            if wait, !host { throw ValidationError("--wait requires --host") }
-            if timeout != nil, !wait { throw ValidationError("--timeout requires --wait") }
+            if wait.isRequested, !host { throw ValidationError("--wait requires --host") }
         }
 
         func run() throws {
@@ -86,11 +81,11 @@ struct NodeCommand: ParsableCommand {
                 until: { !$0.ready }
             )
             Console.print("\(name): all instances of the host are draining")
-            guard wait else { return }
+            guard wait.isRequested else { return }
             try NodeCommand.waitForHostState(
                 at: admin,
                 drained: true,
-                timeout: timeout?.duration,
+                timeout: wait.timeout?.duration,
                 timeoutMessage: "the host is not idle yet; it stays drained",
                 until: \.idle
             )

@@ -16,15 +16,7 @@ struct UndrainCommand: ParsableCommand {
     @Argument(help: BackendArgument.help)
     var target: BackendArgument
 
-    @Flag(help: "Wait until the backend is up on every reachable node.")
-    var wait: Bool = false
-
-    @Option(help: "Give up waiting after this time, and exit with 1. Default: 5m.")
-    var timeout: DurationArgument?
-
-    func validate() throws {
-        if timeout != nil, !wait { throw ValidationError("--timeout requires --wait") }
-    }
+    @OptionGroup var wait: WaitOptions<BackendIsUp>
 
     func run() throws {
         let command = BackendOverrideCommand(pool: target.pool, backend: target.backend, change: .drain(false))
@@ -38,8 +30,8 @@ struct UndrainCommand: ParsableCommand {
             if response.backend != nil { present.append(target) }
         }
         admin.warnOfUnreachableMembers()
-        guard wait else { return }
-        let waiter: BackendWait = BackendWait(admin, timeout: timeout)
+        guard wait.isRequested else { return }
+        let waiter: BackendWait = BackendWait(admin, timeout: wait.timeout)
         // A match may be a leftover drain whose backend no longer exists.
         for target in present.isEmpty ? targets : present { try waiter.untilUp(target, isAdded: false) }
     }
