@@ -160,6 +160,24 @@ struct ActiveScenarioTests {
         #expect(network.writers == ["", "b", "b"] && network.overlaps == 0)
     }
 
+    @Test func a_second_voter_is_reported_but_a_successor_is_not() {
+        var network = cluster([0, 0, 1, 2], quorum: 2)
+        var warnings: Set<String> = []
+        func watch() {
+            for _ in 0..<100 {
+                network.advance(1)
+                warnings.formUnion(network.nodes[1...].flatMap(\.status.warnings))
+            }
+        }
+        network.stop(0)
+        watch()
+        #expect(warnings == [])
+        network.restart(0)
+        network.nodes[0].machine.votingSince = .zero
+        watch()
+        #expect(warnings == ["n0 is a second voter for host h0; give it its own node.host"])
+    }
+
     @Test(arguments: seeds) func a_failover_waits_for_the_lease_of_a_paused_node(seed: UInt64) {
         var network = cluster(quorum: 2, seed: seed)
         network.nodes[2].isPaused = true

@@ -141,14 +141,7 @@ struct ActivePool: Sendable {
         for other in view.others { voter.observe(claim: other.entry.claim, of: other.member, sequence: other.sequence) }
         // The node's own report is never out of order.
         voter.observe(claim: entry.claim, of: view.local, sequence: .max)
-        if voter.confirm(
-            entry,
-            from: view.local,
-            sequence: 0,
-            local: entry,
-            votingSince: view.votingSince,
-            now: view.now
-        ) {
+        if view.isVoter, voter.confirm(entry, from: view.local, sequence: 0, local: entry, now: view.now) {
             claim.confirm(by: view.host, sequence: .max, requestedAt: view.now)
         }
         return claim.renew(quorum: entry.quorum, now: view.now)

@@ -66,11 +66,10 @@ struct ActiveVoter: Sendable {
         from member: ActiveReport.Member,
         sequence: UInt64,
         local: ActiveReport.Entry,
-        votingSince: Duration?,
         now: Duration
     ) -> Bool {
-        // The host's previous voter may have confirmed any server.
-        guard let votingSince, now >= max(votingSince, createdAt) + Self.leaseTime else { return false }
+        // A pool that was removed and added again may have confirmed any server.
+        guard now >= createdAt + Self.leaseTime else { return false }
         observe(claim: request.claim, of: member, sequence: sequence)
         holders = holders.filter { $0.value.until > now }
         guard let claim = request.claim, let choice = local.choice, holders.isEmpty || claim == server else {

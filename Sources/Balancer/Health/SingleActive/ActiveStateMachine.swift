@@ -75,6 +75,9 @@ package struct ActiveStateMachine: Sendable {
     /// The time between unchanged reports to a member, which bounds a node's request rate.
     private var interval: Duration { max(Self.minInterval, .milliseconds(100) * peers.count) }
 
+    /// Whether this node has its host's vote, and all confirmations of the previous voter have expired.
+    private func isVoter(now: Duration) -> Bool { votingSince.map { now - $0 >= ActiveVoter.leaseTime } ?? false }
+
     /// Sets this node's identity, the other live members, and the hosts of all live and dead members by member name.
     package mutating func setMembers(
         local: ActiveReport.Member,
@@ -94,6 +97,7 @@ package struct ActiveStateMachine: Sendable {
         receive(request, at: now)
         var response: ActiveReport = report
         response.relayed = peers.compactMap { request.missing.contains($0.name) ? $1.relayedReport(now: now) : nil }
+        guard isVoter(now: now) else { return response }
         for local in report.entries {
             guard let entry = request.entry(for: local, among: states.keys) else { continue }
             let isConfirmed: Bool? = states[local.pool]?.voter.confirm(
@@ -101,7 +105,6 @@ package struct ActiveStateMachine: Sendable {
                 from: request.sender,
                 sequence: request.sequence,
                 local: local,
-                votingSince: votingSince,
                 now: now
             )
             if isConfirmed == true { response.confirmed.append(entry.pool) }
@@ -151,7 +154,7 @@ package struct ActiveStateMachine: Sendable {
         if states.values.contains(where: { $0.status.gate.isExpired(now: now) }) { resumeAfterPause(now: now) }
         advance(inputs, now: now, unixMilliseconds: unixMilliseconds)
         var new: ActiveReport = report
-        (new.entries, new.isVoter) = (inputs.compactMap { states[$0.pool]?.entry }, votingSince != nil)
+        (new.entries, new.isVoter) = (inputs.compactMap { states[$0.pool]?.entry }, isVoter(now: now))
         new.missing = peers.compactMap { $1.failingSince == nil ? nil : $0.name }.sorted()
         if new != report { new.sequence += 1 }
         report = new
@@ -206,7 +209,7 @@ package struct ActiveStateMachine: Sendable {
             local: report.sender,
             host: report.host ?? "",
             hosts: hosts,
-            votingSince: votingSince,
+            isVoter: isVoter(now: now),
             nextSequence: report.sequence + 1,
             acknowledged: reachable.values.filter { !$0.isFailing }.map(\.acknowledged).min() ?? .max,
             unreachable: peers.keys.filter { reachable[$0] == nil }.map(\.name),

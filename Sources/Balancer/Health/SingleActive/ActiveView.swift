@@ -17,8 +17,8 @@ struct ActiveView {
     let host: String
     /// The hosts of all members by member name, including dead members; empty without a cluster.
     let hosts: [String: String]
-    /// When this node became its host's voter, or nil if it is not.
-    let votingSince: Duration?
+    /// Whether this node votes for its host.
+    let isVoter: Bool
     /// The sequence number of the next changed report.
     let nextSequence: UInt64
     /// The highest sequence number that all reachable members have acknowledged.
@@ -84,7 +84,7 @@ struct ActiveView {
         if quorum * 2 <= knownHostCount {
             warnings.append("quorum \(quorum) is not above half of the \(knownHostCount) hosts")
         }
-        var voting: Set<String> = votingSince == nil ? [] : [host]
+        var voting: Set<String> = isVoter ? [host] : []
         for other in others where other.isVoter && !voting.insert(other.host).inserted {
             warnings.append("\(other.member.name) is a second voter for host \(other.host); give it its own node.host")
         }
