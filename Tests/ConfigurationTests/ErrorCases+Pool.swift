@@ -117,7 +117,8 @@ extension ErrorMessageTests {
             pools.other: must be a mapping with the keys algorithm, hash_key, backends, health_check, \
             passive_health, keepalive, timeouts, queue, critical, slow_start, panic_threshold, sticky, send_proxy, tls, \
             protocol, concurrent_streams, retries, max_connections, on_down, drain_deadline, drain_tunnels, abort_on_close, \
-            request_buffering, hash_balance_factor, zone_routing, source_addresses, strict_health, single_active, \
+            request_buffering, response_buffering, \
+            hash_balance_factor, zone_routing, source_addresses, strict_health, single_active, \
             got nothing; indent its contents, or remove the key
             """
         ),

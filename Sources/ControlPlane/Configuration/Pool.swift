@@ -103,6 +103,10 @@ package struct Pool: Sendable, Equatable {
         ///
         /// Default false: bodies are streamed.
         package var buffersRequests = false
+        /// Whether a response is read ahead of a slow client, as far as space allows, to free its backend.
+        ///
+        /// Default false: the backend sends at the client's pace.
+        package var buffersResponses: Bool = false
         /// What happens to proxied TCP connections when their backend fails its health checks.
         ///
         /// Default `keep`, as in HAProxy and Envoy: the connection may still work, and closing it loses its state.

@@ -184,6 +184,14 @@ enum NodeMetricCatalog {
         },
         .counter("apus_request_bytes_total", "Payload bytes of requests.") { $0.requestBytes },
         .counter("apus_response_bytes_total", "Bytes of responses, heads included.") { $0.responseBytes },
+        .gauge("apus_response_buffer_bytes", "Memory that response_buffering holds for slow clients.") {
+            $0.responseBufferBytes
+        },
+        .counter(
+            "apus_response_buffer_overflows_total",
+            "Responses that exceeded a limit of response_buffering.",
+            by: "limit"
+        ) { $0.responseBufferOverflows },
         .counter("apus_sticky_requests_total", "Requests, by sticky cookie result.", by: "result") {
             $0.requestsByStickyOutcome
         },

@@ -52,6 +52,10 @@ package struct PoolReport: Sendable, Equatable {
     package var droppedMirrorRequests = 0
     /// The number of retries that the pool's retry budget or retry limit prevented.
     package var retriesRejected = 0
+    /// The bytes that `response_buffering` holds for slow clients; nil without that setting.
+    package var responseBufferBytes: Int?
+    /// The responses that reached a limit of `response_buffering`, by that limit; empty without the setting.
+    package var responseBufferOverflows: [String: Int] = [:]
     /// How often `hash_balance_factor` diverted a request from the backend that it hashed to; nil without that setting.
     package var hashOverflows: Int?
 

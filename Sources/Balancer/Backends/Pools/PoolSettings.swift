@@ -41,6 +41,8 @@ package final class PoolSettings: Sendable {
     package let abortsOnClientHalfClose: Bool
     /// Whether request bodies are buffered before a backend gets the request.
     package let buffersRequests: Bool
+    /// Whether responses are read ahead of slow clients.
+    package let buffersResponses: Bool
     /// The version of the PROXY header that connections begin with; nil for none.
     package let proxyProtocolVersion: ProxyProtocolHeader.Version?
     /// Whether each request's host is sent to the backend as the TLS server name.
@@ -79,6 +81,7 @@ package final class PoolSettings: Sendable {
         self.maxConcurrentStreams = pool.maxConcurrentStreams
         self.abortsOnClientHalfClose = pool.abortsOnClientHalfClose
         self.buffersRequests = pool.buffersRequests
+        self.buffersResponses = pool.buffersResponses
         self.proxyProtocolVersion = pool.proxyProtocolVersion.map { ProxyProtocolHeader.Version($0) }
         self.usesHostAsSNI = pool.tls?.usesRequestHostForSNI == true
         self.limitsReuseToSameClientOrHost = self.proxyProtocolVersion != nil || self.usesHostAsSNI

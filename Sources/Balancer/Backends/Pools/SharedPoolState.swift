@@ -49,6 +49,10 @@ package final class SharedPoolState: Sendable {
     /// The per-backend load cap for hash balancing, set by `hash_balance_factor`, or nil if there is none.
     package let hashLoadBound: ConsistentHashLoadBound?
     package let outageTracker: PoolOutageTracker
+    /// The pool's part of the node's budget for request data; kept across reloads.
+    package let requestBuffers: BufferBudget.Share
+    /// The pool's part of the node's budget for `response_buffering`; kept across reloads.
+    package let responseBuffers: BufferBudget.Share
     package let idleFlag = PoolIdleFlag()
     package let isClustered: Bool
     private let onConnectFailure: ConnectFailureHandler
@@ -102,6 +106,8 @@ package final class SharedPoolState: Sendable {
             ConsistentHashLoadBound(percent: $0, previous: previous?.hashLoadBound)
         }
         self.outageTracker = previous?.outageTracker ?? PoolOutageTracker()
+        self.requestBuffers = previous?.requestBuffers ?? BufferBudget.Share()
+        self.responseBuffers = previous?.responseBuffers ?? BufferBudget.Share()
         self.requestSlots = configuration.maxConnections.map { limit in
             let requestSlots = previous?.requestSlots ?? NonBlockingSemaphore()
             requestSlots.setLimit(limit)

@@ -23,6 +23,7 @@ package enum PoolKeys {
         Key("on_down", .cases(Pool.OnDown.self), .tenants), Key("drain_deadline", upToOneDay, .tenants),
         Key("drain_tunnels", .boolean, .tenants),
         Key("abort_on_close", .boolean, .tenants), Key("request_buffering", .boolean, .tenants),
+        Key("response_buffering", .boolean, .tenants),
         Key("hash_balance_factor", .integer(100...100_000), .tenants),
         Key("zone_routing", .cases(Pool.ZoneRouting.self), .tenants),
         Key("source_addresses", .list(.string("an IP address such as 10.0.1.5")), .rollouts),
