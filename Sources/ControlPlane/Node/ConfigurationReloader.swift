@@ -182,7 +182,8 @@ final class ConfigurationReloader: Sendable {
         do {
             try await self.proxy.reload(
                 await self.discovery.apply(newConfiguration.effectiveConfiguration),
-                cause: cause
+                cause: cause,
+                onApplied: { self.recordAsActive(newConfiguration) }
             )
         } catch let incomplete as PartialReloadError {
             failure = incomplete.underlyingError
@@ -191,7 +192,6 @@ final class ConfigurationReloader: Sendable {
             await self.resolveBackends()
             throw error
         }
-        self.recordAsActive(newConfiguration)
         return failure
     }
 

@@ -44,9 +44,12 @@ extension ProxyServer {
     /// - Parameters:
     ///   - configuration: The new configuration.
     ///   - cause: The trigger of the reload.
+    ///   - onApplied: Called once the configuration is in effect, before any report shows it.
     /// - Throws: ``ListeningSocket/Failure``, an error for invalid sticky cookie keys, or `CancellationError`.
     ///   ``PartialReloadError`` means that everything was applied except a listener that could not be registered.
-    package func reload(_ configuration: Configuration, cause: ReloadCause = .file) async throws {
+    package func reload(_ configuration: Configuration, cause: ReloadCause = .file, onApplied: () -> Void = {})
+        async throws
+    {
         // If the node is still starting, delay the reload until its listeners are accepting, which takes seconds at most.
         while !self.state.withLockedValue({ $0.areAllListenersAccepting }) {
             try await Task.sleep(for: .milliseconds(10))
@@ -87,33 +90,45 @@ extension ProxyServer {
                 new.allSatisfy(\.sharedPool.isAnyBackendUpOrAllChecked) && changes.allSatisfy(\.isReadyToApply)
             }
         }
-        let pools = patch.map(\.sharedPool)
-        let snapshots = try await self.controlLoop.submit {
-            for change in changes { self.clusterBridge.replaceBackends(of: change.supervisor, with: change.backends) }
-            for supervisor in replaced { supervisor.stop() }
-            self.clusterBridge.setPools(patch)
-            return new.snapshotsByPoolID
-        }.get()
+        let failure: (any Error)? = try await self.reportBarrier.hold {
+            let snapshots = try await self.controlLoop.submit {
+                for change in changes {
+                    self.clusterBridge.replaceBackends(of: change.supervisor, with: change.backends)
+                }
+                for supervisor in replaced { supervisor.stop() }
+                self.clusterBridge.setPools(patch)
+                return new.snapshotsByPoolID
+            }.get()
+            try await self.switchWorkers(to: patch.map(\.sharedPool), plan, snapshots: snapshots, renewedTLS: renewed)
+            // Health check results may have arrived before the event loops knew the new pools.
+            try await self.controlLoop.submit { for supervisor in new { supervisor.publishSnapshot() } }.get()
+            self.state.withLockedValue { state in
+                state.apply(configuration, by: patch)
+                state.listeners = plan.keptListeners
+            }
+            self.listenerResources.mapLoader.stopWatchingFiles(notUsedBy: configuration)
+            for listener in plan.keptListeners { listener.concurrencyLimits.apply(listener.configuration) }
+            await self.updateHTTP3Acceptors(addingSocketsByListener: plan.quicSocketsByListener)
+            defer { onApplied() }
+            return await self.openAllReturningFirstError(plan.addedListeners)
+        }
+        await self.closeRemovedListeners(plan.removed)
+        if let failure { throw PartialReloadError(underlyingError: failure) }
+    }
+
+    private func switchWorkers(
+        to pools: ListPatch<SharedPoolState>,
+        _ plan: ListenerReloadPlan,
+        snapshots: [ObjectIdentifier: PoolSnapshot],
+        renewedTLS: [BackendTLS]
+    ) async throws {
         for worker in self.workers {
             try await worker.eventLoop.submit {
                 worker.applyPoolChanges(pools, snapshots: snapshots, listenerSettings: plan.settingsByOldName)
                 worker.applyPeerPolicies(plan.peerPolicies)
-                worker.certificatesChanged(of: renewed)
+                worker.certificatesChanged(of: renewedTLS)
             }.get()
         }
-        // Publish the new pools' state again, since health check results may have arrived before the event loops knew
-        // these pools.
-        try await self.controlLoop.submit { for supervisor in new { supervisor.publishSnapshot() } }.get()
-        self.state.withLockedValue { state in
-            state.apply(configuration, by: patch)
-            state.listeners = plan.keptListeners
-        }
-        self.listenerResources.mapLoader.stopWatchingFiles(notUsedBy: configuration)
-        for listener in plan.keptListeners { listener.concurrencyLimits.apply(listener.configuration) }
-        await self.updateHTTP3Acceptors(addingSocketsByListener: plan.quicSocketsByListener)
-        let failure = await self.openAllReturningFirstError(plan.addedListeners)
-        await self.closeRemovedListeners(plan.removed)
-        if let failure { throw PartialReloadError(underlyingError: failure) }
     }
 
     /// Starts checking new pools, and the backends that changed pools have gained.

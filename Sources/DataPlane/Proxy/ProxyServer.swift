@@ -42,6 +42,7 @@ package final class ProxyServer: Sendable {
     package let authKeyRefresher: AuthKeyRefresher
     private let certificateMonitor: CertificateFileMonitor
     let state: NIOLockedValueBox<State>
+    let reportBarrier: ReportBarrier = ReportBarrier()
 
     package var bans: BanTable { self.listenerResources.bans }
     package var oidcSessions: OIDCSessionRegistry { self.listenerResources.oidcSessions }

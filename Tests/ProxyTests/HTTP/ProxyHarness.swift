@@ -51,7 +51,7 @@ final class ProxyHarness {
     let clock: LoopClock
     let server: ProxyServer
     let connector: FakeConnector
-    private let executor = HarnessExecutor()
+    let executor = HarnessExecutor()
     private let listenerKeys: String
     /// All connections so far.
     private(set) var wires: [FakeConnection] = []

@@ -26,13 +26,9 @@ enum ControlRoutes {
             get("/v1/status") { try .json(await handlers.status()) },
             get("/v1/members") { try .json(MembersDocument(members: await handlers.members())) },
             get("/v1/pools") {
-                let sourceErrors = handlers.configurationSourceErrors()
-                return try .json(
-                    PoolsDocument(
-                        pools: await handlers.pools(),
-                        sourceErrors: sourceErrors.isEmpty ? nil : sourceErrors
-                    )
-                )
+                // The pools come first, since their report waits for a reload that also changes the errors.
+                let (pools, sourceErrors) = (await handlers.pools(), handlers.configurationSourceErrors())
+                return try .json(PoolsDocument(pools: pools, sourceErrors: sourceErrors.isEmpty ? nil : sourceErrors))
             },
             .init(method: .GET, path: .backend, accessLevel: .report) { try await backendStatusResponse($0, handlers) },
             get("/v1/additions") {

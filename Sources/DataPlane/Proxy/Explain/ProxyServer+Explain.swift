@@ -11,8 +11,8 @@ extension ProxyServer {
     /// - Throws: `InvalidDryRunQueryError` if the query is invalid.
     package func explain(_ query: RequestDryRunQuery) async throws -> RequestDryRunReport {
         let request = try SimulatedRequest(query)
+        let listeners = await self.withSettledState { $0.configuration.listeners }
         let (bound, worker) = (self.listenerAddresses, self.workers[0])
-        let listeners = self.state.withLockedValue { $0.configuration.listeners }
         let name = try request.selectListener(among: listeners) { listener in
             bound.filter { $0.name == listener.name }.map(\.address)
         }.name
@@ -65,7 +65,7 @@ extension ProxyServer {
             }
             return HTTPRequestDryRun(request, at: listener, on: worker, extending: connection.explanation).start()
         }.get().get()
-        report.redact(self.state.withLockedValue { $0.configuration.secrets }, requestHead: request.head)
+        report.redact(await self.withSettledState { $0.configuration.secrets }, requestHead: request.head)
         return report
     }
 }

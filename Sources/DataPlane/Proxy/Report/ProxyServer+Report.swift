@@ -70,7 +70,7 @@ extension ProxyServer {
     /// Unless `includesAllBackends` is set, Ingress and container pools without health checks omit their backends
     /// until their first request, since there may be tens of thousands.
     package func report(includesAllBackends: Bool, onPoolBatch: ([PoolReport]) -> Void) async -> NodeReport {
-        let (supervisors, listeners, secured) = self.state.withLockedValue { state in
+        let (supervisors, listeners, secured) = await self.withSettledState { state in
             (state.supervisors, state.describeListeners(), state.listeners)
         }
         var report = NodeReport()
@@ -150,7 +150,7 @@ extension ProxyServer {
     ///
     /// Other backends are skipped, so it is fast even for a large pool.
     package func report(ofBackend name: String, inPool poolName: String) async -> [BackendReport]? {
-        let supervisors = self.state.withLockedValue { $0.supervisors }
+        let supervisors = await self.withSettledState { $0.supervisors }
         guard let supervisor = supervisors.first(where: { $0.sharedPool.settings.name == poolName }),
             let supervision = try? await self.controlLoop.submit({ SupervisorState(supervisor, of: self) }).get()
         else { return nil }
