@@ -144,6 +144,15 @@ import Testing
         #expect(machine.attemptFailed(.refused) == .respond(.connectionTerminated))
     }
 
+    @Test func retired_connections_count_as_attempts_only_beyond_their_limit() {
+        var machine = machine(idempotent: false, body: true)
+        let actions = (0..<200).map { _ in
+            machine.upstreamAttached(reused: false)
+            return machine.attemptFailed(.retired)
+        }
+        #expect(actions.firstIndex(of: .respond(.connectionTerminated)) == 103)
+    }
+
     @Test func new_connection_closing_after_a_stale_one_retries_another_backend() {
         var machine = machine()
         machine.upstreamAttached(reused: true)

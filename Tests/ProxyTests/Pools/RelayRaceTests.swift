@@ -57,6 +57,25 @@ import Testing
         #expect(harness.pool.backends[0].shared.connections.openCount == 1)
     }
 
+    @Test func an_unsent_post_does_not_return_to_a_backend_that_was_drained_meanwhile() throws {
+        let harness = try harness()
+        defer { harness.end() }
+        let stale = try connect(harness)
+        let client = try harness.client(worker: 1)
+        client.send(Self.get)
+        for _ in 0..<2 {
+            stale.send(Self.empty)
+            harness.settle()
+        }
+        _ = (client.takeText(), stale.takeText())
+        stale.finish()
+        client.send(Self.post)
+        _ = client.deliver()
+        #expect(harness.inFlight == [1])
+        harness.drain([0])
+        #expect(stale.text == "" && harness.connector.pendingConnects.isEmpty && harness.inFlight == [0])
+    }
+
     @Test(arguments: 0..<8, [false, true])
     func a_post_survives_a_goaway_unless_it_was_written(hops: Int, closes: Bool) throws {
         let harness = try harness(", protocol: h2")

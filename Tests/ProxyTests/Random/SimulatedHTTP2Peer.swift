@@ -113,9 +113,9 @@ final class SimulatedHTTP2Peer {
         self.send([Frame(type: Frame.Kind.reset, stream: id, payload: Frame.number(code, 4))])
     }
 
-    /// Sends GOAWAY.
-    func goAway() {
-        let last = Frame.number(self.streams.keys.max() ?? 0, 4)
+    /// Sends GOAWAY, which refuses the streams above `lastStream`.
+    func goAway(lastStream: Int? = nil) {
+        let last = Frame.number(lastStream ?? self.streams.keys.max() ?? 0, 4)
         self.send([Frame(type: Frame.Kind.goAway, payload: last + Frame.number(0, 4))])
     }
 

@@ -98,7 +98,7 @@ extension HTTP2Session {
             stream?.bodyEnded()
         case NGHTTP2_SETTINGS.rawValue where !endsStream: self.settingsArrived(frame.pointee.settings)
         case NGHTTP2_PING.rawValue where endsStream: self.pingAcknowledged()
-        case NGHTTP2_GOAWAY.rawValue: self.hasReceivedGoAway = true
+        case NGHTTP2_GOAWAY.rawValue: self.peerLastStreamID = frame.pointee.goaway.last_stream_id
         default: break
         }
         return self.goAwayCode == nil ? Self.callbackSuccess : NGHTTP2_ERR_CALLBACK_FAILURE.rawValue

@@ -30,8 +30,9 @@ package final class HTTP2Session: MultiplexedSession {
     package internal(set) var peerMaxConcurrentStreams: Int?
     /// Whether the peer supports extended CONNECT (RFC 8441); nil until its SETTINGS arrive.
     package internal(set) var supportsExtendedConnect: Bool?
-    /// Whether the peer has sent GOAWAY and accepts no new streams.
-    package internal(set) var hasReceivedGoAway = false
+    /// The highest stream ID that the peer may have processed according to its GOAWAY; nil before a GOAWAY.
+    package internal(set) var peerLastStreamID: Int32?
+    package var hasReceivedGoAway: Bool { self.peerLastStreamID != nil }
     /// The number of acknowledged PINGs.
     package internal(set) var pingAckCount = 0
     /// Extended CONNECT requests waiting for the peer's SETTINGS.

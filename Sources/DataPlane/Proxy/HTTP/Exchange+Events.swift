@@ -27,7 +27,9 @@ extension Exchange {
 
     func upstreamConnectFailed(error: any Error) {
         let now = self.worker.now
-        if case HTTP2BackendError.refused = error, let pool = self.pool {
+        if error is ConnectionRetiredError, let pool = self.pool {
+            self.perform(BackendFailover.attemptFailed(self, .retired, pool: pool, now: now), now: now)
+        } else if case HTTP2BackendError.refused = error, let pool = self.pool {
             // The HTTP/2 connection closed just before this request's stream was opened, so treat the request as
             // refused rather than as a connect failure.
             self.perform(BackendFailover.attemptFailed(self, .refused, pool: pool, now: now), now: now)

@@ -67,6 +67,8 @@ struct ExchangeStateMachine {
         case reset
         /// The backend signaled that it did not process the request.
         case refused
+        /// The backend accepted earlier requests on the connection, and ended it without processing this one.
+        case retired
     }
 
     /// What to do about a failed attempt.
@@ -114,6 +116,10 @@ struct ExchangeStateMachine {
 
     /// The maximum number of interim responses before the final one.
     static let maxInterimResponses = 16
+    /// The number of retired connections that do not count toward a request's attempts.
+    ///
+    /// A new HTTP/2 connection starts with up to 100 requests, of which the backend may accept only one.
+    static let maxRetiredConnections: UInt8 = 100
 
     private(set) var request = RequestState.idle
     private(set) var upstream = UpstreamState.none
@@ -137,6 +143,7 @@ struct ExchangeStateMachine {
     private var mayHaveReachedBackend = false
     /// Whether this request has already hit a stale keep-alive connection.
     private var hitStaleConnection = false
+    private var retiredConnectionCount: UInt8 = 0
     private var interimResponseCount = 0
     private var upstreamKeepAlive = false
 
@@ -159,6 +166,7 @@ struct ExchangeStateMachine {
         self.attemptCount = 0
         self.mayHaveReachedBackend = false
         self.hitStaleConnection = false
+        self.retiredConnectionCount = 0
         self.interimResponseCount = 0
         self.upstreamKeepAlive = false
     }
@@ -197,14 +205,6 @@ struct ExchangeStateMachine {
         if self.upstream != .connecting { self.attemptCount += 1 }
         self.upstream = .attached(reused: reused)
         self.mayHaveReachedBackend = true
-    }
-
-    /// Forgets an attempt that wrote nothing to the backend, or returns false if the request cannot be repeated.
-    mutating func tryUndoUnsentAttempt() -> Bool {
-        guard self.isReplayable else { return false }
-        self.attemptCount -= 1
-        if self.attemptCount == 0 { self.mayHaveReachedBackend = false }
-        return true
     }
 
     /// Whether the request may wait for an unreachable backend to recover.
@@ -247,6 +247,10 @@ struct ExchangeStateMachine {
     ) -> FailureAction {
         let previous = self.upstream
         self.upstream = .none
+        if failure == .retired, self.retiredConnectionCount < Self.maxRetiredConnections {
+            self.retiredConnectionCount += 1
+            self.attemptCount -= 1
+        }
         let mayTryAgain = self.attemptCount < self.retryRules.maxAttempts
         switch failure {
         case .connect(let reason):
@@ -264,7 +268,7 @@ struct ExchangeStateMachine {
             }
             let shouldRetry = mayTryAgain && self.retryRules.retriesOnConnectionReset && hasRetryBudget()
             return shouldRetry ? .retryOnOtherBackend : .respond(.connectionTerminated)
-        case .refused:
+        case .refused, .retired:
             guard mayTryAgain, self.isReplayable else { return .respond(.connectionTerminated) }
             self.mayHaveReachedBackend = false
             return .retryOnNewConnection
@@ -274,7 +278,7 @@ struct ExchangeStateMachine {
     /// Whether the failure is due to a reused connection that was closing or refusing streams, not to the backend.
     func isStaleConnectionFailure(_ failure: AttemptFailure) -> Bool {
         switch failure {
-        case .refused: true
+        case .refused, .retired: true
         case .closed, .reset: self.upstream == .attached(reused: true)
         case .connect: false
         }

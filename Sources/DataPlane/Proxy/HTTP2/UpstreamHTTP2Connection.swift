@@ -118,8 +118,7 @@ final class UpstreamHTTP2Connection: HTTP2Connection, @unchecked Sendable {
         while self.canSendFrames, !self.pendingStreamRequesters.isEmpty {
             for requester in self.takePendingStreamRequesters() {
                 guard !self.isClosed else {
-                    // The connection closed before the backend saw this request, so it is safe to retry.
-                    requester.streamFailed(HTTP2BackendError.refused)
+                    requester.streamFailed(self.unsentRequestError)
                     continue
                 }
                 requester.streamOpened(
@@ -195,9 +194,13 @@ final class UpstreamHTTP2Connection: HTTP2Connection, @unchecked Sendable {
         self.endIdle()
         self.isCounted = false
         self.connectionPool.remove(self)
-        let reason: any Error =
-            self.canSendFrames ? HTTP2BackendError.refused : self.connectionError ?? ChannelError.eof
-        for requester in self.takePendingStreamRequesters() { requester.streamFailed(reason) }
+        for requester in self.takePendingStreamRequesters() { requester.streamFailed(self.unsentRequestError) }
+    }
+
+    /// The error of a request that was still waiting for its stream when the connection closed.
+    private var unsentRequestError: any Error {
+        guard self.canSendFrames else { return self.connectionError ?? ChannelError.eof }
+        return self.stateMachine.hasCompletedStream ? ConnectionRetiredError() : HTTP2BackendError.refused
     }
 
     // MARK: Events of the connection

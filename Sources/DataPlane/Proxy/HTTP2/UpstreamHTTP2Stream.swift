@@ -72,10 +72,19 @@ final class UpstreamHTTP2Stream: StreamConnectionAdapter, @unchecked Sendable {
                 // Report the HTTP/2 connection's error unless the stream has already failed.
                 self.failure = self.failure ?? failure
             } else if !self.connection.isClosed {
-                let isRefused = self.stream.closeErrorCode == .refusedStream
-                self.failure = self.failure ?? (isRefused ? HTTP2BackendError.refused : .reset)
+                self.failure = self.failure ?? self.resetError
             }
         }
         self.connection.streamEnded()
+    }
+
+    /// The error of a stream that the backend ended with RST_STREAM or GOAWAY.
+    private var resetError: any Error {
+        guard self.stream.closeErrorCode == .refusedStream else { return HTTP2BackendError.reset }
+        // A backend that refuses even the first stream of a connection would do the same on the next connection.
+        guard self.connection.session.peerLastStreamID ?? 0 > 0, (self.stream as? HTTP2Stream)?.id != 1 else {
+            return HTTP2BackendError.refused
+        }
+        return ConnectionRetiredError()
     }
 }

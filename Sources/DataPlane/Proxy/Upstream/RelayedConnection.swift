@@ -6,9 +6,6 @@ import Synchronization
 ///
 /// Two hops between threads cost far less than a new handshake. Confined to the borrowing loop.
 final class RelayedConnection: Connection, @unchecked Sendable {
-    /// The connection ended before any of the request was written, so the request may be sent on another.
-    struct NotSent: Error {}
-
     private enum Phase {
         /// No request has been flushed since the last response.
         case idle
@@ -25,7 +22,7 @@ final class RelayedConnection: Connection, @unchecked Sendable {
     private var isDetached: Bool = false
     private var phase: Phase = .idle
 
-    /// Whether the connection can still end with ``NotSent``.
+    /// Whether the connection can still end with ``ConnectionRetiredError``.
     var mayRefuseRequest: Bool { self.phase != .started }
 
     init(_ relay: ConnectionRelay, on eventLoop: any EventLoop) {
@@ -60,7 +57,7 @@ final class RelayedConnection: Connection, @unchecked Sendable {
             case _ where self.mayRefuseRequest:
                 self.isDetached = true
                 self.relay.perform { $0.close() }
-                self.delegate.take()?.connectionEnded(NotSent())
+                self.delegate.take()?.connectionEnded(ConnectionRetiredError())
             case .bytes(let bytes):
                 self.relay.unreadInputCount.subtract(1, ordering: .relaxed)
                 self.delegate?.received(bytes)

@@ -13,7 +13,7 @@ enum BackendFailover {
         case wait
         /// Send the request to the selected backend.
         case send(BackendLease, PerLoopPoolState)
-        /// Continue on a new connection to the same backend, because the last one could not carry the request.
+        /// Continue the attempt over HTTP/1.1, because the backend cannot tunnel over HTTP/2.
         case reconnect(PerLoopBackendState, PerLoopPoolState)
         /// Pick a backend again, and fail with this reason if none is left.
         case pick(PerLoopPoolState, orFailWith: LocalResponseReason)
@@ -43,10 +43,6 @@ enum BackendFailover {
         now: UInt64
     ) -> Step {
         guard let pool = exchange.pool else { return .wait }
-        if error is RelayedConnection.NotSent, exchange.stateMachine.tryUndoUnsentAttempt() {
-            exchange.needsNewUpstreamConnection = true
-            return .reconnect(upstream.backend, pool)
-        }
         if exchange.stateMachine.isTunnel { return .finish(Tunnel.backendClosed(of: exchange, error: error)) }
         if exchange.stateMachine.response == .receivingBody {
             return self.closedDuringResponse(exchange, upstream, error: error)
@@ -58,6 +54,7 @@ enum BackendFailover {
             }
             return self.backendFailed(exchange, .responseIncomplete)
         }
+        if error is ConnectionRetiredError { return self.attemptFailed(exchange, .retired, pool: pool, now: now) }
         if let failure = error as? HTTP2BackendError {
             return self.streamFailed(exchange, failure, pool: pool, now: now)
         }
@@ -104,7 +101,7 @@ enum BackendFailover {
         pool: PerLoopPoolState,
         now: UInt64
     ) -> Step {
-        let cause = failure.reason.isBackendFailure ? BackendFailure(failure) : nil
+        let cause: BackendFailure? = failure.backendFailure
         let isStale = exchange.stateMachine.isStaleConnectionFailure(failure)
         if RequestHedging.fallBackToEarlierAttempt(exchange, after: cause, mayRetrySameBackend: isStale, now: now) {
             return .wait
@@ -226,20 +223,19 @@ extension ExchangeStateMachine.AttemptFailure {
     var reason: LocalResponseReason {
         switch self {
         case .connect(let reason): reason
-        case .closed, .reset, .refused: .connectionTerminated
+        case .closed, .reset, .refused, .retired: .connectionTerminated
         }
     }
-}
 
-extension BackendFailure {
-    init(_ attempt: ExchangeStateMachine.AttemptFailure) {
-        self =
-            switch attempt {
-            case .connect, .closed: .connection(attempt.reason)
-            // A reset or refused HTTP/2 stream leaves its connection intact, so count it as an invalid response instead
-            // of a connection failure.
-            case .reset, .refused: .invalid
-            }
+    /// The failure to count against the backend, or nil if the backend is not to blame.
+    var backendFailure: BackendFailure? {
+        switch self {
+        case .connect, .closed: self.reason.isBackendFailure ? .connection(self.reason) : nil
+        // A reset or refused HTTP/2 stream leaves its connection intact, so count it as an invalid response instead
+        // of a connection failure.
+        case .reset, .refused: .invalid
+        case .retired: nil
+        }
     }
 }
 
