@@ -117,7 +117,8 @@ final class Backend: Sendable {
             let fd = Glibc.accept(descriptor, nil, nil)
             if fd < 0, errno == EINTR || errno == ECONNABORTED { continue }
             guard fd >= 0 else { break }
-            TestSocket.setDeadline(seconds: TestSocket.deadlineSeconds, on: fd)
+            // A test that waits for the node to close this connection must time out before the backend closes it.
+            TestSocket.setDeadline(seconds: 2 * TestSocket.deadlineSeconds, on: fd)
             TestSocket.set(CInt(TCP_NODELAY), to: 1, level: CInt(IPPROTO_TCP), on: fd)
             let index = record.update { record in
                 record.connections += 1

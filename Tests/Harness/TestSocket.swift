@@ -18,6 +18,20 @@ enum WireError: Error, Equatable {
     case system(String, CInt)
 }
 
+/// Returns the result of `body`, or nil if its connection fails.
+///
+/// Unlike `try?`, it rethrows a timeout, so that a connection that stays open does not pass for a closed one.
+@discardableResult
+func unlessClosed<Value>(_ body: () throws -> Value) throws -> Value? {
+    do {
+        return try body()
+    } catch WireError.hang(let step) {
+        throw WireError.hang(step)
+    } catch {
+        return nil
+    }
+}
+
 /// Blocking stream sockets whose calls all have a deadline.
 enum TestSocket {
     /// The timeout for each test step.

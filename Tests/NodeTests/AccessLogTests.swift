@@ -230,7 +230,7 @@ struct AccessLogTests {
         let lines = try await lines(backend) { node in
             let cut = try node.client()
             try cut.send(Request.get("/cut"))
-            _ = try? cut.stream.readToEnd()
+            try unlessClosed { try cut.stream.readToEnd() }
             let gone = try node.client()
             try gone.send("POST /gone HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\nabc")
             try backend.record.wait("the request") { $0.requests.count == 2 }

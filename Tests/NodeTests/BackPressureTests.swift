@@ -212,7 +212,7 @@ struct BackPressureTests {
             try client.send(Request.get())
             try backend.record.wait("the upstream connection's end") { $0.ended == [0] }
             #expect(try client.stream.readHead()?.status == 200)
-            let count = (try? client.stream.drainToEnd()) ?? 0
+            let count = try unlessClosed { try client.stream.drainToEnd() } ?? 0
             #expect(count < Self.total)
         }
     }

@@ -65,7 +65,7 @@ struct BrokenPageTests {
     private func sendRequest(_ node: RunningNode, _ path: String, from host: String = "127.0.0.1") throws {
         let client = try Client(node.endpoint, from: .ip(host, port: 0))
         try client.send(Request.get(path, "Connection: close"))
-        _ = try? client.stream.readToEnd()
+        try unlessClosed { try client.stream.readToEnd() }
     }
 
     /// The number of ejections, once the control loop has processed all failures.

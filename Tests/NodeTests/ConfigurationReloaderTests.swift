@@ -197,7 +197,7 @@ struct ConfigurationReloaderTests {
             #expect(try Client(more).get().status == 200)
             #expect(try node.get().status == 200)
             try await node.reload(yaml([backend.address]))
-            #expect(throws: (any Error).self) { try Client(more).get().status }
+            #expect(try unlessClosed { try Client(more).get().status } == nil)
             #expect(try node.get().status == 200)
         }
     }

@@ -115,7 +115,7 @@ struct DrainTests {
             try client.send(Request.get("/held"))
             try backend.record.wait("the request") { $0.requests.count == 1 }
             await node.beginShutdown()
-            let rest = (try? client.stream.readToEnd()) ?? []
+            let rest = try unlessClosed { try client.stream.readToEnd() } ?? []
             #expect(!String(decoding: rest, as: UTF8.self).hasPrefix("HTTP/1.1 200"))
             try node.untilEnded()
         }

@@ -40,11 +40,19 @@ struct SharedStateTests {
         try await self.withNodes { cluster in
             try await self.start("a", in: cluster)
             _ = try self.ban(at: cluster.adminSocket(of: "a"))
-            let path = try cluster.write("bans-b.bin", "")
-            let node = try await self.start("b", in: cluster)
-            let hasTimedOut = node.warnings.now.contains { $0.contains("join_timeout") || $0.contains("is alone") }
-            #expect(try self.bans(at: cluster.adminSocket(of: "b")).contains("192.0.2.7") || hasTimedOut)
-            #expect(node.warnings.now.contains { $0.contains(path) } && access(path + ".damaged", F_OK) == 0)
+            // On a busy machine, the node may stop waiting for the cluster. Such a start proves nothing and is repeated.
+            for _ in 0..<10 {
+                let path = try cluster.write("bans-b.bin", "")
+                let node = try await self.start("b", in: cluster)
+                let hasBan = try self.bans(at: cluster.adminSocket(of: "b")).contains("192.0.2.7")
+                let warnings = node.warnings.now
+                #expect(warnings.contains { $0.contains(path) } && access(path + ".damaged", F_OK) == 0)
+                if hasBan { return }
+                try #require(warnings.contains { $0.contains("join_timeout") || $0.contains("is alone") })
+                await node.beginShutdown()
+                try node.untilEnded()
+            }
+            Issue.record("the node never had the ban when it became ready")
         }
     }
 

@@ -110,7 +110,7 @@ struct UpstreamFailureTests {
         try await serve(backend, pool: "timeouts: {idle: 100ms}") { node in
             let client = try node.client()
             try client.send(Request.get())
-            #expect(throws: WireError.self) { try client.response() }
+            #expect(try unlessClosed { try client.response() } == nil)
         }
     }
 

@@ -58,8 +58,9 @@ struct SharedSocketAcceptorTests {
     }
 
     /// Waits for something that another thread does.
-    private func until(_ condition: () -> Bool) {
+    private func until(sourceLocation: SourceLocation = #_sourceLocation, _ condition: () -> Bool) {
         for _ in 0..<20_000 where !condition() { usleep(1_000) }
+        if !condition() { Issue.record("timed out", sourceLocation: sourceLocation) }
     }
 
     @Test("each connection is accepted by exactly one of two acceptors")
@@ -127,7 +128,7 @@ struct SharedSocketAcceptorTests {
         // The acceptor joins the wait queue, but is on standby when it is woken.
         losing.shouldAccept = { capacityChecks.taken.wrappingAdd(1, ordering: .acquiringAndReleasing).oldValue == 0 }
         let acceptor = try SharedSocketAcceptor.start(listener.share, hooks: losing)
-        until { capacityChecks.now == 1 }
+        until { capacityChecks.now >= 1 }
         let client = listener.connect()
         until { capacityChecks.now >= 2 }
         let other = try SharedSocketAcceptor.start(listener.share, hooks: .init { second.take($0) })
@@ -169,7 +170,7 @@ struct SharedSocketAcceptorTests {
             capacityChecks.taken.wrappingAdd(1, ordering: .acquiringAndReleasing).oldValue == 0 || latch.now > 0
         }
         let acceptor = try SharedSocketAcceptor.start(listener.share, isShared: false, hooks: hooks)
-        until { capacityChecks.now == 1 }
+        until { capacityChecks.now >= 1 }
         let client = listener.connect()
         until { capacityChecks.now >= 3 }
         #expect(count.now == 0)

@@ -52,7 +52,7 @@ import Testing
         for _ in 0..<4 {
             #expect(try await self.client.send(.init(self.address(backend))).body == Array("ok".utf8))
             // The first connection closes after its response.
-            _ = await backend.untilConnectionsEnded(1)
+            #expect(await backend.untilConnectionsEnded(1))
         }
         #expect(backend.accepted == 2)
     }

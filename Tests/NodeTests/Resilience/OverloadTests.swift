@@ -203,7 +203,7 @@ struct OverloadTests {
             #expect(try client.stream.readHead()?.status == 200)
             var count = 0
             // Make progress between checks, but far below the minimum rate.
-            while count < total, (try? client.stream.read(1 << 16)) != nil {
+            while count < total, try unlessClosed({ try client.stream.read(1 << 16) }) != nil {
                 count += 1 << 16
                 usleep(10_000)
             }
@@ -223,7 +223,7 @@ struct OverloadTests {
             // More than the socket buffers hold.
             try client.send(String(repeating: Request.get("/own"), count: 50))
             var count = 0
-            while count < 50 * body.count, (try? client.stream.read(1 << 11)) != nil {
+            while count < 50 * body.count, try unlessClosed({ try client.stream.read(1 << 11) }) != nil {
                 count += 1 << 11
                 usleep(10_000)
             }

@@ -42,7 +42,7 @@ struct DatagramEndTests {
             for _ in 0..<100 { #expect(try client.exchange("b") == "one:b") }
             #expect(Set(backend.requests.now.map(\.port)).count == 1)
             try node.untilEnded()
-            #expect(throws: WireError.self) { try client.exchange("c") }
+            #expect(try unlessClosed { try client.exchange("c") } == nil)
         }
     }
 

@@ -59,7 +59,7 @@ struct DatagramReloadTests {
             #expect(try client.exchange("a") == "one:a")
             try await node.reload(datagramConfiguration([backend], listener: once))
             // Nobody listens there any more.
-            #expect(throws: WireError.self) { try client.exchange("b") }
+            #expect(try unlessClosed { try client.exchange("b") } == nil)
             #expect(try node.datagramClient().exchange("c") == "one:c")
         }
     }
@@ -90,7 +90,7 @@ struct DatagramReloadTests {
         let udp = datagramConfiguration([backend], address: "\(host):\(port)")
         try await serve(yaml: udp.replacing(", protocol: udp", with: "")) { node in
             try await node.untilReady()
-            #expect(throws: WireError.self) { try node.datagramClient(at: host).exchange("a") }
+            #expect(try unlessClosed { try node.datagramClient(at: host).exchange("a") } == nil)
             try await node.reload(udp)
             #expect(try node.datagramClient(at: host).exchange("b") == "one:b")
         }

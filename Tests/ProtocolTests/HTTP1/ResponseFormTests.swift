@@ -119,7 +119,7 @@ struct ResponseFormTests {
             _ = try client.stream.readHead()
             #expect(try client.stream.read(8) == Array("3\r\nabc\r\n".utf8))
             latch.open()
-            let rest = (try? client.stream.readToEnd()) ?? []
+            let rest = try unlessClosed { try client.stream.readToEnd() } ?? []
             #expect(rest.isEmpty)
         }
     }

@@ -43,7 +43,7 @@ struct GossipTCPClientTests {
             #expect(try front.line() == "early")
             let other = try Client(node.endpoint, from: .ip("127.0.0.2", port: 0))
             try other.send("early\r\n")
-            _ = try? other.stream.readToEnd()
+            try unlessClosed { try other.stream.readToEnd() }
             let refused = #"apus_listener_errors_total{listener="web",reason="malformed_proxy_header"}"#
             try await node.until(refused, is: 1)
             #expect(try node.client().line()?.hasPrefix("PROXY TCP4 127.0.0.1 ") == true)

@@ -148,7 +148,7 @@ struct StreamRoutingTests {
             }
             let plain = try node.client()
             try plain.send("no TLS\r\n")
-            _ = try? plain.stream.readToEnd()
+            try unlessClosed { try plain.stream.readToEnd() }
             try await node.until(#"apus_tls_handshakes_total{listener="web"}"#, is: 2)
             let failures = #"apus_tls_handshake_failures_total{listener="web",reason="protocol_error"}"#
             try await node.until(failures, is: 1)

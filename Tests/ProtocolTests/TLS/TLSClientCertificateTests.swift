@@ -113,7 +113,7 @@ struct TLSClientCertificateTests {
                 try #require(ContinuousClock.now < deadline, "sessions go on")
                 let next = try OpenSSLClient(node.port, ["-sess_in", session])
                 try? next.send(Request.get())
-                guard let response = try? next.response() else { break }
+                guard let response = try unlessClosed({ try next.response() }) else { break }
                 #expect(response.status == 200)
                 count += 1
             }
@@ -147,7 +147,7 @@ struct TLSClientCertificateTests {
         try await withClientAuth(backend, mode: "required") { node, _, _ in
             let client = try OpenSSLClient(node.port)
             try? client.send(Request.get())
-            #expect((try? client.response()) == nil)
+            #expect(try unlessClosed { try client.response() } == nil)
             try await node.until(failures, is: 1)
         }
         let other = try Backend.responding()
@@ -171,7 +171,7 @@ struct TLSClientCertificateTests {
         try await withClientAuth(backend, mode: mode) { node, _, _ in
             let client = try OpenSSLClient(node.port, ["-cert", theirs.certificate, "-key", theirs.key])
             try? client.send(Request.get())
-            #expect((try? client.response()) == nil)
+            #expect(try unlessClosed { try client.response() } == nil)
             try await node.until(
                 #"apus_tls_handshake_failures_total{listener="web",reason="client_certificate"}"#,
                 is: 1

@@ -45,7 +45,7 @@ struct TLSHandshakeTests {
         try await secured { node in
             let client = try node.client()
             try client.send([0x16, 3, 1, 0, 4, 9, 9, 9, 9])
-            _ = try? client.stream.readToEnd()
+            try unlessClosed { try client.stream.readToEnd() }
             try await node.until(failures("protocol_error"), is: 1)
         }
     }

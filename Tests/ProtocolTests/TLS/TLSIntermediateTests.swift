@@ -54,9 +54,9 @@ struct TLSIntermediateTests {
                     let server = try trusted.issue("server", "", usage: "serverAuth")
                     let late = try trusted.issue("late", seconds: -60)
                     for bad in [untrusted, server, late] {
-                        #expect(throws: (any Error).self, "\(bad.certificate)") { try response(bad) }
+                        #expect(try unlessClosed { try response(bad) } == nil, "\(bad.certificate)")
                     }
-                    #expect(throws: (any Error).self) { try response(untrusted, ["-cert_chain", other.certificate]) }
+                    #expect(try unlessClosed { try response(untrusted, ["-cert_chain", other.certificate]) } == nil)
                 }
             }
         }

@@ -15,9 +15,9 @@ struct TLSRevocationTests {
     private static let end =
         #"apus_tls_revocation_list_expiry_timestamp_seconds{listener="web",authority="CN=Test Authority"}"#
 
-    private func isServed(_ client: OpenSSLClient) -> Bool {
+    private func isServed(_ client: OpenSSLClient) throws -> Bool {
         try? client.send(Request.get())
-        return (try? client.response())?.status == 200
+        return try unlessClosed { try client.response() }?.status == 200
     }
 
     @Test("a new CRL rejects a certificate at once, even on open connections and resumed sessions")
@@ -45,10 +45,10 @@ struct TLSRevocationTests {
                 try #require(ContinuousClock.now < deadline, "the change is not noticed")
             }
             for version in ["-tls1_2", "-tls1_3"] {
-                #expect(!isServed(try OpenSSLClient(node.port, words(bad) + [version])))
-                #expect(isServed(try OpenSSLClient(node.port, words(good) + [version])))
+                #expect(try !isServed(OpenSSLClient(node.port, words(bad) + [version])))
+                #expect(try isServed(OpenSSLClient(node.port, words(good) + [version])))
             }
-            #expect(!isServed(try OpenSSLClient(node.port, ["-sess_in", session])))
+            #expect(try !isServed(OpenSSLClient(node.port, ["-sess_in", session])))
             try await node.until(Self.failures, is: 3)
             let now = Int(time(nil))
             #expect(try await (now - 3_600...now + 3_600).contains(node.metric(Self.end)))

@@ -111,17 +111,21 @@ struct OIDCSessionTests {
 
     @Test("a request after a long idle period waits for the refresh")
     func lateRequest() async throws {
-        try await OIDCTestSite.run("allow: {groups: ops}") { site, browser in
-            site.provider.change { $0.lifetime = 2 }
-            try await browser.logIn()
-            site.provider.change { $0.claims["groups"] = #"["dev"]"# }
-            // Token expiry can only be triggered by waiting.
-            try await Task.sleep(for: .seconds(2))
-            let begin = ContinuousClock.now
-            let status = try browser.open().status
-            // The node continues with the old claims if the refresh takes three seconds.
-            #expect(status == 403 || .now - begin >= .seconds(3))
+        var status = 0
+        // The node continues with the old claims if the refresh takes three seconds, so such a run is repeated.
+        for _ in 0..<10 where status != 403 {
+            try await OIDCTestSite.run("allow: {groups: ops}") { site, browser in
+                site.provider.change { $0.lifetime = 2 }
+                try await browser.logIn()
+                site.provider.change { $0.claims["groups"] = #"["dev"]"# }
+                // Token expiry can only be triggered by waiting.
+                try await Task.sleep(for: .seconds(2))
+                let begin = ContinuousClock.now
+                status = try browser.open().status
+                try #require(status == 403 || .now - begin >= .seconds(3))
+            }
         }
+        #expect(status == 403)
     }
 
     @Test("a session expires even if the browser keeps the cookie")

@@ -104,7 +104,7 @@ struct FileRouteTests {
             try client.send(Request.get("/long.txt"))
             _ = try node.client().get("/")
             truncate("\(directory.path)/long.txt", 10)
-            #expect(throws: (any Error).self) { try client.response() }
+            #expect(try unlessClosed { try client.response() } == nil)
         }
     }
 
