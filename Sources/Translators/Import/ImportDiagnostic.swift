@@ -42,7 +42,7 @@ package struct ImportDiagnostic: Hashable, Sendable {
     /// Whether a route or pool is closed or lacks a file, as opposed to a difference in tuning.
     package var needsAction: Bool { severity <= .fileMissing }
 
-    /// The advice for an unknown directive that closes nothing.
+    /// The advice for an unknown directive whose name does not suggest access control.
     static let unknownAdvice: String = "has no known equivalent, and was not checked for safety"
     /// The advice for a directive with bytes that were replaced by U+FFFD.
     static let encodingAdvice: String = "this text is not valid UTF-8: convert the file with iconv and import again"

@@ -29,7 +29,7 @@ extension EnvoyImporter {
         let uniqueName = NameSanitizer.uniqueName(name, taken: importedConfig.listeners.map(\.name))
         var listener = ImportedConfig.Listener(name: uniqueName, address: address.text)
         let chains = (document["filter_chains"]?.elements ?? []) + (document["default_filter_chain"].map { [$0] } ?? [])
-        var steps: [RoutingTreeNode] = unknownAccessSteps(in: document, messageType: "listener")
+        var steps: [RoutingTreeNode] = unknownAccessDenials(in: document, messageType: "listener")
         var isSecure = false
         for chain in chains {
             comments += reportUnsupportedFields(in: chain, messageType: "filter_chain")
@@ -66,7 +66,7 @@ extension EnvoyImporter {
         let others = self.nonSNIConditions(chain["filter_chain_match"])
         var guards: [RoutingTreeNode] =
             clientCertificateDenySteps(for: chain, among: chains, &listener)
-            + unknownAccessSteps(in: chain, messageType: "filter_chain")
+            + unknownAccessDenials(in: chain, messageType: "filter_chain")
         for filter in chain["filters"]?.elements ?? [] {
             let config = filter["typed_config"] ?? filter["config"] ?? filter
             switch filter["name"]?.text?.split(separator: ".").last {
@@ -75,7 +75,7 @@ extension EnvoyImporter {
                 steps.append(.group(.all([Self.hostnameCondition(names, .host), others]).simplified, inner))
             case "tcp_proxy":
                 listener.kind = .tcp
-                guards += unknownAccessSteps(in: config, messageType: "tcp_proxy")
+                guards += unknownAccessDenials(in: config, messageType: "tcp_proxy")
                 comments += reportUnsupportedFields(in: config, messageType: "tcp_proxy")
                 listener.settings["timeouts.idle"] = config["idle_timeout"]?.timeoutSetting ?? "1h"
                 if let clusters = tcpProxyClusterName(of: config) {
@@ -278,7 +278,7 @@ extension EnvoyImporter {
         if manager["server_header_transformation"]?.text ?? "OVERWRITE" == "OVERWRITE" {
             listener.settings["response_rules"] = [["headers": ["remove": "server"]]]
         }
-        var steps: [RoutingTreeNode] = unknownAccessSteps(in: manager, messageType: "http_connection_manager")
+        var steps: [RoutingTreeNode] = unknownAccessDenials(in: manager, messageType: "http_connection_manager")
         (jwtConfig, hasCORSFilter) = (nil, false)
         for filter in manager["http_filters"]?.elements ?? [] { steps += self.readHTTPFilter(filter, &listener) }
         guard let routes = manager["route_config"] else { return steps }

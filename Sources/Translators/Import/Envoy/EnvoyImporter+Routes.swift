@@ -107,7 +107,7 @@ extension EnvoyImporter {
         let denials: [RoutingTreeNode] = [
             (routeConfig, "route_config"), (virtualHost, "virtual_host"), (document, "route"),
         ]
-        .flatMap { unknownAccessSteps(in: $0, messageType: $1) }
+        .flatMap { unknownAccessDenials(in: $0, messageType: $1) }
         guard denials.isEmpty else { return .group(when, denials) }
         return routingStepWithJWTRules(for: route, when: when, routeAndAncestors: [document, virtualHost, routeConfig])
     }

@@ -4,12 +4,12 @@ import ApusConfiguration
 
 extension EnvoyImporter {
     /// Returns steps that deny all clients if an unread part of a message is likely to control access.
-    func unknownAccessSteps(in document: YAMLDocument, messageType: String) -> [RoutingTreeNode] {
+    func unknownAccessDenials(in document: YAMLDocument, messageType: String) -> [RoutingTreeNode] {
         document.entries.filter { entry in
             switch entry.key {
             case "listener_filters": entry.document.elements.contains(where: \.isLikelyAccessFilter)
             case "upgrade_configs": entry.document.containsAccessFilter
-            // Other overrides have no effect without their filter, which is imported or closes the listener.
+            // Other overrides have no effect without their filter, which is either imported or denies all clients.
             case "typed_per_filter_config": entry.document.filterConfig("basic_auth")?["users"] != nil
             default:
                 EnvoyFieldTable.rule(for: entry.key, inMessageType: messageType) == nil

@@ -1,8 +1,8 @@
-/// Follows the `.if` blocks of a file, and closes the sections whose access rules depend on them.
+/// Follows the `.if` blocks of a file, and denies all clients of a section whose access rules depend on them.
 ///
 /// Conditions are not evaluated. The importer reads the first branch, unless its condition mentions QUIC.
 struct HAProxyConditionalBlocks {
-    /// The keyword of the line that is inserted to close a section.
+    /// The keyword of the line that is inserted to deny all clients of a section.
     static let keyword: String = ".if"
 
     /// Whether the current branch of each open block is skipped, outermost first.
@@ -12,7 +12,7 @@ struct HAProxyConditionalBlocks {
     private var lines: [(line: HAProxyLine, isSkipped: Bool, header: [String])] = []
 
     /// Records the next line of the file, and returns whether to import it.
-    mutating func admits(_ line: HAProxyLine) -> Bool {
+    mutating func shouldImport(_ line: HAProxyLine) -> Bool {
         switch line.words[0] {
         case ".if": branches.append(line.text.contains("QUIC"))
         case ".elif", ".else": branches = branches.dropLast() + [true]
@@ -24,8 +24,8 @@ struct HAProxyConditionalBlocks {
         return !line.words[0].hasPrefix(".") && !branches.contains(true)
     }
 
-    /// Closes each section in which another choice of branches could deny more clients.
-    func close(_ sections: inout [HAProxySection]) {
+    /// Denies all clients of each section that another choice of branches could make stricter.
+    func denyUncertainAccess(in sections: inout [HAProxySection]) {
         for (line, isSkipped, header) in lines
         where ["defaults", "frontend", "backend", "listen"].contains(header.first) {
             guard let index = sections.lastIndex(where: { [$0.kind, $0.name] == header }) else { continue }

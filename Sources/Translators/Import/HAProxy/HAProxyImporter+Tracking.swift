@@ -27,10 +27,10 @@ extension HAProxyImporter {
         var check: Settings = source.settings["health_check"]?.settings ?? Settings()
         let targets: [Settings] = zip(servers, checked).compactMap { $0.checkTarget(tracking: $1, port: check["port"]) }
         // Only a check of the traffic port sends a PROXY header.
-        let needed: Setting? =
+        let proxyVersion: Setting? =
             check["port"] == nil && checked[0].checkTarget.isEmpty ? source.settings["send_proxy"] : nil
         guard targets.count == servers.count,
-            targets.allSatisfy({ ($0.isEmpty ? pool.settings["send_proxy"] : nil) == needed })
+            targets.allSatisfy({ ($0.isEmpty ? pool.settings["send_proxy"] : nil) == proxyVersion })
         else { return false }
 
         for index in servers.indices {

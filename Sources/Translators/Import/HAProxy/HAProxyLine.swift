@@ -111,7 +111,7 @@ struct HAProxySection {
             guard let first = words.first else { continue }
             let position = FilePosition(file: file, line: begin)
             let line: HAProxyLine = HAProxyLine(words: words, position: position)
-            guard conditionals.admits(line) else { continue }
+            guard conditionals.shouldImport(line) else { continue }
             if ImportSourceFormat.haproxySectionKeywords.contains(first) {
                 let section = Self(
                     kind: first,
@@ -124,7 +124,7 @@ struct HAProxySection {
                 sections[sections.count - 1].lines.append(line)
             }
         }
-        conditionals.close(&sections)
+        conditionals.denyUncertainAccess(in: &sections)
         return sections.filter { !$0.kind.isEmpty || !$0.lines.isEmpty }
     }
 

@@ -63,7 +63,7 @@ struct HAProxyRuleTranslator {
             .simplified
             if line.admitsClients {
                 if !when.hasUnknownCondition { allowed[kind, default: []].append(when) }
-                if when.hasUnknownCondition { reportDropped(line, kind: kind, before: lines[index...]) }
+                if when.hasUnknownCondition { reportLostAllowRule(line, kind: kind, before: lines[index...]) }
             } else if let limit = translateRateLimitRule(line, when: when) {
                 changes += limit
             } else if let passwords = translateBasicAuthRule(line, when: when) {
@@ -111,7 +111,7 @@ struct HAProxyRuleTranslator {
     }
 
     /// Reports an untranslatable `allow` rule if a later rule of its kind now denies the clients that it exempted.
-    private func reportDropped(_ line: HAProxyLine, kind: String, before laterRules: ArraySlice<HAProxyLine>) {
+    private func reportLostAllowRule(_ line: HAProxyLine, kind: String, before laterRules: ArraySlice<HAProxyLine>) {
         guard laterRules.contains(where: { $0.keyword.hasPrefix(kind) && $0.deniesClients }) else { return }
         let advice: String = "the condition has no equivalent, so later rules deny these clients: add a route for them"
         diagnostics.add(.denied, line.text, at: line.position, advice)

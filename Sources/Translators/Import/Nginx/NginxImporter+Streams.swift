@@ -58,14 +58,14 @@ extension NginxImporter {
         var steps = denySteps(in: scope)
         if scope.isOn("ssl_verify_client") { steps = [.route(.constant(true), .responding(withStatus: 403))] }
         let sendsProxyHeader: Bool = kind == .tcp && scope.isOn("proxy_protocol")
-        let retries: Bool = kind != .tcp || scope.isOn("proxy_next_upstream", default: true)
+        let mayRetry: Bool = kind != .tcp || scope.isOn("proxy_next_upstream", default: true)
         for directive in scope.enclosingBlocks.last ?? [] where directive.name == "proxy_pass" {
             directive.receipt.consume()
             steps += scope.possibleExpansions(of: directive.firstArgument).map { possible in
                 var target = NginxProxyPassTarget("tcp://" + possible.text, isGRPC: false)
                 target?.usesTLS = scope.isOn("proxy_ssl")
                 guard !possible.when.hasUnknownCondition, let target,
-                    let pool = findOrCreatePool(for: target, in: scope, variant: "\(sendsProxyHeader) \(retries)")
+                    let pool = findOrCreatePool(for: target, in: scope, variant: "\(sendsProxyHeader) \(mayRetry)")
                 else {
                     diagnostics.add(
                         .notImported,
@@ -78,7 +78,7 @@ extension NginxImporter {
                 let index: Int = importedConfig.findOrAddPool(named: pool)
                 importedConfig.pools[index].applyStreamSettings(of: scope, kind: kind)
                 importedConfig.pools[index].settings["send_proxy"] = sendsProxyHeader ? "v1" : nil
-                importedConfig.pools[index].settings["retries"] = retries ? nil : "off"
+                importedConfig.pools[index].settings["retries"] = mayRetry ? nil : "off"
                 return .route(possible.when, .proxying(toPool: pool))
             }
         }

@@ -19,7 +19,7 @@ struct NginxIncludeExpander {
     /// The canonical path of each file included so far, with repetitions.
     private var includedFiles: [String] = []
     /// Whether an input file includes a missing file by name, so that nginx itself could not start with these files.
-    private var isIncomplete: Bool = false
+    private var hasMissingInclude: Bool = false
     private var locationCount: Int = 0
     /// The indices in `diagnostics` of unreadable text for which no block has been closed yet.
     private var unreadable: [Int] = []
@@ -35,7 +35,7 @@ struct NginxIncludeExpander {
         }
         baseDirectory = NginxBaseDirectory(inputs: parsed)
         for file in files { reportConfigurationDump(file) }
-        isIncomplete = parsed.flatMap(\.directives).flatMap { [$0] + $0.descendants }.contains {
+        hasMissingInclude = parsed.flatMap(\.directives).flatMap { [$0] + $0.descendants }.contains {
             $0.name == "include" && !Self.isGlob($0.firstArgument) && isMissing(resolve($0.firstArgument))
         }
 
@@ -218,7 +218,7 @@ struct NginxIncludeExpander {
 
     /// Whether a wildcard's directory may be missing on nginx's host too, as opposed to not having been copied.
     private func isOptional(_ glob: String, missingDirectory: String) -> Bool {
-        if isIncomplete || baseDirectory.isGuessed && !glob.hasPrefix("/") { return false }
+        if hasMissingInclude || baseDirectory.isGuessed && !glob.hasPrefix("/") { return false }
         // A pattern such as `custom[.]conf` is the idiom for an optional file.
         if !glob.contains(where: "*?".contains) { return true }
         let standard: String = NginxBaseDirectory.defaultPath
