@@ -18,12 +18,15 @@ package struct ChunkSizeLine: Equatable, Sendable {
         case failed(ChunkedError)
     }
 
+    /// The length of the line that `write` writes for `size`.
+    package static func length(forSize size: UInt64) -> Int { max(1, (67 - size.leadingZeroBitCount) / 4) + 2 }
+
     /// Writes `size` in hexadecimal and CRLF, and returns their length: 3 to 18 bytes.
     ///
     /// - Precondition: `target` holds at least `maxLength` bytes.
     package static func write(_ size: UInt64, into target: UnsafeMutableRawBufferPointer) -> Int {
         precondition(target.count >= maxLength, "the buffer is too small for a chunk-size line")
-        let digits = max(1, (67 - size.leadingZeroBitCount) / 4)
+        let digits = length(forSize: size) - 2
         for index in 0..<digits {
             let digit = UInt8(truncatingIfNeeded: size &>> UInt64(4 * (digits - 1 - index))) & 0xF
             target[index] = digit < 10 ? Octet.zero + digit : 0x57 + digit
@@ -34,6 +37,7 @@ package struct ChunkSizeLine: Equatable, Sendable {
     }
 
     /// Parses the line at `base`; reads nothing at or beyond `endOffset`.
+    @inline(__always)
     static func parse(_ base: UnsafeRawPointer, endOffset: Int, sentBy sender: HTTPMessageSenderRole)
         throws(ParseInterruption)
         -> ChunkSizeLine

@@ -118,6 +118,15 @@ package struct ChunkedDecoder: Sendable {
     /// Whether the decoder is in the trailer section.
     package var isInTrailers: Bool { if case .trailers = state { true } else { false } }
 
+    /// Returns the run of at least two small chunks with which `bytes` starts, if any.
+    ///
+    /// The caller may consume the run without passing it to ``decodeNext(_:hopByHopNames:)``.
+    package func smallChunks(in bytes: UnsafeRawBufferPointer) -> SmallChunkRun? {
+        guard case .size = state else { return nil }
+        let run: SmallChunkRun = SmallChunkRun(in: bytes)
+        return run.chunkCount > 1 ? run : nil
+    }
+
     /// Decodes the next slice of the body.
     ///
     /// The caller consumes the event's byte count and calls again with the rest. `hopByHopNames` lists the trailers

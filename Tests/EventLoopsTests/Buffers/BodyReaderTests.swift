@@ -41,6 +41,23 @@ import Testing
         (0...bytes.count).map { [Array(bytes[..<$0]), Array(bytes[$0...])] } + [bytes.map { [$0] }, [bytes]]
     }
 
+    @Test(arguments: [
+        "0\r\nX: 1\r\nTE: a\r\n\r\n", "02;a\r\nde\n1\r\nf\r\n1\r\ng\r\n0\nX : 1\n\n", "1\r\nde\r\n", "g\r\n",
+    ])
+    func small_chunks_are_merged_and_read_like_single_ones(end: String) {
+        let bytes = Array(("1\r\na\r\n2\r\nbc\r\n" + end).utf8)
+        var (reader, input, slices) = (BodyReader(ResponseFraming.chunked), ByteBuffer(bytes: bytes), [String]())
+        let plain = self.read(reader, bytes.map { [$0] }, as: .plain)
+        let framed = self.read(reader, bytes.map { [$0] }, as: .asReceived)
+        for split in self.splits(of: bytes) {
+            #expect(self.read(reader, split, as: .plain).output == plain.output)
+            #expect(self.read(reader, split, as: .asReceived).output == framed.output)
+        }
+        let result = reader.read(&input, as: .plain) { slices.append(String(buffer: $0)) }
+        #expect(result == plain.result && slices.first == "abc")
+        #expect(Int(reader.payloadBytes + reader.omittedFramingBytes) == framed.output.count)
+    }
+
     // MARK: Without chunks
 
     @Test func an_empty_body_is_complete_and_consumes_nothing() {

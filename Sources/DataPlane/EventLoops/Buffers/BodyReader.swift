@@ -1,7 +1,7 @@
 package import HTTPWire
 package import NIOCore
 
-/// Finds the end of a message body and extracts the parts to forward to the other side, without copying payload.
+/// Finds the end of a message body and extracts the parts to forward to the other side.
 package struct BodyReader {
     /// How the end of the body is determined.
     enum Framing {
@@ -17,7 +17,7 @@ package struct BodyReader {
     package enum Encoding {
         /// Forward the body with its original framing.
         case asReceived
-        /// Forward only the payload, delimited by closing the connection.
+        /// Forward only the payload.
         case plain
         /// Forward the body with chunked encoding, regardless of its original framing.
         case chunked
@@ -35,6 +35,8 @@ package struct BodyReader {
     var framing: Framing
     /// Bytes of payload so far, framing not counted.
     package private(set) var payloadBytes: UInt64 = 0
+    /// The bytes of chunked framing and trailers that the `plain` encoding has omitted so far.
+    package private(set) var omittedFramingBytes: UInt64 = 0
     /// Whether the body's framing is ambiguous, so that another HTTP parser might find a different end.
     ///
     /// If so, the connection must not be reused, to prevent request smuggling.
@@ -97,8 +99,9 @@ package struct BodyReader {
 
     /// Consumes as many bytes as possible and passes the slices to forward to `emit`, in order.
     ///
-    /// Slices share the memory of `bytes`; only rewritten lines are copied. `hopByHopNames` are the trailers that must not
-    /// be forwarded. The `plain` encoding cannot carry trailers, so it passes each trailer line to `emitTrailer`.
+    /// Slices share the memory of `bytes`; only rewritten lines, and small chunks that `plain` merges, are copied.
+    /// `hopByHopNames` are the trailers that must not be forwarded. The `plain` encoding cannot carry trailers, so it
+    /// passes each trailer line to `emitTrailer`.
     package mutating func read(
         _ bytes: inout ByteBuffer,
         as encoding: Encoding,
@@ -129,6 +132,7 @@ package struct BodyReader {
                 emit(slice)
                 emit(Self.lineEnd)
             } else {
+                self.omittedFramingBytes &+= UInt64(ChunkSizeLine.length(forSize: UInt64(count)) + 2)
                 emit(slice)
             }
             return .needsMore
@@ -179,64 +183,72 @@ package struct BodyReader {
         emit: (ByteBuffer) -> Void,
         emitTrailer: (ByteBuffer) -> Void
     ) -> Result {
-        let start = bytes.readerIndex
-        var runStart = 0
-        var position = 0
-        let end = bytes.readableBytes
-        func emitContiguousBytes(upTo runEnd: Int) {
-            guard runEnd > runStart, let slice = bytes.getSlice(at: start + runStart, length: runEnd - runStart) else {
-                return
-            }
-            emit(slice)
+        // The first `unchanged` readable bytes have been decoded, but not emitted yet.
+        var unchanged: Int = 0
+        func emitUnchanged(thenSkip count: Int) {
+            if unchanged > 0, let slice = bytes.readSlice(length: unchanged) { emit(slice) }
+            unchanged = 0
+            bytes.moveReaderIndex(forwardBy: count)
         }
         while true {
+            if let run = bytes.withUnsafeReadableBytes({ decoder.smallChunks(in: .init(rebasing: $0[unchanged...])) }) {
+                self.payloadBytes &+= UInt64(run.payloadLength)
+                if stripsFraming { emit(self.readPayload(of: run, from: &bytes)) } else { unchanged += run.length }
+            }
             let wasInTrailers = decoder.isInTrailers
             let event = bytes.withUnsafeReadableBytes { raw in
-                decoder.decodeNext(UnsafeRawBufferPointer(rebasing: raw[position..<end]), hopByHopNames: hopByHopNames)
+                decoder.decodeNext(UnsafeRawBufferPointer(rebasing: raw[unchanged...]), hopByHopNames: hopByHopNames)
             }
             switch event {
             case .data(let count):
                 self.payloadBytes &+= UInt64(count)
-                position += count
-            case .framing(let count):
-                if stripsFraming {
-                    emitContiguousBytes(upTo: position)
-                    runStart = position + count
-                    if wasInTrailers, let line = bytes.getSlice(at: start + position, length: count) {
-                        emitTrailer(line)
-                    }
-                }
-                position += count
+                unchanged += count
+            case .framing(let count) where stripsFraming:
+                if wasInTrailers, let line = bytes.getSlice(at: bytes.readerIndex, length: count) { emitTrailer(line) }
+                emitUnchanged(thenSkip: count)
+                self.omittedFramingBytes &+= UInt64(count)
+            case .framing(let count): unchanged += count
             case .nonCanonicalSizeLine(let count, let size):
-                emitContiguousBytes(upTo: position)
-                if !stripsFraming { emit(Self.chunkSizeLine(size)) }
-                position += count
-                runStart = position
+                emitUnchanged(thenSkip: count)
+                if stripsFraming {
+                    self.omittedFramingBytes &+= UInt64(ChunkSizeLine.length(forSize: size))
+                } else {
+                    emit(Self.chunkSizeLine(size))
+                }
             case .repaired(let count, let line):
-                emitContiguousBytes(upTo: position)
-                if !stripsFraming { emit(ByteBuffer(bytes: line)) }
+                emitUnchanged(thenSkip: count)
+                if stripsFraming {
+                    self.omittedFramingBytes &+= UInt64(line.count)
+                } else {
+                    emit(ByteBuffer(bytes: line))
+                }
                 if stripsFraming, decoder.isInTrailers { emitTrailer(ByteBuffer(bytes: line)) }
-                position += count
-                runStart = position
-            case .drop(let count):
-                emitContiguousBytes(upTo: position)
-                position += count
-                runStart = position
+            case .drop(let count): emitUnchanged(thenSkip: count)
             case .end(let count):
-                emitContiguousBytes(upTo: stripsFraming ? position : position + count)
-                bytes.moveReaderIndex(to: start + position + count)
+                if stripsFraming { self.omittedFramingBytes &+= UInt64(count) } else { unchanged += count }
+                emitUnchanged(thenSkip: stripsFraming ? count : 0)
                 return .complete
             case .needMore:
-                emitContiguousBytes(upTo: position)
-                bytes.moveReaderIndex(to: start + position)
+                emitUnchanged(thenSkip: 0)
                 return .needsMore
             case .failed(let error):
                 self.chunkError = error
-                emitContiguousBytes(upTo: position)
-                bytes.moveReaderIndex(to: start + position)
+                emitUnchanged(thenSkip: 0)
                 return .failed
             }
         }
+    }
+
+    /// Consumes the small chunks at the start of `bytes`, and returns their data in one buffer.
+    private mutating func readPayload(of run: SmallChunkRun, from bytes: inout ByteBuffer) -> ByteBuffer {
+        var payload: ByteBuffer = ByteBufferAllocator().buffer(capacity: run.payloadLength)
+        payload.writeWithUnsafeMutableBytes(minimumWritableBytes: run.payloadLength) { target in
+            bytes.withUnsafeReadableBytes { run.copyPayload(from: $0, into: target) }
+            return run.payloadLength
+        }
+        bytes.moveReaderIndex(forwardBy: run.length)
+        self.omittedFramingBytes &+= UInt64(run.length - run.payloadLength)
+        return payload
     }
 
     private static func chunkSizeLine(_ size: UInt64) -> ByteBuffer {
