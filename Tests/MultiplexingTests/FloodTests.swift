@@ -38,7 +38,7 @@ struct FloodTests {
         let ping = Frame(type: Frame.Kind.ping, payload: Frame.number(0, 8))
         let grant = Frame(type: Frame.Kind.windowUpdate, payload: Frame.number(300, 4))
         for _ in 0..<20_000 {
-            client.streams[0].write("12c\r\n" + String(repeating: "x", count: 300) + "\r\n")
+            client.streams[0].write(String(repeating: "x", count: 300))
             client.read()
             client.send(ping, grant)
         }

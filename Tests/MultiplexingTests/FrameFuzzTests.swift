@@ -64,8 +64,8 @@ import Testing
         case 2: user.write("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
         case 3: user.write("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n")
         case 4: user.write("HTTP/1.1 204 No Content\r\nX: y\r\n\r\n")
-        case 5: user.write("3\r\nabc\r\n")
-        case 6: user.write("0\r\nx: y\r\n\r\n")
+        case 5: user.write("abc")
+        case 6: user.end(trailers: "x: y\r\n")
         case 7: user.write("HTTP/1.1 101 Go\r\nConnection: Upgrade\r\nUpgrade: a\r\n\r\n")
         case 8: user.stream?.endTunnelOutput()
         case 9: user.stream?.flush()
@@ -185,28 +185,35 @@ import Testing
                 forwardsOutput: true
             )
             let server = FramePeer(joining: client)
-            let (request, response) = (Self.message(&generator), Self.message(&generator))
-            server.serve = { $0.write("HTTP/1.1 200 OK\r\n" + response) }
+            let (request, response) = (Self.message(&generator).text, Self.message(&generator))
+            server.serve = {
+                $0.write("HTTP/1.1 200 OK\r\n" + response.unframed)
+                $0.end(trailers: response.trailers)
+            }
             let user = client.sendRequest("POST /a HTTP/1.1\r\nHost: a.example\r\n" + request)
             for _ in 0..<2_000 where !user.events.contains(.closed) { server.exchange(with: client) }
             let requestStream = try #require(server.streams.first)
             try #require(Self.meaning(requestStream.string) == Self.meaning(request))
-            try #require(Self.meaning(user.string) == Self.meaning(response))
+            try #require(Self.meaning(user.string) == Self.meaning(response.text))
             try #require(user.events.contains(.inboundMessageComplete) && user.stream?.violation == nil)
         }
     }
 
-    /// A random message without its first lines.
-    private static func message(_ generator: inout FuzzInputGenerator) -> String {
+    /// A random message without its first lines: in HTTP/1.1, and as headers with payload, and trailers.
+    private static func message(_ generator: inout FuzzInputGenerator) -> (
+        text: String, unframed: String, trailers: String
+    ) {
         var headers = ""
         for index in 0..<generator.below(5) {
             headers += "X-\(index): c\(generator.text(of: ["a", "é", " b", ","], below: 9))c\r\n"
         }
         let body = String(repeating: "z", count: generator.below(generator.element([5, 500])))
-        guard generator.chance(60) else { return "Content-Length: \(body.utf8.count)\r\n\(headers)\r\n\(body)" }
+        let sized = "Content-Length: \(body.utf8.count)\r\n\(headers)\r\n\(body)"
+        guard generator.chance(60) else { return (sized, sized, "") }
         let chunk = body.isEmpty ? "" : "\(String(body.utf8.count, radix: 16))\r\n\(body)\r\n"
-        return
-            "Transfer-Encoding: chunked\r\n\(headers)\r\n\(chunk)0\r\n\(generator.chance(50) ? "X-Sum: 1\r\n" : "")\r\n"
+        let head = "Transfer-Encoding: chunked\r\n\(headers)\r\n"
+        let trailers = generator.chance(50) ? "X-Sum: 1\r\n" : ""
+        return ("\(head)\(chunk)0\r\n\(trailers)\r\n", head + body, trailers)
     }
 
     /// A message's headers and body, independent of framing.

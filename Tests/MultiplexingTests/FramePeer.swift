@@ -6,7 +6,8 @@ import TestSupport
 /// A stream delegate that records inbound bytes and buffers the outbound body.
 final class TestStream: MultiplexedHTTPStreamDelegate {
     /// The stream; nil until it is known.
-    var stream: MultiplexedHTTPStream?
+    var stream: MultiplexedHTTPStream? { didSet { self.isServer = self.stream?.owningSession.isServer == true } }
+    private var isServer = false
     private(set) var text: [UInt8] = []
     private(set) var events: StreamEvents = []
     private var waiting: [UInt8] = []
@@ -28,13 +29,14 @@ final class TestStream: MultiplexedHTTPStreamDelegate {
         self.changed?(events)
     }
 
-    /// Writes a part of a message in HTTP/1.1; returns false when the session does not accept it.
+    /// Writes part of an HTTP/1.1 request, or response heads and payload; returns false when the session does not accept it.
     @discardableResult
     func write(_ text: String) -> Bool { self.write(Array(text.utf8)) }
 
     @discardableResult
     func write(_ bytes: [UInt8]) -> Bool {
         guard let stream = self.stream else { return false }
+        if self.isServer { return self.respond(bytes, on: stream) }
         var rest = bytes[...]
         while true {
             switch rest.withUnsafeBytes({ stream.write($0) }) {
@@ -48,6 +50,24 @@ final class TestStream: MultiplexedHTTPStreamDelegate {
             case .malformed: return false
             }
         }
+    }
+
+    private func respond(_ bytes: [UInt8], on stream: MultiplexedHTTPStream) -> Bool {
+        let none = UnsafeBufferPointer<HeaderField>(start: nil, count: 0)
+        guard let length = bytes.withUnsafeBytes({ stream.sendResponseHeads($0, parsedHeaders: none) }) else {
+            return false
+        }
+        let payload = bytes.dropFirst(length).prefix(stream.maxResponsePayload)
+        self.waiting += payload
+        stream.responsePayloadBuffered(payload.count)
+        stream.flush()
+        return true
+    }
+
+    /// Ends a response of unknown length.
+    func end(trailers: String = "") {
+        Array(trailers.utf8).withUnsafeBytes { self.stream?.addTrailers($0) }
+        if self.stream?.endResponseBody() == true { self.stream?.flush() }
     }
 }
 

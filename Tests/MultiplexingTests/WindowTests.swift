@@ -24,13 +24,13 @@ struct WindowTests {
 
     @Test("a response can end while the window is negative")
     func belowZero() {
-        for end in ["0\r\n\r\n", "0\r\nx: 1\r\n\r\n"] {
+        for end in ["", "x: 1\r\n"] {
             let client = FramePeer()
             client.begin(1)
-            client.streams[0].write(Self.chunked + "3\r\nabc\r\n")
+            client.streams[0].write(Self.chunked + "abc")
             client.read()
             client.send(Frame(type: Frame.Kind.settings, payload: Frame.number(4, 2) + Frame.number(0, 4)))
-            client.streams[0].write(end)
+            client.streams[0].end(trailers: end)
             client.read()
             #expect(client.response(1).isComplete && client.response(1).reset == nil)
         }

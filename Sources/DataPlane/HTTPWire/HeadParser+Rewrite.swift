@@ -18,7 +18,8 @@ extension HeadParser {
         _ base: UnsafeRawPointer,
         from start: Int,
         dropping dropped: KnownHeaderSet,
-        changes: HeaderEdits? = nil
+        changes: HeaderEdits? = nil,
+        listsCopiedHeaders: Bool = false
     ) {
         let headers = lastParseResults.pointee.headers
         let needsSlowPath = lastParseResults.pointee.summary.connectionOptionCount > 0 || changes != nil
@@ -28,6 +29,7 @@ extension HeadParser {
                 dropped.contains(headers[index].knownHeader)
                     || (needsSlowPath && shouldDropHeader(index, base, changes))
             else {
+                if listsCopiedHeaders { listCopiedHeader(headers[index], movedBy: writer.count &- runStart) }
                 continue
             }
             let line = headers[index].line
@@ -36,6 +38,16 @@ extension HeadParser {
         }
         writer.write(base + runStart, count: lastParseResults.pointee.headLength &- 2 &- runStart)
         if let changes { changes.appendedHeaderLines.withUnsafeBytes { writer.write($0) } }
+    }
+
+    @inline(__always)
+    private func listCopiedHeader(_ original: HeaderField, movedBy distance: Int) {
+        var header: HeaderField = original
+        header.name.start &+= UInt32(truncatingIfNeeded: distance)
+        header.value.start &+= UInt32(truncatingIfNeeded: distance)
+        header.line.start &+= UInt32(truncatingIfNeeded: distance)
+        lastParseResults.pointee.copiedHeaders[lastParseResults.pointee.copiedHeaderCount] = header
+        lastParseResults.pointee.copiedHeaderCount &+= 1
     }
 
     /// Whether a header is listed in Connection or removed by the route.

@@ -22,6 +22,19 @@ package enum DownstreamConnectionHeader: Sendable {
 }
 
 extension HeadParser {
+    /// The backend's headers in the output of the last `writeResponse`, if that call listed them.
+    ///
+    /// They precede all added headers. HTTP/2 and HTTP/3 send them from this table instead of parsing them again.
+    package var copiedHeaders: UnsafeBufferPointer<HeaderField> {
+        UnsafeBufferPointer(
+            start: lastParseResults.pointee.copiedHeaders,
+            count: lastParseResults.pointee.copiedHeaderCount
+        )
+    }
+
+    /// Empties ``copiedHeaders``, which is required after any change to the written head except an added last line.
+    package func forgetCopiedHeaders() { lastParseResults.pointee.copiedHeaderCount = 0 }
+
     /// An upper bound, in bytes, of what `writeResponse` writes for the last response.
     package func maxRewrittenResponseSize(
         changes: HeaderEdits? = nil,
@@ -45,6 +58,7 @@ extension HeadParser {
         connection: DownstreamConnectionHeader,
         changes: HeaderEdits? = nil,
         hstsHeader: UnsafeRawBufferPointer? = nil,
+        listsCopiedHeaders: Bool = false,
         into target: UnsafeMutableRawBufferPointer
     ) -> Int {
         let bound = maxRewrittenResponseSize(changes: changes, hstsHeader: hstsHeader)
@@ -64,7 +78,15 @@ extension HeadParser {
         let requiresUpgrade = head.status == 426 && summary.hasUpgradeHeader
         if requiresUpgrade { dropped.remove(.upgrade) }
         let from = writeStatusLineIfChanged(&writer, base, head)
-        copyHeaders(&writer, base, from: from, dropping: dropped, changes: changes)
+        forgetCopiedHeaders()
+        copyHeaders(
+            &writer,
+            base,
+            from: from,
+            dropping: dropped,
+            changes: changes,
+            listsCopiedHeaders: listsCopiedHeaders
+        )
         if isChunked {
             writer.write("Transfer-Encoding: chunked\r\n")
         } else if hasLength, !summary.contentLengthIsCanonical {

@@ -12,6 +12,9 @@ package final class HeadParser {
         var headerCount = 0
         var headLength = 0
         var headers: UnsafeMutablePointer<HeaderField>
+        var copiedHeaders: UnsafeMutablePointer<HeaderField>
+        var copiedHeaderCount = 0
+        /// The capacity of both header tables.
         var headerCapacity = 0
         var summary = FramingHeaderSummary()
         /// The offsets of the start line (after any leading empty lines) and of the first header line.
@@ -25,12 +28,13 @@ package final class HeadParser {
 
     package init() {
         lastParseResults = .allocate(capacity: 1)
-        lastParseResults.initialize(to: Results(headers: .allocate(capacity: 0)))
+        lastParseResults.initialize(to: Results(headers: .allocate(capacity: 0), copiedHeaders: .allocate(capacity: 0)))
         connectionOptions = .allocate(capacity: FramingHeaderSummary.maxConnectionOptions)
     }
 
     deinit {
         lastParseResults.pointee.headers.deallocate()
+        lastParseResults.pointee.copiedHeaders.deallocate()
         lastParseResults.deallocate()
         connectionOptions.deallocate()
     }
@@ -101,6 +105,9 @@ package final class HeadParser {
     private func growHeaderTable(_ capacity: Int) {
         lastParseResults.pointee.headers.deallocate()
         lastParseResults.pointee.headers = .allocate(capacity: capacity)
+        lastParseResults.pointee.copiedHeaders.deallocate()
+        lastParseResults.pointee.copiedHeaders = .allocate(capacity: capacity)
+        lastParseResults.pointee.copiedHeaderCount = 0
         lastParseResults.pointee.headerCapacity = capacity
     }
 }

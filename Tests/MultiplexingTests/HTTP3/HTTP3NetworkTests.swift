@@ -26,14 +26,14 @@ struct HTTP3NetworkTests {
     func blockedEnd() throws {
         let streamed = self.peer.sendRequest(FramePeer.request + [("priority", "u=0")])
         let download = self.peer.sendRequest()
-        self.peer.streams[0].write("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n")
+        self.peer.streams[0].write("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\na")
         self.peer.flushServer()
         self.peer.now += 2_000_000
         let acknowledgement = try #require(self.peer.nextPacket())
         // The download fills the congestion window, which stays full when the streamed data is acknowledged.
         self.respond(to: download, size: 200_000)
         self.peer.flushServer()
-        self.peer.streams[0].write("0\r\n\r\n")
+        self.peer.streams[0].end()
         self.peer.flushServer()
         self.peer.receive(acknowledgement)
         self.peer.flushServer()

@@ -14,8 +14,9 @@ struct HTTP3SessionTests {
         #expect(user.string == "GET / HTTP/1.1\r\nHost: a.example\r\nCookie: a=1; b=2\r\n\r\n")
         user.write("HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n")
         user.write(
-            "HTTP/1.1 200 OK\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n0\r\nX-End: 1\r\n\r\n"
+            "HTTP/1.1 200 OK\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\nab"
         )
+        user.end(trailers: "X-End: 1\r\n")
         self.peer.exchange()
         let response = try #require(self.peer.responses[stream])
         #expect(response.sections == [":status: 103\nlink: </a>\n", ":status: 200\n", "x-end: 1\n"])
@@ -136,7 +137,7 @@ struct HTTP3SessionTests {
     func brokenResponse() throws {
         let stream = self.peer.sendRequest()
         let user = try #require(self.peer.streams.first)
-        user.write("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n")
+        user.write("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nab")
         user.stream?.resetIfStillOpen()
         self.peer.exchange()
         #expect(self.peer.responses[stream]?.reset == 0x102 && self.peer.responses[stream]?.isComplete == false)

@@ -59,7 +59,7 @@ extension HTTP2Session {
             head.withUnsafeBytes { text in
                 let headerList = self.bufferPool.headerList
                 guard
-                    let head = HeaderListEncoder(
+                    let head = OutboundRequestHead(
                         request: text,
                         to: headerList,
                         scheme: self.defaultScheme

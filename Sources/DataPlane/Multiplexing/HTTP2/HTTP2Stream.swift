@@ -37,7 +37,7 @@ package final class HTTP2Stream: MultiplexedHTTPStream {
     override func writeRequest(_ bytes: UnsafeRawBufferPointer) -> WriteResult {
         let headerList = self.session.bufferPool.headerList
         guard
-            let head = HeaderListEncoder(
+            let head = OutboundRequestHead(
                 request: bytes,
                 to: headerList,
                 scheme: self.session.defaultScheme
@@ -48,7 +48,7 @@ package final class HTTP2Stream: MultiplexedHTTPStream {
         let isTunnel = head.upgradeRequest != nil
         self.isHeadRequest = head.isHeadRequest
         self.upgradeRequest = head.upgradeRequest
-        self.outboundParser.beginBody(head.framing, isTunnel: isTunnel)
+        self.requestParser.beginBody(head.framing, isTunnel: isTunnel)
         let hasBody = isTunnel || (head.framing != .none && head.framing != .length(0))
         self.outboundState = hasBody ? .started : .complete
         self.isOutboundMessageSent = !hasBody

@@ -1,6 +1,15 @@
 import CNGHTTP2
 import HTTPWire
 
+/// How the head of an outbound message delimits its body.
+enum OutboundBodyFraming: Equatable {
+    /// The head has neither Content-Length nor chunked encoding.
+    case none
+    case length(UInt64)
+    /// The length is not known in advance.
+    case chunked
+}
+
 /// A reusable array of headers in libnghttp2's format.
 ///
 /// The library copies them and lowercases their names.
@@ -26,10 +35,30 @@ final class OutboundHeaderList {
     ///
     /// Sensitive headers are kept out of the HPACK or QPACK table, because compressed sizes could leak their values
     /// (RFC 7541 section 7.1).
+    @inline(__always)
     func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, isSensitive: Bool = false) {
         if self.count == self.capacity { self.grow() }
         self.set(self.count, name, value, isSensitive: isSensitive)
         self.count += 1
+    }
+
+    /// Appends a header unless HTTP/2 and HTTP/3 forbid it (RFC 9113 section 8.2.2), and records its effect on `framing`.
+    @inline(__always)
+    func addUnlessHopByHop(
+        _ known: KnownHeader,
+        _ name: UnsafeRawBufferPointer,
+        _ value: UnsafeRawBufferPointer,
+        framing: inout OutboundBodyFraming
+    ) {
+        switch known {
+        case .connection, .keepAlive, .proxyConnection, .te, .upgrade: break
+        case .transferEncoding: framing = .chunked
+        case .contentLength:
+            if let length = value.contentLength { framing = .length(length) }
+            self.add(name, value)
+        case .authorization, .cookie, .setCookie: self.add(name, value, isSensitive: true)
+        default: self.add(name, value)
+        }
     }
 
     /// Sets the pseudo-header entry that was reserved at `index`.
@@ -128,9 +157,12 @@ struct SerializedHeader {
 struct CRLFLineReader {
     private let text: UnsafeRawBufferPointer
     /// The byte offset at which the next line starts.
-    private(set) var position = 0
+    private(set) var position: Int
 
-    init(_ text: UnsafeRawBufferPointer) { self.text = text }
+    init(_ text: UnsafeRawBufferPointer, from start: Int = 0) {
+        self.text = text
+        self.position = start
+    }
 
     /// Returns the next complete line without its CRLF, if any.
     mutating func next() -> UnsafeRawBufferPointer? {

@@ -1,8 +1,8 @@
 import HTTPWire
 
-/// Converts the outbound HTTP/1.1 message to frames.
+/// Writes requests, and ends the outbound message of either side.
 extension MultiplexedHTTPStream {
-    /// The result of writing part of a message.
+    /// The result of writing part of a request.
     package enum WriteResult: Equatable {
         /// This many bytes were consumed.
         case consumed(Int)
@@ -14,17 +14,17 @@ extension MultiplexedHTTPStream {
         case malformed
     }
 
-    /// Consumes the next part of the outbound HTTP/1.1 message.
+    /// Consumes the next part of an HTTP/1.1 request for a backend.
     ///
     /// Call again with the remaining bytes, even if empty, until it returns ``WriteResult/nothing``.
     package func write(_ bytes: UnsafeRawBufferPointer) -> WriteResult {
         guard !self.isClosedOrReset else { return .nothing }
-        switch self.outboundParser.nextPart(in: bytes) {
-        case .head: return self.owningSession.isServer ? self.writeResponse(bytes) : self.writeRequest(bytes)
+        switch self.requestParser.nextPart(in: bytes) {
+        case .head: return self.writeRequest(bytes)
         case .payload(let count): return .payload(count)
         case .framing(let count): return .consumed(count)
         case .trailer(let count):
-            self.trailers = (self.trailers ?? []) + bytes[..<count]
+            self.addTrailers(UnsafeRawBufferPointer(rebasing: bytes[..<count]))
             return .consumed(count)
         case .end(let count):
             self.endOutboundMessage()
@@ -34,41 +34,10 @@ extension MultiplexedHTTPStream {
         }
     }
 
-    private func writeResponse(_ bytes: UnsafeRawBufferPointer) -> WriteResult {
-        let headerList = self.owningSession.bufferPool.headerList
-        guard let head = HeaderListEncoder(response: bytes, to: headerList, isGRPC: self.isGRPC) else {
-            return .malformed
-        }
-        let isTunnel = head.status == 101
-        guard head.status >= 200 || isTunnel else {
-            self.submitInterimResponse(headerList)
-            return .consumed(head.headByteCount)
-        }
-        let hasBody = isTunnel || !(self.isHeadRequest || head.status == 204 || head.status == 304)
-        guard hasBody, isTunnel || head.framing != .none else {
-            // A body with neither Content-Length nor chunked encoding would be close-delimited, which is invalid here.
-            guard !hasBody else { return .malformed }
-            self.sendResponseWithoutBody(headerList)
-            return .consumed(head.headByteCount)
-        }
-        if head.framing == .length(0), !isTunnel {
-            self.sendResponseWithoutBody(headerList)
-        } else {
-            self.outboundState = .started
-            self.isTunnel = isTunnel
-            self.outboundParser.beginBody(head.framing, isTunnel: isTunnel)
-            self.submitResponse(headerList, hasBody: true)
-        }
-        return .consumed(head.headByteCount)
-    }
-
-    /// Sends a response without a body.
-    private func sendResponseWithoutBody(_ headerList: OutboundHeaderList) {
-        self.outboundParser.beginBody(.none, isTunnel: false)
-        self.outboundState = .complete
-        self.recordGRPCStatus(headerList)
-        self.submitResponse(headerList, hasBody: false)
-        self.owningSession.markOutboundMessageSent(self)
+    /// Adds trailer lines, each with its CRLF, which are sent after the body.
+    package func addTrailers(_ lines: UnsafeRawBufferPointer) {
+        guard !lines.isEmpty, self.outboundState != .complete else { return }
+        self.trailers = (self.trailers ?? []) + lines
     }
 
     func recordGRPCStatus(_ headerList: OutboundHeaderList) {
@@ -77,7 +46,8 @@ extension MultiplexedHTTPStream {
     }
 
     /// Marks the outbound message as complete.
-    private func endOutboundMessage() {
+    func endOutboundMessage() {
+        self.remainingResponseBody = .none
         self.outboundState = .complete
         // Record `grpc-status` now, because `grpcStatus` is read before the trailers are sent.
         if self.isGRPC { self.trailers?.withUnsafeBytes { self.recordGRPCStatus(self.headerList(of: $0)) } }
@@ -98,7 +68,6 @@ extension MultiplexedHTTPStream {
     /// Ends a gRPC call that failed mid-response, with serialized `trailers` that give the reason.
     package func abortGRPCCall(_ trailers: String) {
         guard !self.isClosedOrReset, self.outboundState == .started else { return }
-        self.outboundParser.end()
         self.trailers = Array(trailers.utf8)
         self.pendingResetCode = .noError
         self.endOutboundMessage()

@@ -1,6 +1,6 @@
 import HTTPWire
 
-/// An HTTP/2 or HTTP/3 stream that presents its request and response to a delegate as HTTP/1.1 bytes.
+/// An HTTP/2 or HTTP/3 stream that presents its inbound message to a delegate as HTTP/1.1 bytes.
 ///
 /// This is an abstract base class. Each HTTP version's subclass passes the outbound message to its library.
 package class MultiplexedHTTPStream {
@@ -72,7 +72,9 @@ package class MultiplexedHTTPStream {
 
     // How much of the outbound message has been written.
     var outboundState = OutboundState.pending
-    var outboundParser = OutboundHTTP1Parser()
+    var requestParser = OutboundRequestParser()
+    /// The part of the response body that has yet to be written.
+    var remainingResponseBody: OutboundBodyFraming = .none
     /// The serialized trailers to send after the body.
     var trailers: [UInt8]?
     /// Whether the whole outbound message, including its end, has been passed to the HTTP/2 or HTTP/3 library.

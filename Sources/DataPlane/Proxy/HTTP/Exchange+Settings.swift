@@ -101,27 +101,6 @@ extension Exchange {
     /// Whether part of a response head has arrived.
     var hasPartialResponse: Bool { self.attempt?.unparsedBytes != nil }
 
-    /// Queues bytes for the client.
-    func writeToClient(_ bytes: ByteBuffer) {
-        self.stats.bytesOut &+= UInt64(bytes.readableBytes)
-        self.connection.enqueue(bytes)
-    }
-
-    /// Queues a local response.
-    func writeToClient(_ response: LocalResponse, body: ResponseBodyStream? = nil) {
-        self.stats.status = response.status
-        var bytes = response.bytes
-        ResponseHeadWriter.applyFilters(of: self, to: &bytes, headOffset: bytes.readerIndex, body: body)
-        self.writeToClient(bytes)
-    }
-
-    /// Sends the last bytes of a response.
-    func writeFinalResponseBytes(_ bytes: ByteBuffer) {
-        self.stats.bytesOut &+= UInt64(bytes.readableBytes)
-        // If the connection closes after this response, only queue the bytes, since the close flushes them.
-        if self.stateMachine.closeAfterResponse { self.connection.enqueue(bytes) } else { self.connection.send(bytes) }
-    }
-
     /// Records the timeout that ends the exchange, where the reason alone would suggest another setting.
     func recordTimeout(_ setting: String) {
         self.ensureExtras().errorDetail = InvalidResponseError("exceeded \(setting)")

@@ -254,6 +254,7 @@ final class Exchange {
     /// `reason` is set if Apus ended it with an error. `isUpstreamReusable` allows the backend connection to be reused.
     func finish(_ reason: LocalResponseReason?, isUpstreamReusable: Bool = false, now: UInt64) {
         let connection = self.connection
+        if reason == nil { connection.stream?.endResponse() }
         // Drain the rest of the upload so that the client can read the response.
         if self.stateMachine.request == .receivingBody {
             connection.lingeringCloseReader = LingeringCloseReader(restOf: self)

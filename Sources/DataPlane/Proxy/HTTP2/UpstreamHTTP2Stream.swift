@@ -45,7 +45,21 @@ final class UpstreamHTTP2Stream: StreamConnectionAdapter, @unchecked Sendable {
     /// Whether the backend has finished sending through a tunnel.
     override var hasInputEnded: Bool { self.stream.isTunnel && self.stream.isInboundMessageComplete }
 
-    override func handleMalformedOutboundMessage() { self.fail(.reset) }
+    /// Queues part of the HTTP/1.1 request.
+    override func enqueue(_ bytes: ByteBuffer) {
+        self.hasUnflushedOutput = true
+        var rest: ByteBuffer = bytes
+        while true {
+            switch rest.withUnsafeReadableBytes({ self.stream.write($0) }) {
+            case .consumed(let count): rest.moveReaderIndex(forwardBy: count)
+            case .payload(let count):
+                guard let payload = rest.readSlice(length: count) else { return }
+                self.bufferPayload(payload)
+            case .nothing: return
+            case .malformed: return self.fail(.reset)
+            }
+        }
+    }
 
     override func cancel() {
         // The body is complete, but END_STREAM may follow in a separate frame. Wait for it, since backends limit how

@@ -6,7 +6,8 @@ import Routing
 
 /// One HTTP/2 or HTTP/3 stream from a client, carrying one request.
 ///
-/// Its ``ClientConnection`` reads and writes HTTP/1.1 messages, so all versions share one request path.
+/// Its ``ClientConnection`` reads the request as HTTP/1.1, so all versions share one request path. The response is
+/// passed as headers, payload and trailers.
 final class DownstreamStream: StreamConnectionAdapter {
     /// The event that tells the ``ClientConnection`` that the stream's request is invalid.
     struct MalformedRequest { let reason: LocalResponseReason }
@@ -25,6 +26,8 @@ final class DownstreamStream: StreamConnectionAdapter {
     private var hasTunnelBackendFailed = false
     /// The events that arrived while the request was suspended, or nil if it is not suspended.
     private var suspendedEvents: StreamEvents?
+    /// The trailer lines to send if the response completes.
+    var responseTrailers: ByteBuffer?
 
     init(_ stream: MultiplexedHTTPStream, connection: any MultiplexedClientConnection) {
         self.connection = connection
@@ -114,6 +117,38 @@ final class DownstreamStream: StreamConnectionAdapter {
     /// Resets an incomplete request when the client half-closes the connection.
     func inputClosed() {
         if !self.requestsUpgrade, !self.stream.isInboundMessageComplete, self.stream.violation == nil { self.cancel() }
+    }
+
+    // MARK: The response
+
+    /// Queues response heads, and any payload that follows the final one.
+    ///
+    /// `parsedHeaders` locates the first headers of the final head, and may be empty.
+    func enqueue(heads bytes: ByteBuffer, parsedHeaders: UnsafeBufferPointer<HeaderField>) {
+        let length: Int? = bytes.withUnsafeReadableBytes {
+            self.stream.sendResponseHeads($0, parsedHeaders: parsedHeaders)
+        }
+        guard let length else { return self.cancel() }
+        var payload: ByteBuffer = bytes
+        payload.moveReaderIndex(forwardBy: length)
+        self.enqueue(payload)
+    }
+
+    /// Queues payload of the response body or the tunnel.
+    override func enqueue(_ bytes: ByteBuffer) {
+        self.hasUnflushedOutput = true
+        let count: Int = min(bytes.readableBytes, self.stream.maxResponsePayload)
+        guard count > 0 else { return }
+        var payload: ByteBuffer = bytes
+        payload.moveWriterIndex(to: payload.readerIndex + count)
+        self.bufferPayload(payload)
+        self.stream.responsePayloadBuffered(count)
+    }
+
+    /// Ends a complete response whose length was not known in advance.
+    func endResponse() {
+        self.responseTrailers?.withUnsafeReadableBytes { self.stream.addTrailers($0) }
+        if self.stream.endResponseBody() { self.hasUnflushedOutput = true }
     }
 
     /// Sends gRPC error trailers for a response that has already started.

@@ -3,7 +3,7 @@ import HTTPWire
 import Multiplexing
 import NIOCore
 
-/// Presents an HTTP/2 or HTTP/3 stream as a connection that carries one HTTP/1.1 message each way.
+/// Presents an HTTP/2 or HTTP/3 stream as a connection that carries one message each way.
 ///
 /// It is the base class of ``DownstreamStream`` and ``UpstreamHTTP2Stream``. Received bytes are buffered until they are
 /// read, which opens the flow control window; written bytes wait for the peer's window. Confined to its event loop.
@@ -23,7 +23,7 @@ class StreamConnectionAdapter: Connection, MultiplexedHTTPStreamDelegate {
     private final var didReportInputEnd = false
     /// Outgoing body bytes waiting to be sent.
     private final var outboundBody = OutputQueue()
-    private final var hasUnflushedOutput = false
+    final var hasUnflushedOutput = false
     /// Whether the delegate has requested a half-close that has not completed yet.
     private final var isEndingOutput = false
     /// True until the delegate is notified of the close.
@@ -96,26 +96,11 @@ class StreamConnectionAdapter: Connection, MultiplexedHTTPStreamDelegate {
 
     // MARK: Output
 
-    /// Called when the written bytes are not a valid HTTP/1.1 message.
-    func handleMalformedOutboundMessage() { self.cancel() }
-
-    override final func enqueue(_ bytes: ByteBuffer) {
-        self.hasUnflushedOutput = true
-        var rest = bytes
-        while true {
-            switch rest.withUnsafeReadableBytes({ self.stream.write($0) }) {
-            case .consumed(let count): rest.moveReaderIndex(forwardBy: count)
-            case .payload(let count):
-                guard let chunk = rest.readSlice(length: count) else { return }
-                // Coalesce small chunks, or one-byte chunks would each retain a buffer.
-                self.outboundBody.append(chunk, isReceiverSlow: true)
-                if self.outboundBody.byteCount > Int(self.highWatermark) { self.isWritable = false }
-            case .nothing: return
-            case .malformed:
-                self.handleMalformedOutboundMessage()
-                return
-            }
-        }
+    /// Buffers body bytes until the peer's window lets the session send them.
+    final func bufferPayload(_ payload: ByteBuffer) {
+        // Coalesce small chunks, or one-byte chunks would each retain a buffer.
+        self.outboundBody.append(payload, isReceiverSlow: true)
+        if self.outboundBody.byteCount > Int(self.highWatermark) { self.isWritable = false }
     }
 
     override final func flush() {

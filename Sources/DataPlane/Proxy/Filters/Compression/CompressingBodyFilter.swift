@@ -145,14 +145,12 @@ final class CompressingBodyFilter: ResponseBodyFilter {
         guard let part = self.remainingCachedOutput?.readSlice(length: min(rest, Self.maxCachedChunkSize)) else {
             return
         }
-        Self.write(chunk: part, to: &output)
+        self.stream?.appendChunk(part, to: &output)
         if part.readableBytes < rest { self.scheduler.enqueue(self) } else { self.writeEnd(to: &output) }
     }
 
     private func writeEnd(to output: inout ByteBuffer) {
-        output.writeStaticString("0\r\n")
-        output.writeImmutableBuffer(self.trailers)
-        output.writeStaticString("\r\n")
+        self.stream?.appendLastChunk(trailers: self.trailers, to: &output)
         self.isFullyWritten = true
         // Release the encoder now so that the next response in this event loop iteration can reuse it.
         self.releaseEncoder()
@@ -218,18 +216,7 @@ final class CompressingBodyFilter: ResponseBodyFilter {
         }
         self.needsFlush = flushMode == .more
         self.cacheMatcher?.appendToCacheFill(compressedChunk: self.scheduler.scratchBuffer)
-        Self.write(chunk: self.scheduler.scratchBuffer, to: &output)
-    }
-
-    private static func write(chunk: ByteBuffer, to output: inout ByteBuffer) {
-        let size = chunk.readableBytes
-        // An empty chunk would mark the body's end.
-        guard size > 0 else { return }
-        output.writeWithUnsafeMutableBytes(minimumWritableBytes: ChunkSizeLine.maxLength) {
-            ChunkSizeLine.write(UInt64(size), into: $0)
-        }
-        output.writeImmutableBuffer(chunk)
-        output.writeStaticString("\r\n")
+        self.stream?.appendChunk(self.scheduler.scratchBuffer, to: &output)
     }
 
     // MARK: Later iterations

@@ -15,7 +15,7 @@ protocol ResponseBodySource: AnyObject {
     func sendMore(to stream: ResponseBodyStream)
 }
 
-/// Transforms a response body into chunked output, possibly over several event loop iterations.
+/// Transforms a response body into one of unknown length, possibly over several event loop iterations.
 protocol ResponseBodyFilter: AnyObject {
     /// Whether the filter still has body data to process.
     ///
@@ -71,6 +71,16 @@ struct ResponseBodyStream {
 
     /// Queues bytes for the client.
     func write(_ bytes: ByteBuffer) { if bytes.readableBytes > 0 { self.exchange.writeToClient(bytes) } }
+
+    /// Appends a filter's payload to `output`, with the framing that the client needs.
+    func appendChunk(_ payload: ByteBuffer, to output: inout ByteBuffer) {
+        self.exchange.appendChunk(payload, to: &output)
+    }
+
+    /// Appends the end of a filter's body to `output`.
+    func appendLastChunk(trailers: ByteBuffer, to output: inout ByteBuffer) {
+        self.exchange.appendLastChunk(trailers: trailers, to: &output)
+    }
 
     /// Sends part of a file, without copying it where the transport allows that.
     func send(_ file: OpenFile, _ range: Range<Int>) -> Connection.SendFileResult {

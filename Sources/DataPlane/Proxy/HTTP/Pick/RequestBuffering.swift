@@ -19,7 +19,7 @@ enum RequestBuffering {
         exchange.connection.setDeadline(.exchange, now: now, after: exchange.bodyReadTimeout)
         // Skip 100 Continue if the client has already started sending the body.
         guard sendContinue, exchange.connection.input.unprocessedBytes == nil else { return }
-        exchange.writeToClient(Self.continueResponse)
+        exchange.writeToClient(localHead: Self.continueResponse)
         exchange.connection.flush()
     }
 

@@ -107,6 +107,7 @@ final class SessionAffinity {
                 StickyCookieBackendTag.taggingSetCookieHeaders(with: tag, cookieName: table.cookieName, in: $0)
             }
             guard let tagged else { return }
+            exchange.parser.forgetCopiedHeaders()
             output.moveWriterIndex(to: headStart)
             output.writeBytes(tagged)
         }

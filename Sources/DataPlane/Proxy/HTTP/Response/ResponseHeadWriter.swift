@@ -56,6 +56,7 @@ enum ResponseHeadWriter {
                 return changed
             }
             guard let replacement else { continue }
+            exchange.parser.forgetCopiedHeaders()
             output.moveWriterIndex(to: headOffset)
             output.writeBytes(replacement)
         }
@@ -119,10 +120,18 @@ enum ResponseHeadWriter {
     ) {
         let parser = exchange.parser
         let changes = self.headerEdits(for: exchange)
+        let isStream: Bool = exchange.connection.stream != nil
         guard let strictTransport = self.hstsValue(for: exchange) else {
             output.writeWithUnsafeMutableBytes(minimumWritableBytes: parser.maxRewrittenResponseSize(changes: changes))
             {
-                parser.writeResponse(rawHead, framing: framing, connection: connection, changes: changes, into: $0)
+                parser.writeResponse(
+                    rawHead,
+                    framing: framing,
+                    connection: connection,
+                    changes: changes,
+                    listsCopiedHeaders: isStream,
+                    into: $0
+                )
             }
             return
         }
@@ -135,6 +144,7 @@ enum ResponseHeadWriter {
                     connection: connection,
                     changes: changes,
                     hstsHeader: strictTransport,
+                    listsCopiedHeaders: isStream,
                     into: $0
                 )
             }

@@ -58,18 +58,18 @@ enum ResponseReader {
         // The head and small body chunks are sent in one write.
         var output = worker.responseBuffers.take()
         defer { worker.responseBuffers.recycle(output) }
-        let isHeadSent = exchange.stateMachine.response != .pending
+        var isHeadSent = exchange.stateMachine.response != .pending
         if let end = self.readHeads(exchange, &bytes, pool: pool, into: &output, now: now) { return end }
-        if let failure = self.readBody(exchange, &bytes, isHeadSent: isHeadSent, into: &output) {
+        if let failure = self.readBody(exchange, &bytes, isHeadSent: &isHeadSent, into: &output) {
             return .invalid(failure)
         }
         if exchange.stateMachine.response == .receivingBody, exchange.responseBodyReader.isComplete,
             exchange.extras?.bodyFilter?.hasPendingWork != true
         {
-            exchange.writeFinalResponseBytes(output)
+            exchange.forwardToClient(output, startsWithHead: !isHeadSent, isLast: true)
             return .complete
         }
-        if output.readableBytes > 0 { exchange.writeToClient(output) }
+        if output.readableBytes > 0 { exchange.forwardToClient(output, startsWithHead: !isHeadSent) }
         return .inProgress
     }
 
@@ -267,7 +267,7 @@ enum ResponseReader {
     private static func readBody(
         _ exchange: Exchange,
         _ bytes: inout ByteBuffer,
-        isHeadSent: Bool,
+        isHeadSent: inout Bool,
         into output: inout ByteBuffer
     ) -> InvalidResponseError? {
         let bodyFilter = exchange.extras?.bodyFilter
@@ -279,10 +279,11 @@ enum ResponseReader {
                     maxBytes: self.maxCoalescedChunkSize
                 )
         else { return nil }
-        var isHeadSent = isHeadSent
+        let stream: DownstreamStream? = exchange.connection.stream
+        let (bytesOut, omittedBytes) = (exchange.stats.bytesOut, exchange.responseBodyReader.omittedFramingBytes)
         let isPlain = exchange.isHTTP10 || exchange.stateMachine.isTunnel || bodyFilter != nil
         let encoding: BodyReader.Encoding =
-            isPlain ? .plain : exchange.responseBodyReader.isCloseDelimited ? .chunked : .asReceived
+            isPlain || stream != nil ? .plain : exchange.responseBodyReader.isCloseDelimited ? .chunked : .asReceived
         let hopNames = exchange.extras?.droppedResponseTrailers ?? HeaderNameSet()
         let result = exchange.responseBodyReader.read(&bytes, as: encoding, hopByHopNames: hopNames) { chunk in
             if let bodyFilter {
@@ -291,21 +292,28 @@ enum ResponseReader {
                 output.writeImmutableBuffer(chunk)
             } else {
                 if output.readableBytes > 0 {
-                    exchange.writeToClient(output)
+                    exchange.forwardToClient(output, startsWithHead: !isHeadSent)
                     output.clear()
                 }
                 exchange.writeToClient(chunk)
                 isHeadSent = true
             }
         } emitTrailer: { line in
-            bodyFilter?.addTrailer(line)
+            if let bodyFilter {
+                bodyFilter.addTrailer(line)
+            } else {
+                stream?.responseTrailers.setOrWriteImmutableBuffer(line)
+            }
         }
+        if !isPlain { exchange.stats.bytesOut &+= exchange.responseBodyReader.omittedFramingBytes &- omittedBytes }
         bodyFilter?.process(into: &output)
         guard case .failed = result else { return nil }
         if !isHeadSent {
             // The response head and the body read so far have not been sent yet, so discard them with `output`.
             exchange.stateMachine.unsentResponseDiscarded()
             exchange.stats.status = 0
+            exchange.stats.bytesOut = bytesOut
+            stream?.responseTrailers = nil
         } else if output.readableBytes > 0 {
             exchange.writeToClient(output)
         }

@@ -85,7 +85,7 @@ enum BackendFailover {
             return self.backendFailed(exchange, .responseIncomplete)
         }
         // The close marks the end of a close-delimited body.
-        if !exchange.isHTTP10 { exchange.writeToClient(BodyReader.lastChunk) }
+        exchange.endCloseDelimitedBody()
         return .finish(nil)
     }
 

@@ -1,22 +1,12 @@
-import CNGHTTP2
 import HTTPWire
 
-/// Translates an HTTP/1.1 head serialized by the proxy into a list of HTTP/2 or HTTP/3 headers.
+/// Translates a request head serialized by the proxy into a list of HTTP/2 headers.
 ///
 /// The proxy's HTTP/1.1 parser has already validated the head, so only the proxy's exact output format is accepted.
-struct HeaderListEncoder {
-    /// How the body is delimited.
-    enum Framing: Equatable {
-        /// The head has neither Content-Length nor chunked encoding.
-        case none
-        case length(UInt64)
-        case chunked
-    }
-
+struct OutboundRequestHead {
     /// The head's length in bytes, including the empty line.
     private(set) var headByteCount = 0
-    private(set) var framing = Framing.none
-    private(set) var status = 0
+    private(set) var framing = OutboundBodyFraming.none
     /// Whether this is a HEAD request, whose response has no body.
     private(set) var isHeadRequest = false
     /// The requested protocol upgrade, if any.
@@ -30,37 +20,6 @@ struct HeaderListEncoder {
     private var upgradeHeaderValue: UnsafeRawBufferPointer?
     private var webSocketKey: WebSocketKey?
     private var isGRPC = false
-
-    /// Translates a response head; nil if it is malformed.
-    ///
-    /// `isGRPC` marks the response to a gRPC call.
-    init?(response text: UnsafeRawBufferPointer, to headerList: OutboundHeaderList, isGRPC: Bool) {
-        headerList.clear(reserving: 1)
-        var lines = CRLFLineReader(text)
-        guard let line = lines.next(), line.count >= 12, line.begins(with: "HTTP/1.1 ") else { return nil }
-        let status = UnsafeRawBufferPointer(rebasing: line[9..<12])
-        self.status = status.reduce(0) { $0 * 10 + Int($1 &- 0x30) }
-        // HTTP/2 accepts an upgrade with status 200 and no Sec-WebSocket-Accept (RFC 8441 section 5).
-        let isUpgrade = self.status == 101
-        headerList.set(0, UnsafeRawBufferPointer(":status"), isUpgrade ? UnsafeRawBufferPointer("200") : status)
-        while let line = lines.next() {
-            guard !line.isEmpty else {
-                self.headByteCount = lines.position
-                return
-            }
-            guard let header = SerializedHeader(line) else { return nil }
-            if isUpgrade, ASCII.equals(header.name, lowercase: UnsafeRawBufferPointer("sec-websocket-accept")) {
-                continue
-            }
-            // A failed gRPC call gets a trailers-only response, which should have no Content-Length.
-            if isGRPC, KnownHeader(header.name) == .contentLength, header.value.equals("0") {
-                self.framing = .length(0)
-                continue
-            }
-            self.add(header, to: headerList)
-        }
-        return nil
-    }
 
     /// Translates a request head; nil if it is malformed.
     ///
@@ -110,26 +69,17 @@ struct HeaderListEncoder {
 
     /// Adds a header to the list unless it is hop-by-hop, and records its effect on the message, such as body framing.
     private mutating func add(_ header: SerializedHeader, to headerList: OutboundHeaderList) {
-        var isSensitive = false
-        switch KnownHeader(header.name) {
-        case .connection, .keepAlive, .proxyConnection, .te: return
-        case .transferEncoding:
-            self.framing = .chunked
-            return
-        case .upgrade:
-            self.upgradeHeaderValue = header.value
-            return
-        case .contentLength:
-            if let length = header.value.contentLength { self.framing = .length(length) }
-        case .host where self.status == 0:
+        let known: KnownHeader = KnownHeader(header.name)
+        switch known {
+        case .upgrade: self.upgradeHeaderValue = header.value
+        case .host:
             self.host = header.value
             return
         case .xForwardedProto: self.clientScheme = header.value
-        case .authorization, .cookie, .setCookie: isSensitive = true
         case .other: self.saveGRPCAndWebSocketInfo(from: header)
         default: break
         }
-        headerList.add(header.name, header.value, isSensitive: isSensitive)
+        headerList.addUnlessHopByHop(known, header.name, header.value, framing: &self.framing)
     }
 
     /// Saves header values that are needed later, such as Sec-WebSocket-Key.

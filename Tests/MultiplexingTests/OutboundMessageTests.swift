@@ -4,20 +4,21 @@ import Testing
 
 @testable import Multiplexing
 
-@Suite("Translating HTTP/1.1 to frames")
-struct OutboundHTTP1ParserTests {
+@Suite("Sending messages as frames")
+struct OutboundMessageTests {
     /// The frames that a client receives for a response written in parts.
     private func response(
         _ slices: [String],
         to method: String = "GET",
         _ more: (String, String)...,
-        whole: Bool = true
+        trailers: String? = nil
     ) -> (response: FramePeer.ReceivedMessage, isTaken: Bool) {
         let client = FramePeer()
         let headers = [(":method", method)] + FramePeer.request.dropFirst() + more
-        client.begin(1, headers, isLast: whole)
+        client.begin(1, headers, isLast: true)
         var isTaken = true
         for chunk in slices where !client.streams[0].write(chunk) { isTaken = false }
+        if let trailers { client.streams[0].end(trailers: trailers) }
         client.read()
         return (client.response(1), isTaken)
     }
@@ -36,6 +37,41 @@ struct OutboundHTTP1ParserTests {
         )
     }
 
+    @Test("a body shorter than its Content-Length cannot be ended")
+    func shortBody() {
+        #expect(!response(["HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nab"], trailers: "").response.isComplete)
+    }
+
+    @Test("parsed headers are sent before added ones", arguments: ["HTTP/1.1 426 No", "HTTP/1.0 426"])
+    func parsedHeaders(statusLine: String) {
+        let lines = "A:1\r\nConnection: b\r\nB: 2\r\nUpgrade: x\r\nC: \t3 \r\nD: 4\r\nE:\r\nContent-Length: 0\r\n"
+        let (parser, client) = (HeadParser(), FramePeer())
+        let edits = HeaderEdits(droppedNames: ["d"], lines: [("F", "6")])
+        var head = [UInt8](repeating: 0, count: 1_024)
+        let length = Array("\(statusLine)\r\n\(lines)\r\n".utf8).withUnsafeBytes { raw in
+            _ = parser.parseResponse(raw, limits: .responseDefault, requestMethod: .get)
+            return head.withUnsafeMutableBytes {
+                parser.writeResponse(
+                    raw,
+                    framing: .asIs,
+                    connection: .close,
+                    changes: edits,
+                    listsCopiedHeaders: true,
+                    into: $0
+                )
+            }
+        }
+        client.begin(1)
+        let heads = Array("HTTP/1.1 100 Continue\r\n\r\n".utf8) + Array(head[..<length])
+        let sent = heads.withUnsafeBytes {
+            client.streams[0].stream?.sendResponseHeads($0, parsedHeaders: parser.copiedHeaders)
+        }
+        client.read()
+        #expect(sent == heads.count && parser.copiedHeaders.count == 5)
+        let sections = client.response(1).sections.map { Self.text($0) }
+        #expect(sections == [":status=100", ":status=426 a=1 c=3 e= content-length=0 f=6"])
+    }
+
     @Test("a bodiless response is a single header section")
     func withoutBody() {
         for head in ["200 OK\r\nContent-Length: 0", "204 No Content", "304 Not Modified\r\nContent-Length: 7"] {
@@ -47,12 +83,14 @@ struct OutboundHTTP1ParserTests {
         #expect(toHead.isComplete && toHead.body.isEmpty)
     }
 
-    @Test("chunked framing is removed and trailers become their own section")
+    @Test("a body of unknown length lasts until it is ended, and trailers become their own section")
     func chunks() {
         let head = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
-        let plain = response([head, "2\r\nab\r\n", "3\r\n", "cde", "\r\n0\r\n\r\n"]).response
+        let open = response([head, "0\r\n\r\n"]).response
+        #expect(open.text == "0\r\n\r\n" && !open.isComplete)
+        let plain = response([head, "ab", "cde"], trailers: "").response
         #expect(Self.text(plain.sections.first) == ":status=200" && plain.text == "abcde" && plain.isComplete)
-        let call = response([head + "1\r\na\r\n0\r\nGrpc-Status: 0\r\n", "Grpc-Message: a: b\r\n\r\n"]).response
+        let call = response([head + "a"], trailers: "Grpc-Status: 0\r\nGrpc-Message: a: b\r\n").response
         #expect(Self.text(call.sections.last) == "grpc-status=0 grpc-message=a: b" && call.isComplete)
     }
 
@@ -88,7 +126,7 @@ struct OutboundHTTP1ParserTests {
         let client = FramePeer()
         let headers = [(":method", "POST")] + FramePeer.request.dropFirst() + [("content-type", "application/grpc")]
         client.begin(1, headers, isLast: false)
-        client.streams[0].write("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n")
+        client.streams[0].write("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nabc")
         client.streams[0].stream?.abortGRPCCall("grpc-status: 4\r\n")
         client.streams[0].stream?.resetIfStillOpen()
         client.read()
@@ -100,7 +138,7 @@ struct OutboundHTTP1ParserTests {
     @Test("malformed output is reported")
     func broken() {
         #expect(!response(["nonsense\r\n\r\n"]).isTaken && !response(["HTTP/1.1 200 OK\r\n\r\n"]).isTaken)
-        #expect(!response(["HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n", "x\r\n"]).isTaken)
+        #expect(!response(["HTTP/1.1 204 No Content\r\nx\r\n\r\n"]).isTaken)
     }
 
     @Test("a large head is split across frames without loss")

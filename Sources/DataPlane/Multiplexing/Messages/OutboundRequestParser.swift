@@ -1,9 +1,9 @@
 import HTTPWire
 
-/// Tracks an outbound HTTP/1.1 message while it is converted to HTTP/2 or HTTP/3 frames.
+/// Tracks an HTTP/1.1 request while it is converted to frames for an HTTP/2 backend.
 ///
 /// The parser never sees a partial head or line, because the proxy writes each one whole.
-struct OutboundHTTP1Parser {
+struct OutboundRequestParser {
     /// Classifies the next bytes of the message.
     enum Part {
         case head
@@ -15,14 +15,14 @@ struct OutboundHTTP1Parser {
         case trailer(Int)
         /// The given number of input bytes are framing that ends the message.
         case end(Int)
-        /// The input contains nothing that can be sent as HTTP/2 or HTTP/3 frames.
+        /// The input contains nothing that can be sent as HTTP/2 frames.
         case nothing
         /// The bytes are not in the HTTP/1.1 format that the proxy writes.
         case malformed
     }
 
     private enum State {
-        /// The parser is waiting for a request or response head.
+        /// The parser is waiting for the request head.
         ///
         /// Can transition to any other state.
         case head
@@ -43,7 +43,7 @@ struct OutboundHTTP1Parser {
     private var state = State.head
 
     /// Moves past the head to a body with the given framing.
-    mutating func beginBody(_ framing: HeaderListEncoder.Framing, isTunnel: Bool) {
+    mutating func beginBody(_ framing: OutboundBodyFraming, isTunnel: Bool) {
         switch framing {
         case _ where isTunnel: self.state = .tunnel
         case .none, .length(0): self.state = .finished
@@ -54,9 +54,6 @@ struct OutboundHTTP1Parser {
             self.state = .chunks(decoder)
         }
     }
-
-    /// Marks the outbound message as complete, so that further bytes are ignored.
-    mutating func end() { self.state = .finished }
 
     /// Determines which part of the outbound message, such as body data or framing, `bytes` starts with.
     mutating func nextPart(in bytes: UnsafeRawBufferPointer) -> Part {
