@@ -38,4 +38,17 @@ struct HeaderSyntaxTests {
         for (name, known) in names { #expect(Array(name.utf8).withUnsafeBytes { KnownHeader($0) } == known) }
         #expect([UInt8]().withUnsafeBytes { KnownHeader($0) } == .other)
     }
+
+    @Test("every byte of a long name is checked")
+    func longNames() {
+        for count in 1...50 {
+            for index in 0..<count {
+                for byte in "A`{:\r0".utf8 {
+                    var name = [UInt8](repeating: UInt8(ascii: "z"), count: count)
+                    name[index] = byte
+                    #expect(name.withUnsafeBytes(HeaderSyntax.isValidName) == "`0".utf8.contains(byte))
+                }
+            }
+        }
+    }
 }

@@ -42,6 +42,30 @@ extension UnsafeRawPointer {
         return offset
     }
 
+    /// The offset of the first `byte` in `start..<end`, or `end`.
+    @inline(__always)
+    func firstIndex(of byte: UInt8, from start: Int, to end: Int) -> Int {
+        var offset: Int = start
+        while offset &+ 16 <= end {
+            if let index = self.loadVector(at: offset).firstLane(equalTo: byte) { return offset &+ index }
+            offset &+= 16
+        }
+        while offset < end, self[octet: offset] != byte { offset &+= 1 }
+        return offset
+    }
+
+    /// Whether the first `count` bytes, at least eight, are all lowercase letters or hyphens.
+    @inline(__always)
+    func isLowercaseOrHyphens(count: Int) -> Bool {
+        var (low, high): (Int, Int) = (0, count &- 8)
+        // Check eight bytes from each end until the two meet.
+        while self.loadVector(lowHalfAt: low, highHalfAt: high).isLowercaseOrHyphens {
+            if low &+ 8 >= high { return true }
+            (low, high) = (low &+ 8, high &- 8)
+        }
+        return false
+    }
+
     @inline(__always)
     private func loadVector(at offset: Int) -> ByteVector {
         self.loadUnaligned(fromByteOffset: offset, as: ByteVector.self)
@@ -69,6 +93,19 @@ extension ByteVector {
         return Self.firstTrueIndex(
             (letterIndex .>= ByteVector(repeating: 26)) .& (self .!= ByteVector(repeating: UInt8(ascii: "-")))
         )
+    }
+
+    @inline(__always)
+    fileprivate var isLowercaseOrHyphens: Bool {
+        let letterIndex: ByteVector = self &- ByteVector(repeating: UInt8(ascii: "a"))
+        return Self.firstTrueIndex(
+            (letterIndex .>= ByteVector(repeating: 26)) .& (self .!= ByteVector(repeating: UInt8(ascii: "-")))
+        ) == nil
+    }
+
+    @inline(__always)
+    fileprivate func firstLane(equalTo byte: UInt8) -> Int? {
+        Self.firstTrueIndex(self .== ByteVector(repeating: byte))
     }
 
     /// The index of the first true element of a mask, if any.

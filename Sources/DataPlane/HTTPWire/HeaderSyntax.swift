@@ -4,7 +4,8 @@
 package enum HeaderSyntax {
     /// Whether a header name is a lowercase token.
     package static func isValidName(_ name: UnsafeRawBufferPointer) -> Bool {
-        !name.isEmpty && name.allSatisfy { ByteClass.isTokenByte($0) && $0 &- 0x41 >= 26 }
+        if name.count >= 8, name.baseAddress?.isLowercaseOrHyphens(count: name.count) == true { return true }
+        return !name.isEmpty && name.allSatisfy { ByteClass.isTokenByte($0) && $0 &- 0x41 >= 26 }
     }
 
     /// Whether a value has no control characters but tabs, and no whitespace around it.
@@ -44,7 +45,8 @@ package enum HeaderSyntax {
 
     /// Whether `text` is a valid request target: UTF-8 without control characters, spaces or `#`.
     package static func isValidTarget(_ text: UnsafeRawBufferPointer) -> Bool {
-        !text.isEmpty && text.allSatisfy { ByteClass.isRequestTargetByte($0) || $0 >= 0x80 } && isUTF8(text)
+        if text.allSatisfy({ ByteClass.isRequestTargetByte($0) }) { return !text.isEmpty }
+        return text.allSatisfy { ByteClass.isRequestTargetByte($0) || $0 >= 0x80 } && isUTF8(text)
     }
 
     static func isUTF8(_ text: UnsafeRawBufferPointer) -> Bool {

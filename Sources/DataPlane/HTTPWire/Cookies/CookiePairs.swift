@@ -26,7 +26,10 @@ package struct CookiePairs {
             return UnsafeRawBufferPointer(rebasing: text[..<length])
         }
 
-        package func hasName(_ name: UnsafeRawBufferPointer) -> Bool { self.name.elementsEqual(name) }
+        package func hasName(_ name: UnsafeRawBufferPointer) -> Bool {
+            let own: UnsafeRawBufferPointer = self.name
+            return own.count == name.count && own.elementsEqual(name)
+        }
     }
 
     private let cookieHeaderValue: UnsafeRawBufferPointer
@@ -38,9 +41,10 @@ package struct CookiePairs {
 
     /// Returns the next pair, or nil at the end.
     package mutating func next() -> Pair? {
+        guard let base = cookieHeaderValue.baseAddress else { return nil }
         while position < cookieHeaderValue.count {
             var start = position
-            var end = nextSemicolonIndex(from: start)
+            var end = base.firstIndex(of: Octet.semicolon, from: start, to: cookieHeaderValue.count)
             position = end + 1
             while start < end, ByteClass.isSpaceOrTab(cookieHeaderValue[start]) { start += 1 }
             while start < end, ByteClass.isSpaceOrTab(cookieHeaderValue[end - 1]) { end -= 1 }
@@ -49,24 +53,5 @@ package struct CookiePairs {
             return Pair(text: text, equalsOffset: text.firstIndex(of: Octet.equals))
         }
         return nil
-    }
-
-    /// The index of the next semicolon, or else the list's end.
-    ///
-    /// Values have up to 4 KiB, so it compares eight bytes at a time.
-    private func nextSemicolonIndex(from start: Int) -> Int {
-        let ones: UInt64 = 0x0101_0101_0101_0101
-        var index = start
-        while index + 8 <= cookieHeaderValue.count {
-            // XOR turns each semicolon into a zero byte. The subtraction below detects a zero byte by setting its high
-            // bit.
-            let word =
-                cookieHeaderValue.loadUnaligned(fromByteOffset: index, as: UInt64.self)
-                ^ (ones &* UInt64(Octet.semicolon))
-            if (word &- ones) & ~word & (ones << 7) != 0 { break }
-            index += 8
-        }
-        while index < cookieHeaderValue.count, cookieHeaderValue[index] != Octet.semicolon { index += 1 }
-        return index
     }
 }
