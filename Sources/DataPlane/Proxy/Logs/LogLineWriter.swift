@@ -17,6 +17,19 @@ struct LogLineWriter {
         self.writeCursor += text.utf8CodeUnitCount
     }
 
+    mutating func write(bytes: UnsafeRawBufferPointer) {
+        guard let start = bytes.baseAddress else { return }
+        self.writeCursor.copyMemory(from: start, byteCount: bytes.count)
+        self.writeCursor += bytes.count
+    }
+
+    /// Writes a comma, a JSON key and the quote that opens its value: five bytes more than the key.
+    mutating func beginJSONField(_ key: StaticString) {
+        self.write(",\"")
+        self.write(key)
+        self.write("\":\"")
+    }
+
     /// Writes a number in at most 20 digits.
     mutating func write(_ number: UInt64) {
         var length = 1
@@ -56,6 +69,25 @@ extension ByteBuffer {
             assert(writer.writtenByteCount <= maxLength)
             return writer.writtenByteCount
         }
+    }
+
+    /// Appends a comma and a JSON member with a string value.
+    mutating func writeJSONField(_ key: StaticString, _ value: UnsafeRawBufferPointer) {
+        let isPlain: Bool = value.unescapedPrefixLength == value.count
+        self.write(maxLength: key.utf8CodeUnitCount + value.count + 6) { writer in
+            writer.beginJSONField(key)
+            guard isPlain else { return }
+            writer.write(bytes: value)
+            writer.write("\"")
+        }
+        guard !isPlain else { return }
+        self.writeJSONEscaped(value)
+        self.writeStaticString("\"")
+    }
+
+    mutating func writeJSONField(_ key: StaticString, _ value: String) {
+        var value: String = value
+        value.withUTF8 { self.writeJSONField(key, UnsafeRawBufferPointer($0)) }
     }
 
     /// Appends bytes escaped for a JSON string.

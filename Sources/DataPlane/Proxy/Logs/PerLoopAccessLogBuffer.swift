@@ -41,17 +41,18 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
             )
             return
         }
-        line.writeStaticString("{\"time\":\"")
-        line.writeString(self.clock.rfc3339Timestamp)
-        line.write(maxLength: 40) { writer in
-            writer.write(milliseconds < 10 ? ".00" : milliseconds < 100 ? ".0" : ".")
-            writer.write(UInt64(milliseconds))
-            writer.write("Z\",\"listener\":\"")
+        var time: String = self.clock.rfc3339Timestamp
+        time.withUTF8 { time in
+            line.write(maxLength: time.count + 40) { writer in
+                writer.write("{\"time\":\"")
+                writer.write(bytes: UnsafeRawBufferPointer(time))
+                writer.write(milliseconds < 10 ? ".00" : milliseconds < 100 ? ".0" : ".")
+                writer.write(UInt64(milliseconds))
+                writer.write("Z\"")
+            }
         }
-        line.writeJSONEscaped(listener)
-        line.writeStaticString("\",\"client\":\"")
-        line.writeJSONEscaped(client)
-        line.writeStaticString("\"")
+        line.writeJSONField("listener", listener)
+        line.writeJSONField("client", client)
         if let version = tls?.version {
             line.write(maxLength: 40) { writer in
                 writer.write(",\"tls_version\":\"")
@@ -99,29 +100,22 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
             )
             return
         }
-        line.writeStaticString(",\"method\":\"")
-        line.writeJSONEscaped(head.methodName.slice(of: bytes))
-        line.writeStaticString("\",\"host\":\"")
-        line.writeJSONEscaped(head.authority.slice(of: bytes))
-        line.writeStaticString("\",\"target\":\"")
-        self.write(url: head.target.slice(of: bytes), hasQuery: head.hasQuery, to: &line)
+        line.writeJSONField("method", head.methodName.slice(of: bytes))
+        line.writeJSONField("host", head.authority.slice(of: bytes))
+        self.writeField("target", url: head.target.slice(of: bytes), hasQuery: head.hasQuery, to: &line)
         line.write(maxLength: 40) { writer in
-            writer.write("\",\"protocol\":\"")
+            writer.write(",\"protocol\":\"")
             writer.write(version)
             writer.write("\"")
         }
-        self.writeJSONField(",\"user_agent\":\"", request.header("user-agent"), to: &line)
+        if let agent = request.header("user-agent"), !agent.isEmpty { line.writeJSONField("user_agent", agent) }
         if let referer = request.header("referer"), !referer.isEmpty {
-            line.writeStaticString(",\"referer\":\"")
-            self.write(url: referer, to: &line)
-            line.writeStaticString("\"")
+            self.writeField("referer", url: referer, to: &line)
         }
         if let requestID {
-            line.writeStaticString(",\"request_id\":\"")
-            line.writeJSONEscaped(requestID)
-            line.writeStaticString("\"")
-        } else {
-            self.writeJSONField(",\"request_id\":\"", request.header("x-request-id"), to: &line)
+            line.writeJSONField("request_id", requestID)
+        } else if let forwardedID = request.header("x-request-id"), !forwardedID.isEmpty {
+            line.writeJSONField("request_id", forwardedID)
         }
     }
 
@@ -130,20 +124,16 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
         self.template?.updateIdentityFields(&line, request)
     }
 
-    private func write(url: UnsafeRawBufferPointer, hasQuery: Bool = true, to line: inout ByteBuffer) {
-        if hasQuery, self.log.redactsURLs {
-            URLRedactor.forEachRedactedSlice(of: url) { line.writeJSONEscaped($0) }
-        } else {
-            line.writeJSONEscaped(url)
-        }
-    }
-
-    private func writeJSONField(_ keyPrefix: StaticString, _ value: UnsafeRawBufferPointer?, to line: inout ByteBuffer)
-    {
-        guard let value, !value.isEmpty else { return }
-        line.writeStaticString(keyPrefix)
-        line.writeJSONEscaped(value)
-        line.writeStaticString("\"")
+    private func writeField(
+        _ key: StaticString,
+        url: UnsafeRawBufferPointer,
+        hasQuery: Bool = true,
+        to line: inout ByteBuffer
+    ) {
+        guard hasQuery, self.log.redactsURLs else { return line.writeJSONField(key, url) }
+        line.write(maxLength: key.utf8CodeUnitCount + 5) { $0.beginJSONField(key) }
+        URLRedactor.forEachRedactedSlice(of: url) { line.writeJSONEscaped($0) }
+        line.write(maxLength: 1) { $0.write("\"") }
     }
 
     /// Completes the access log line with the exchange's result, and buffers it for the log thread.
@@ -183,9 +173,7 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
             return
         }
         if !user.isEmpty {
-            line.writeStaticString(",\"user\":\"")
-            line.writeJSONEscaped(user)
-            line.writeStaticString("\"")
+            line.writeJSONField("user", user)
         }
         line.write(maxLength: 80) { writer in
             writer.write(",\"status\":")
@@ -244,13 +232,8 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
         to line: inout ByteBuffer
     ) {
         if let pool {
-            line.writeStaticString(",\"pool\":\"")
-            line.writeJSONEscaped(pool.settings.name)
-            if let backend {
-                line.writeStaticString("\",\"backend\":\"")
-                line.writeJSONEscaped(backend.name)
-            }
-            line.writeStaticString("\"")
+            line.writeJSONField("pool", pool.settings.name)
+            if let backend { line.writeJSONField("backend", backend.name) }
         }
         if let reason {
             line.writeStaticString(",\"error\":\"")
@@ -260,18 +243,14 @@ final class PerLoopAccessLogBuffer: @unchecked Sendable {
             line.writeStaticString("\"")
         }
         if let cause = cause ?? reason?.timeoutCause {
-            line.writeStaticString(",\"cause\":\"")
-            line.writeJSONEscaped(cause)
-            line.writeStaticString("\"")
+            line.writeJSONField("cause", cause)
         }
     }
 
     /// Writes the log field that lists each failed backend attempt and its reason.
     func write(failedAttempts: String, to line: inout ByteBuffer) {
         guard !failedAttempts.isEmpty else { return }
-        line.writeStaticString(",\"failed_attempts\":\"")
-        line.writeJSONEscaped(failedAttempts)
-        line.writeStaticString("\"")
+        line.writeJSONField("failed_attempts", failedAttempts)
     }
 
     // MARK: Whole lines
