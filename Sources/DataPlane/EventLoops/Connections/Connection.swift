@@ -36,7 +36,7 @@ open class Connection: SocketEventSource {
     /// Sends the bytes queued by ``enqueue(_:)``.
     open func flush() { preconditionFailure("abstract") }
 
-    /// Makes the connection ask `permit` before each `send` system call, and reset itself if that is denied.
+    /// Makes the connection ask `permit` before each system call that sends, and reset itself if that is denied.
     ///
     /// A connection keeps its first permit.
     package func requirePermit(_ permit: WritePermit) {}
@@ -155,6 +155,12 @@ package protocol ConnectionDelegate: AnyObject {
     /// The event loop reuses their memory unless the buffer or a slice of it is retained.
     func received(_ bytes: ByteBuffer)
 
+    /// The connection on the same event loop to which received bytes may be forwarded without ``received(_:)``.
+    var spliceTarget: SocketConnection? { get }
+
+    /// Bytes were received and written to ``spliceTarget``.
+    func spliced(byteCount: Int)
+
     /// All bytes for the last ``Connection/read()`` have been delivered, as with SwiftNIO's `channelReadComplete`.
     ///
     /// This is a good time to flush writes.
@@ -191,6 +197,8 @@ extension ConnectionDelegate {
     package func connected() {}
     package func tlsEstablished(_ alpnProtocol: String?) {}
     package func userEventTriggered(_ event: Any) {}
+    package var spliceTarget: SocketConnection? { nil }
+    package func spliced(byteCount: Int) {}
     package func readCompleted() {}
     package func writeProgressed() {}
     package func becameWritable() {}

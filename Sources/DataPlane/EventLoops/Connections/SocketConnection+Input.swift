@@ -7,6 +7,9 @@ extension SocketConnection {
     private static let maxReadsPerIteration = 4
 
     struct InputState {
+        /// The size in bytes from which a read indicates a bulk transfer.
+        private static let minBulkReadBytes: Int = 16_384
+
         /// Whether data or EOF may be available to read.
         var isReadable = false
         /// Whether the kernel has reported that EOF follows the received bytes.
@@ -25,6 +28,15 @@ extension SocketConnection {
         /// Whether the kernel may delay the ACK of the first bytes received, as it does when a request is sent right
         /// after the TCP handshake.
         var delaysAcknowledgement = false
+        /// One bit for each of the last two reads, which is set if the read was large.
+        private var recentBulkReads: UInt8 = 0
+
+        /// Whether a bulk transfer is in progress; one small read, such as the end of a burst, does not end it.
+        var isBulk: Bool { self.recentBulkReads != 0 }
+
+        mutating func recordRead(byteCount: Int) {
+            self.recentBulkReads = (self.recentBulkReads & 1) << 1 | (byteCount >= Self.minBulkReadBytes ? 1 : 0)
+        }
 
         /// Updates the state from epoll events.
         mutating func apply(_ events: SocketEvents) {
@@ -50,9 +62,11 @@ extension SocketConnection {
     }
 
     private func readOnce() {
+        if self.input.isBulk, self.spliceOnce() { return }
         switch self.loop.inputBuffers.receive(from: self.socket) {
         case .bytes(let bytes):
             self.input.isReadPending = false
+            self.input.recordRead(byteCount: bytes.readableBytes)
             // A read that does not fill the buffer has returned all bytes that had arrived (epoll(7)).
             let isSocketDrained =
                 bytes.readableBytes < SocketReceiveBuffers.maxReadBytes && !self.input.shortReadMayLeaveData

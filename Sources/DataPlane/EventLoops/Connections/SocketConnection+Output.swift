@@ -87,7 +87,7 @@ extension SocketConnection {
 
     /// Returns whether the permit is valid, and resets the connection otherwise.
     @inline(never)
-    private func checkPermit() -> Bool {
+    func checkPermit() -> Bool {
         guard self.permit?.isValid() == false else { return true }
         self.failure = self.failure ?? WritePermit.Denied()
         self.reset()

@@ -56,6 +56,7 @@ package final class EpollEventLoop: @unchecked Sendable {
     /// The receive buffers of all connections.
     let inputBuffers = SocketReceiveBuffers()
     let writeBatcher = WriteBatcher()
+    let splicePipe: SplicePipe = SplicePipe()
     private var isShuttingDown = false
     private var readLagTracker = SocketReadLagTracker()
     /// The number of epoll events in the current event loop iteration.
@@ -228,6 +229,7 @@ package final class EpollEventLoop: @unchecked Sendable {
         self.threadID.store(pthread_self(), ordering: .relaxed)
         while !self.isShuttingDown { self.runIteration(mayBlock: true) }
         for source in self.sourceTable.sources { source.loopEnded() }
+        self.splicePipe.close()
         repeat {
             self.performTasks(isFinalIteration: true)
             self.sourceTable = SocketEventSourceTable()

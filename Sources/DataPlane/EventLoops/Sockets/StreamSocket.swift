@@ -117,6 +117,12 @@ package enum StreamSocket {
         return poll(&request, 1, 0) > 0
     }
 
+    /// Whether both directions have ended, as they have after a reset.
+    static func isDisconnected(_ socket: CInt) -> Bool {
+        var request: pollfd = pollfd(fd: socket, events: 0, revents: 0)
+        return poll(&request, 1, 0) > 0 && request.revents & Int16(POLLHUP) != 0
+    }
+
     /// Whether data, a FIN or a reset is waiting to be read.
     static func isReadable(_ socket: CInt) -> Bool {
         var request: pollfd = pollfd(fd: socket, events: Int16(POLLIN), revents: 0)

@@ -74,6 +74,10 @@ final class TCPStreamSide: ConnectionDelegate {
         }
     }
 
+    var spliceTarget: SocketConnection? { self.otherSide?.connection as? SocketConnection }
+
+    func spliced(byteCount: Int) { self.stream?.bytesForwarded(byteCount, from: self.side) }
+
     func readCompleted() {
         self.otherSide?.connection.flush()
         self.readMore()

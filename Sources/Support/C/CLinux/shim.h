@@ -119,6 +119,18 @@ int clinux_receive(int socket, struct clinux_datagram *datagrams, unsigned int c
     __asm__("recvmmsg");
 int clinux_send(int socket, struct clinux_datagram *datagrams, unsigned int count, int flags) __asm__("sendmmsg");
 
+/// F_SETPIPE_SZ of fcntl(2)
+#define CLINUX_SET_PIPE_SIZE 1031
+/// F_GETPIPE_SZ of fcntl(2)
+#define CLINUX_GET_PIPE_SIZE 1032
+/// SPLICE_F_NONBLOCK of splice(2)
+#define CLINUX_SPLICE_NONBLOCK 2u
+
+int clinux_pipe(int *ends, int flags) __asm__("pipe2");
+long clinux_splice(
+    int source, long long *source_offset, int target, long long *target_offset, unsigned long count, unsigned int flags)
+    __asm__("splice");
+
 /// struct open_how of openat2(2)
 struct clinux_opening {
     unsigned long long flags;
