@@ -11,7 +11,7 @@ package final class Discovery: Sendable {
     ///
     /// Wakeups dominate an idle node's CPU time.
     private static let idlePollInterval = Duration.seconds(1)
-    /// The interval at which changes to pools' backends are batched and published.
+    /// The pause after publishing changes to pools' backends, during which further changes are batched.
     private static let changeBatchInterval = Duration.milliseconds(200)
     /// The delay before each query to other cluster members while a discovery source's first lookup is still pending.
     private static let peerFallbackQueryDelay = Duration.milliseconds(500)
@@ -152,11 +152,15 @@ package final class Discovery: Sendable {
     package func run(onChange: @escaping @Sendable () async -> Void) async {
         await withTaskGroup(of: Void.self) { group in
             group.addTask {
-                while (try? await Task.sleep(for: self.pollInterval)) != nil { self.runDueLookups() }
+                while await Ticker.wait(every: self.pollInterval) { self.runDueLookups() }
             }
             group.addTask {
-                while (try? await Task.sleep(for: Self.changeBatchInterval)) != nil {
-                    if self.state.withLock({ $0.hasUnpublishedChanges }) { await onChange() }
+                let hasChanges: @Sendable () -> Bool = { self.state.withLock { $0.hasUnpublishedChanges } }
+                while await Ticker.wait(every: Self.pollInterval, until: hasChanges) {
+                    while !Task.isCancelled, hasChanges() {
+                        await onChange()
+                        try? await Task.sleep(for: Self.changeBatchInterval)
+                    }
                 }
             }
         }

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import ServiceLifecycle
 
 /// Keeps the node's configuration in sync with container labels.
@@ -13,7 +14,9 @@ struct ContainerLabelSyncService: Service {
         await cancelWhenGracefulShutdown {
             while !Task.isCancelled {
                 if let docker = self.reloader.dockerSource { await self.watchContainers(docker) }
-                guard (try? await Task.sleep(for: Self.checkInterval)) != nil else { return }
+                guard await Ticker.wait(every: Self.checkInterval, until: { self.reloader.dockerSource != nil }) else {
+                    return
+                }
             }
         }
     }

@@ -60,7 +60,7 @@ struct CertificateSyncService: Service {
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
-            while (try? await Task.sleep(for: Self.checkInterval)) != nil {
+            while await Ticker.wait(every: Self.checkInterval) {
                 await self.manager.configure(self.reloader.acmeSettings)
             }
         }

@@ -1,4 +1,5 @@
 import ApusConfiguration
+import Base
 import Control
 import Discovery
 import Health
@@ -18,7 +19,7 @@ struct ProxyService: Service {
     /// The extra time to stop that the node requests from systemd during shutdown; the request is repeated after half this time.
     private static let systemdStopTimeoutExtension = Duration.seconds(10)
     /// The maximum time an access log line stays buffered.
-    private static let accessLogFlushInterval = Duration.milliseconds(250)
+    private static let accessLogFlushInterval = Duration.milliseconds(200)
     /// The interval for checking that the logs are writable.
     private static let logWritabilityCheckInterval = Duration.seconds(1)
     /// The maximum time a finished span stays buffered while the collector is accepting spans.
@@ -60,7 +61,7 @@ struct ProxyService: Service {
             group.addTask {
                 await self.runPeriodically(Self.systemdStatusInterval) { await self.reportStatusToSystemd() }
             }
-            group.addTask { await self.runPeriodically(Self.accessLogFlushInterval) { self.proxy.accessLogs.flush() } }
+            group.addTask { await Ticker.run(every: Self.accessLogFlushInterval) { self.proxy.accessLogs.flush() } }
             group.addTask {
                 await self.runPeriodically(Self.logWritabilityCheckInterval) {
                     self.proxy.accessLogs.logWriteProblems()
@@ -86,11 +87,7 @@ struct ProxyService: Service {
                     await self.proxy.authKeyRefresher.refreshRemoteJWKS()
                 }
             }
-            group.addTask {
-                await self.runPeriodically(SameHostInstanceCoordinator.updateInterval, immediately: true) {
-                    await self.hostCoordinator.refreshHostState(drainNotice: self.reloader.drainSettings.noticePeriod)
-                }
-            }
+            group.addTask { await self.hostCoordinator.run { self.reloader.drainSettings.noticePeriod } }
             group.addTask { try? await gracefulShutdown() }
             defer { group.cancelAll() }
             // Wait for the first task to end: by graceful shutdown, cancellation after another service failed, or an
@@ -215,6 +212,6 @@ struct ProxyService: Service {
         async
     {
         if immediately { await action() }
-        while (try? await Task.sleep(for: interval)) != nil { await action() }
+        while await Ticker.wait(every: interval) { await action() }
     }
 }

@@ -1,3 +1,4 @@
+import Base
 import Cluster
 import Control
 import Gossip
@@ -20,13 +21,16 @@ struct ReadinessPublisher: Service {
 
     private func publishChanges() async {
         var published = self.metadata
-        while (try? await Task.sleep(for: Self.pollInterval)) != nil {
-            var metadata = self.metadata
-            metadata.isReady = self.readiness.report.ready
-            metadata.isDraining = self.readiness.isDraining
-            guard metadata != published else { continue }
-            published = metadata
-            self.cluster.setMetadata(metadata)
+        while await Ticker.wait(every: Self.pollInterval, until: { [published] in self.current != published }) {
+            published = self.current
+            self.cluster.setMetadata(published)
         }
+    }
+
+    private var current: MemberMetadata {
+        var metadata: MemberMetadata = self.metadata
+        metadata.isReady = self.readiness.report.ready
+        metadata.isDraining = self.readiness.isDraining
+        return metadata
     }
 }

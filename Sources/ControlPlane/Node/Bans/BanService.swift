@@ -90,7 +90,7 @@ final class BanService: Service {
                     if rounds.isMultiple(of: 1_800) {
                         await self.blocklistRefresher.removeUnusedSnapshots(keeping: self.configuredBlocklists)
                     }
-                } while (try? await Task.sleep(for: .seconds(2))) != nil
+                } while await Ticker.wait(every: .seconds(2))
             }
         }
     }

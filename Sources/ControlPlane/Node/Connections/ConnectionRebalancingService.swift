@@ -45,7 +45,7 @@ final class ConnectionRebalancingService: Service {
     func run() async throws {
         await cancelWhenGracefulShutdown {
             var (state, intervals) = (State(), 0)
-            while (try? await Task.sleep(for: Self.connectionCountInterval)) != nil {
+            while await Ticker.wait(every: Self.connectionCountInterval) {
                 let local = MemberConnectionCounts(
                     connectionsByListener: await self.proxy.rebalanceableConnectionCounts()
                 )

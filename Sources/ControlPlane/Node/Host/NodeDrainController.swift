@@ -63,6 +63,8 @@ final class NodeDrainController: Sendable {
         let isDrained = self.hostDrainMarker.exists
         guard isDrained != (self.hostDrainedAt != nil) else { return }
         self.update { $0.hostDrainedAt = isDrained ? .now : nil }
+        // The marker is read just after a tick, so the change would otherwise wait for almost a whole one.
+        Ticker.pollNow()
         self.logger.notice(
             isDrained ? "the host is drained; to undo this, run 'apus node undrain --host'" : "the host is undrained"
         )

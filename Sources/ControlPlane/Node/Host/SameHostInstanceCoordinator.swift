@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Backends
+import Base
 import Control
 import NIOConcurrencyHelpers
 import Proxy
@@ -11,7 +12,7 @@ import Systemd
 /// rolling restart changes the cluster address. Gossip reaches instances that run older releases or share no sockets.
 final class SameHostInstanceCoordinator: Sendable {
     /// How often the node checks for a host drain and exchanges state with the other instances on its host.
-    static let updateInterval = Duration.milliseconds(100)
+    private static let updateInterval = Duration.milliseconds(100)
     /// How long a drained instance must go without clients before it counts as idle.
     private static let timeWithoutClientsUntilIdle = Duration.seconds(2)
 
@@ -43,30 +44,43 @@ final class SameHostInstanceCoordinator: Sendable {
         self.instanceFlags.set(.inUse, to: true)
     }
 
-    /// Checks whether the host is drained, and exchanges state flags with the other instances; `drainNotice` is the current
-    /// `drain.notice`.
-    func refreshHostState(drainNotice: Duration) async {
+    /// Watches for a host drain and exchanges state flags with the other instances, until the task is canceled.
+    ///
+    /// `drainNotice` returns the current `drain.notice`.
+    func run(drainNotice: () -> Duration) async {
+        repeat {
+            await self.updateActivity(drainNotice: drainNotice())
+            self.syncInstanceFlags()
+        } while await Ticker.wait(every: Self.updateInterval, until: { self.pollHostDrain() })
+    }
+
+    /// Returns whether the host is drained; if it is not, this completes the periodic update.
+    private func pollHostDrain() -> Bool {
         self.drainController.refreshHostDrain()
-        if let drainedAt = self.drainController.hostDrainedAt {
-            let clients = await self.proxy.clientConnectionCounts()
-            self.clientActivity.withLockedValue { activity in
-                if clients.open > 0 || clients.accepted != activity.acceptedCount { activity.lastClientAt = .now }
-                activity.acceptedCount = clients.accepted
-                activity.busyReasons = .now < drainedAt + drainNotice ? ["drain.notice has not elapsed"] : []
-                if clients.open > 0 {
-                    activity.busyReasons.append(
-                        "client connections and UDP sessions on \(self.nodeName): \(clients.open)"
-                    )
-                } else if .now < activity.lastClientAt + Self.timeWithoutClientsUntilIdle {
-                    activity.busyReasons.append(
-                        "\(self.nodeName) is not idle until it has had no clients for \(Self.timeWithoutClientsUntilIdle)"
-                    )
-                }
-            }
-        } else {
-            self.clientActivity.withLockedValue { $0 = Activity() }
-        }
+        guard self.drainController.hostDrainedAt == nil else { return true }
+        self.clientActivity.withLockedValue { $0 = Activity() }
         self.syncInstanceFlags()
+        return false
+    }
+
+    /// Records why this instance is still in use, if the host is drained.
+    private func updateActivity(drainNotice: Duration) async {
+        guard let drainedAt = self.drainController.hostDrainedAt else { return }
+        let clients = await self.proxy.clientConnectionCounts()
+        self.clientActivity.withLockedValue { activity in
+            if clients.open > 0 || clients.accepted != activity.acceptedCount { activity.lastClientAt = .now }
+            activity.acceptedCount = clients.accepted
+            activity.busyReasons = .now < drainedAt + drainNotice ? ["drain.notice has not elapsed"] : []
+            if clients.open > 0 {
+                activity.busyReasons.append(
+                    "client connections and UDP sessions on \(self.nodeName): \(clients.open)"
+                )
+            } else if .now < activity.lastClientAt + Self.timeWithoutClientsUntilIdle {
+                activity.busyReasons.append(
+                    "\(self.nodeName) is not idle until it has had no clients for \(Self.timeWithoutClientsUntilIdle)"
+                )
+            }
+        }
     }
 
     /// Publishes this instance's state flags, such as readiness, and passes those of the host's other instances to the

@@ -36,7 +36,7 @@ final class RequestInspectionService: Service {
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
-            while (try? await Task.sleep(for: Self.topTrafficCollectionInterval)) != nil {
+            while await Ticker.wait(every: Self.topTrafficCollectionInterval) {
                 await self.collectTopTraffic()
                 self.tailSessions.withLockedValue { watches in
                     let left = watches.filter { .now - $0.value.lastPollTime < Self.tailSessionTimeout }

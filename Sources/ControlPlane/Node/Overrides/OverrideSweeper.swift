@@ -1,4 +1,5 @@
 import Backends
+import Base
 import Cluster
 import Discovery
 import Gossip
@@ -31,7 +32,7 @@ final class OverrideSweeper: Service {
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
-            while (try? await Task.sleep(for: Self.cleanupInterval)) != nil { await self.removeStaleOverrides() }
+            while await Ticker.wait(every: Self.cleanupInterval) { await self.removeStaleOverrides() }
         }
     }
 
