@@ -152,7 +152,7 @@ final class NIOChannelConnectionAdapter: Connection, ChannelInboundHandler, Remo
 
     override var hasPeerClosed: Bool { self.socketConnection?.hasPeerClosed ?? false }
 
-    override var isUnfitForReuse: Bool { self.socketConnection?.hasUnreadInput ?? true }
+    override var isUnfitForReuse: Bool { self.socketConnection?.isUnfitForReuse ?? true }
 
     override func read() { self.withPipeline { $0.read() } }
 
