@@ -42,6 +42,8 @@ package final class BackendSelectionTable: Sendable {
         package var servesStickySessions = false
         /// The backup tier, or 0 for a primary backend (``BackupTiers``).
         package var backupTier = 0
+        /// Whether the backend, although unusable, takes the requests that have tried all others.
+        package var takesLastRetries: Bool = false
 
         package init(
             name: String,

@@ -135,6 +135,15 @@ struct DegradedScenario {
         ),
         "rejecting": .init(rate: 40, backends: 3, slots: 20, work: 0.4, failing: [0.8], failure: .status(429)),
         "limited": .init(rate: 37, slots: 2, work: 0.2, failing: [1], hasLimit: true),
+        "pair restarts": .init(
+            rate: 20,
+            backends: 2,
+            work: 0.002,
+            failing: [1, 1],
+            failure: .refused,
+            faultLength: 2,
+            stagger: 4
+        ),
         "slow": .init(rate: 8, slowness: [10]),
         "unequal": .init(rate: 25, slowness: [3, 3, 2]),
         "healthy": .init(rate: 80, slots: 2),

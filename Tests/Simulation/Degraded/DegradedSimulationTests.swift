@@ -51,6 +51,10 @@ import Testing
         #expect(try median(name, algorithm, nodes: 1, aftermath: 30) { $0.share(from: 12) { !$0.succeeded } } < 0.01)
     }
 
+    @Test func an_ejected_backend_takes_over_when_the_other_one_restarts() throws {
+        #expect(try median("pair restarts", "round_robin", nodes: 1, of: \.failedShare) == 0)
+    }
+
     @Test(arguments: ["not found", "stalling", "rejecting"], ["round_robin", "least_connections", "least_time"])
     func a_backend_that_completes_little_gains_no_traffic(name: String, algorithm: String) throws {
         #expect(try median(name, algorithm, nodes: 1) { $0.share(from: 13) { $0.backend == 0 } } < 0.36)

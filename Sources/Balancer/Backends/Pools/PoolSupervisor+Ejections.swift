@@ -13,7 +13,7 @@ extension PoolSupervisor {
     private static let stickyGracePeriod: Duration = .seconds(5)
 
     /// Whether ejections adapt to the pool's load, because the configuration sets no times for them.
-    private var hasDefaultEjections: Bool { self.sharedPool.configuration.passiveHealth?.hasExplicitTimes == false }
+    var hasDefaultEjections: Bool { self.sharedPool.configuration.passiveHealth?.hasExplicitTimes == false }
 
     /// Whether a reduced weight keeps requests from a backend, which it does not for hash keys and sticky sessions.
     private var weightsSuffice: Bool { self.policy.weighsFailures && self.backendList.stickyTable == nil }

@@ -61,7 +61,8 @@ extension PoolSupervisor {
             self.backends.indices.map { index in
                 self.backends[index].selectionTableEntry(
                     slowStartFactor: self.slowStartFactor(ofBackend: index, now: now),
-                    zone: self.zoneMap?.zones[self.backends[index].zoneName]
+                    zone: self.zoneMap?.zones[self.backends[index].zoneName],
+                    retriesOnEjected: self.hasDefaultEjections
                 )
             }
         )

@@ -222,7 +222,9 @@ extension SupervisedBackend {
     }
 
     /// Returns the backend's entry for the load balancing table.
-    func selectionTableEntry(slowStartFactor: Double, zone: ZoneMap.Zone?) -> BackendSelectionTable.Backend {
+    func selectionTableEntry(slowStartFactor: Double, zone: ZoneMap.Zone?, retriesOnEjected: Bool)
+        -> BackendSelectionTable.Backend
+    {
         var choice = BackendSelectionTable.Backend(
             name: self.sharedState.name,
             weight: self.weight,
@@ -235,6 +237,8 @@ extension SupervisedBackend {
         choice.distance = zone?.distance ?? 0
         choice.servesStickySessions = self.keepsStickySessions
         choice.backupTier = self.configuration.backupLevel
+        choice.takesLastRetries =
+            retriesOnEjected && self.state == .ejected && !self.isUsable && !self.isRechecking && !self.isUnresolved
         return choice
     }
 
