@@ -94,6 +94,7 @@ struct DegradedScenario {
         "hanging": .init(rate: 15, patience: 1, slowness: [1_000]),
         "half broken": .init(rate: 40, slots: 10, work: 0.2, failing: [0.5]),
         "unavailable": .init(rate: 100, slots: 8, failing: [1], failure: .status(503)),
+        "briefly unavailable": .init(rate: 80, work: 0.2, failing: [1], failure: .status(503), faultLength: 2),
         "pair": .init(rate: 23, backends: 2, slots: 5, work: 0.3, patience: 2, failing: [1], faultLength: 3),
         "retrying": .init(
             rate: 34,

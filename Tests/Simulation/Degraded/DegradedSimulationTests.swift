@@ -55,6 +55,11 @@ import Testing
         #expect(try median("pair restarts", "round_robin", nodes: 1, of: \.failedShare) == 0)
     }
 
+    @Test func a_brief_fault_moves_no_hash_keys() throws {
+        let before = try median("briefly unavailable", "consistent_hash", nodes: 1, with: Self.off, of: \.failedShare)
+        #expect(try median("briefly unavailable", "consistent_hash", nodes: 1, of: \.failedShare) == before)
+    }
+
     @Test(arguments: ["not found", "stalling", "rejecting"], ["round_robin", "least_connections", "least_time"])
     func a_backend_that_completes_little_gains_no_traffic(name: String, algorithm: String) throws {
         #expect(try median(name, algorithm, nodes: 1) { $0.share(from: 13) { $0.backend == 0 } } < 0.36)

@@ -9,8 +9,8 @@ import Logging
 extension PoolSupervisor {
     /// How long an ejection lasts even though requests are queued for the other backends, if weights cannot replace it.
     private static let minEjectionWhileQueueing: Duration = .seconds(2)
-    /// How long a backend of a busy pool with sticky sessions must respond with errors before it is ejected.
-    private static let stickyGracePeriod: Duration = .seconds(5)
+    /// How long a backend of a busy pool must respond with errors before it is ejected, if weights cannot replace that.
+    private static let gracePeriod: Duration = .seconds(5)
 
     /// Whether ejections adapt to the pool's load, because the configuration sets no times for them.
     var hasDefaultEjections: Bool { self.sharedPool.configuration.passiveHealth?.hasExplicitTimes == false }
@@ -67,10 +67,10 @@ extension PoolSupervisor {
         }
     }
 
-    /// Whether to wait out a brief fault, because sessions that leave a backend never return and may overload the others.
+    /// Whether to wait out a brief fault, because an ejection moves all sessions and hash keys, which may overload the others.
     private func defersEjection(ofBackend index: Int, now: Duration) -> Bool {
-        guard self.hasDefaultEjections, self.backendList.stickyTable != nil else { return false }
-        if let since = self.backends[index].ejectionDeferredAt { return now - since < Self.stickyGracePeriod }
+        guard self.hasDefaultEjections, !self.weightsSuffice else { return false }
+        if let since = self.backends[index].ejectionDeferredAt { return now - since < Self.gracePeriod }
         let othersInFlight: Int = self.backends.indices.reduce(0) {
             $1 == index
                 ? $0 : $0 + self.selectionTable.inFlightCount(ofBackend: $1) + self.remoteInFlightCount(ofBackend: $1)
