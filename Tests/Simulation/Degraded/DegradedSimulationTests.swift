@@ -76,7 +76,7 @@ import Testing
     }
 
     @Test(arguments: [
-        ("zone full", 0.01), ("zone full, high rate", 0.01), ("zone slow", 0.07), ("two zones full", 0.06),
+        ("zone full", 0.01), ("zone full, high rate", 0.01), ("zone slow", 0.07), ("two zones full", 0.01),
     ])
     func an_overloaded_zone_spills(name: String, maxFailed: Double) throws {
         #expect(try median(name, of: \.failedShare) < maxFailed)

@@ -93,11 +93,14 @@ extension PoolWeigher {
         }
         let spills: [TierSpill] = others.compactMap { other in
             let isMeasured: Bool = other.times.count >= Self.minSamples
-            // The margin for a measured tier keeps chance from making it look faster.
+            // The margin for a measured tier keeps chance from making it look faster. A spill evens out the response
+            // times, so it continues until the other tier is clearly slower.
             let margin: Double = 0.1 + (baseline.variance / max(1, other.times.count)).squareRoot()
+            let isSpilling: Bool = self.spills.contains(TierSpill(from: tier.id, to: other.id, kind: .excess))
             let expected: Double =
                 isMeasured
-                ? Math.exp(other.times.mean + margin) : usual * PoolOverload.ratio + other.distance - tier.distance
+                ? Math.exp(other.times.mean + (isSpilling ? -margin : margin))
+                : usual * PoolOverload.ratio + other.distance - tier.distance
             return expected < current
                 ? TierSpill(from: tier.id, to: other.id, kind: isMeasured ? .excess : .trial) : nil
         }
