@@ -83,6 +83,10 @@ import Testing
         #expect(try median(name, with: Self.off) { $0.share(ofZone: 0) } == 1)
     }
 
+    @Test func round_robin_keeps_no_slow_zone_overloaded() throws {
+        #expect(try median("zone slow", "round_robin", nodes: 1, of: \.failedShare) < 0.09)
+    }
+
     @Test(arguments: [
         ("zone busy", 0.999), ("zones, bad page", 0.999), ("zones, mixed", 0.97), ("zones, all slow", 0.97),
         ("zone full", 0.6),

@@ -88,8 +88,10 @@ extension BackendSelectionTable {
     /// Returns the position of the tier that should take a request instead, or `position` itself.
     private func lessLoadedTier(than position: Int, random: inout FastRandomGenerator) -> Int {
         if tiers[position].id.grade != .healthy {
-            // A degraded backend gets no request that a load-based algorithm would have kept from it.
-            guard algorithm.comparesLoad, let healthy = tiers.firstIndex(where: { $0.id.grade == .healthy }) else {
+            // A fixed share must not override a load-based algorithm, or keep a degraded backend overloaded.
+            guard algorithm.comparesLoad || tiers[position].id.grade == .degraded,
+                let healthy = tiers.firstIndex(where: { $0.id.grade == .healthy })
+            else {
                 return position
             }
             let own: Float = load(ofTier: position, adding: 0, random: &random)
