@@ -19,7 +19,6 @@ import Testing
     private static let knownCollapses: [UInt64: Comment] = [
         91: "spilling between two small zones is unstable here; with other random picks the control collapses instead",
         884: "the control sheds load by giving a backend that sends only 404 more than its share",
-        937: "at eight requests a second, overload shows only after five seconds",
     ]
 
     private func means(_ results: [Result]) -> (failed: Double, control: Double) {

@@ -34,6 +34,11 @@ struct FailureHistory: Sendable {
     /// Whether the backend has failed nearly all of its latest requests, including the last.
     var isFailing: Bool { relativeSuccess ?? 1 < Self.minSuccessRate && streakChance == 1 }
 
+    /// Adds one standard error to a success rate, since a backend is usually demoted at its unluckiest moment.
+    static func upperBound(ofSuccessRate rate: Double) -> Double {
+        rate + (max(0, rate * (1 - rate)) / latestCount).squareRoot()
+    }
+
     /// Adds new outcomes, and keeps the fraction `kept` of the old ones.
     mutating func add(_ new: FailureRate, keeping kept: Double) {
         rate = rate * kept + new

@@ -71,7 +71,8 @@ extension PoolWeigher {
         let relief: Double = history.isFailing && conditions.isNearLimits ? overload.byFailures : overload.relief
         let trial: Double = history.isFailing && conditions.isQueueing && history.isTrialDue ? Self.trialFactor : 0
         // The others' load rises by at most the odds of a failure, so that a small pool risks little for a small gain.
-        let floor: Double = history.relativeSuccess - (1 - history.relativeSuccess) * others
+        let success: Double = FailureHistory.upperBound(ofSuccessRate: history.relativeSuccess)
+        let floor: Double = success - (1 - success) * others
         var rating: BackendRating = BackendRating()
         rating.failureFactor = min(
             Self.relievedFactor,
