@@ -121,6 +121,21 @@ struct AccessLogTests {
         #expect(lines.first?.request_id?.count == 32)
     }
 
+    @Test(
+        "a response has the same status and size over HTTP/1.1 and HTTP/2",
+        arguments: [("0\r\nX: 1\r\n\r\n", "abc", 200), ("01;a\r\nd\n0\r\n\r\n", "abcd", 200), ("z\r\n", "502", 502)]
+    )
+    func versions(end: String, body: String, status: Int) async throws {
+        let response = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n2\r\nbc\r\n" + end
+        let lines = try await lines(.responding(response)) { node in
+            for version in ["--http1.1", "--http2-prior-knowledge"] {
+                let curl = ["curl", "--silent", "--max-time", "20", version, "http://127.0.0.1:\(node.port)/"]
+                #expect(try ExternalProgram(command: curl).waitForExit().text.hasPrefix(body))
+            }
+        }
+        #expect(lines.map(\.status) == [status, status] && lines.first?.bytes_out == lines.last?.bytes_out)
+    }
+
     @Test("a tunnel's line counts all transferred bytes")
     func tunnel() async throws {
         let lines = try await lines(try Backend.echoing()) { node in
