@@ -11,8 +11,8 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 URL=${1:-file://$APUS_ROOT}
 
-require_packages debhelper dpkg-dev
-require_build_tools
+require_swift
+require_packaging_tools
 WORK=$(mktemp -d "${TMPDIR:-/tmp}/apus-reproducible.XXXXXX")
 trap 'rm -rf "$WORK"' EXIT
 

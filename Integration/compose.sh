@@ -240,15 +240,14 @@ for argument in "$@"; do
 done
 if ((${#NAMES[@]} == 0)); then mapfile -t NAMES < <(scenario_names); fi
 
+if [[ -z $ONLY_IMAGES ]]; then require_swift; fi
+if [[ -z ${APUS_DEB:-}$ONLY_PREPARE ]]; then require_packaging_tools; fi
 require_docker_group "$@"
 mkdir -p "$SCRATCH"
 start_engine "$SCRATCH/engine.log"
 require_compose
-if [[ -z $ONLY_IMAGES ]]; then
-    require_swift
-    # Building the tests needs the C headers and the linker.
-    require_packages g++
-fi
+# Building the tests needs the C headers and the linker.
+if [[ -z $ONLY_IMAGES ]]; then require_packages g++; fi
 require_packages pebble
 # Installs debootstrap before the parallel steps, because concurrent installations may fail.
 docker image inspect "$(host_image)" >/dev/null 2>&1 || require_packages debootstrap

@@ -9,11 +9,15 @@ APUS_SKIPPED=77
 # Multiplies the timeouts of a check, for a machine that is busy with other checks.
 export APUS_TIMEOUT_FACTOR=${APUS_TIMEOUT_FACTOR:-1}
 
-# Debian packages that a build needs besides the Swift toolchain, and programs that the tests use as clients and servers.
-APUS_BUILD_PACKAGES=(
-    ca-certificates g++ git libc-ares-dev libgnutls28-dev libisal-dev libnghttp2-dev
-    libpcre2-dev libsystemd-dev libyaml-dev libzstd-dev nettle-dev pkg-config zlib1g-dev
+# What a build needs besides the Swift toolchain. Each library is listed as DEBIAN-PACKAGE:PKG-CONFIG-NAME[:MINIMUM-VERSION].
+APUS_BUILD_PROGRAMS=(g++ git pkg-config)
+APUS_LIBRARIES=(
+    libc-ares-dev:libcares libcrypt-dev:libcrypt libgnutls28-dev:gnutls libisal-dev:libisal libnghttp2-dev:libnghttp2
+    libpcre2-dev:libpcre2-8 libsystemd-dev:libsystemd libyaml-dev:yaml-0.1 libzstd-dev:libzstd nettle-dev:nettle zlib1g-dev:zlib
 )
+# These are linked statically.
+APUS_QUIC_LIBRARIES=(libngtcp2-dev:libngtcp2:1.11 libngtcp2-crypto-gnutls-dev:libngtcp2_crypto_gnutls:1.11 libnghttp3-dev:libnghttp3:1.8)
+# The Debian packages of the programs that the tests use as clients and servers.
 # shellcheck disable=SC2034 # used by the scripts that source this file
 APUS_PEER_PACKAGES=(curl haproxy iproute2 jq nghttp2-client nginx openssl procps python3 util-linux wrk)
 # shellcheck disable=SC2034
@@ -32,6 +36,13 @@ log() {
 die() {
     printf 'error: %s\n' "$*" >&2
     exit 1
+}
+
+# Exits because this system lacks something, and names the commands that work without it: die_with_remedy MESSAGE
+die_with_remedy() {
+    local script
+    script=$(printf %q "$APUS_ROOT/Integration/docker.sh")
+    die "$1"$'\n'"These commands need only Docker:$(printf '\n  %s' "$script "{demo,test,image,package})"
 }
 
 as_root() {
@@ -53,22 +64,42 @@ exclusively() {
 }
 
 is_debian_12() {
-    grep --quiet '^VERSION_CODENAME=bookworm$' /etc/os-release
+    grep --quiet --no-messages '^VERSION_CODENAME=bookworm$' /etc/os-release
 }
 
 is_installed() {
     [[ $(dpkg-query --show --showformat='${db:Status-Status}' "$1" 2>/dev/null) == installed ]]
 }
 
+has_apt() {
+    command -v apt-get >/dev/null && command -v dpkg-query >/dev/null
+}
+
+# Whether a Debian package is installed or, on a system without apt, its main program.
+has_package() {
+    local program=$1
+    if has_apt; then
+        is_installed "$1"
+        return
+    fi
+    case $1 in
+        iproute2) program=ip ;;
+        nghttp2-client) program=nghttp ;;
+        procps) program='ps' ;;
+        python3-venv) program=python3 ;;
+        util-linux) program=flock ;;
+    esac
+    type -P "$program" >/dev/null
+}
+
 # Installs the named Debian packages if they are missing, without starting or enabling their services.
 require_packages() {
     local package missing=()
-    command -v dpkg-query >/dev/null ||
-        die "this script can install packages only on Debian; install these manually: $*"
     for package in "$@"; do
-        is_installed "$package" || missing+=("$package")
+        has_package "$package" || missing+=("$package")
     done
     if ((${#missing[@]} == 0)); then return; fi
+    has_apt || die_with_remedy "the programs of these Debian packages are missing, and this system has no apt: ${missing[*]}"
 
     exclusively install_packages "${missing[@]}"
     for package in "${missing[@]}"; do
@@ -138,8 +169,8 @@ install_program() {
 }
 
 # Puts `swift` on the PATH, or exits with installation instructions.
-require_swift() {
-    local directory output version
+find_swift() {
+    local directory
     if ! command -v swift >/dev/null; then
         for directory in "${SWIFT_HOME:-}/usr/bin" "$HOME/.local/share/swiftly/bin" /usr/local/swift/usr/bin \
             /usr/libexec/swift/bin; do
@@ -150,15 +181,57 @@ require_swift() {
         done
     fi
     command -v swift >/dev/null ||
-        die "no Swift toolchain on the PATH: install Swift 6.3 from https://www.swift.org/install/linux/"
-    # The toolchain needs these libraries, but its archive does not include them.
+        die_with_remedy "no Swift toolchain on the PATH: install Swift 6.3 from https://www.swift.org/install/linux/"
+}
+
+# The toolchain needs these libraries, but its archive does not include them.
+require_swift_libraries() {
     if is_debian_12; then require_packages libcurl4 libncurses6 libsqlite3-0 libxml2; fi
-    output=$(swift --version 2>&1) || die "swift --version failed: $output"
+}
+
+require_swift() {
+    local output version
+    find_swift
+    if ! output=$(swift --version 2>&1); then
+        require_swift_libraries
+        output=$(swift --version 2>&1) || die_with_remedy "swift --version failed: $output"
+    fi
     version=$(sed -n 's/.*Swift version \([0-9]*\.[0-9]*\).*/\1/p' <<<"$output" | head -n 1)
     [[ -n $version ]] || die "swift --version printed no version: is the toolchain complete? ($(command -v swift))"
     [[ $(printf '%s\n' 6.1 "$version" | sort --version-sort | head -n 1) == 6.1 ]] ||
-        die "Swift $version is too old: install Swift 6.3"
+        die_with_remedy "Swift $version is too old: install Swift 6.3"
     [[ $version == 6.3 ]] || log "warning: this is Swift $version, and Apus is tested only with Swift 6.3"
+    require_swift_libraries
+}
+
+# Prints what a build needs and neither the PATH nor pkg-config has, one per line: DEBIAN-PACKAGE DESCRIPTION
+missing_build_needs() {
+    local entry package name version
+    for name in "${APUS_BUILD_PROGRAMS[@]}"; do
+        command -v "$name" >/dev/null || echo "$name $name"
+    done
+    for entry in "${APUS_LIBRARIES[@]}"; do
+        pkg-config --exists "${entry#*:}" 2>/dev/null || echo "${entry/:/ }"
+    done
+    for entry in "${APUS_QUIC_LIBRARIES[@]}"; do
+        IFS=: read -r package name version <<<"$entry"
+        if ! pkg-config --atleast-version="$version" "$name" 2>/dev/null || [[ ! -e $(pkg-config --variable=libdir "$name")/$name.a ]]; then
+            echo "$package $name $version or later, with $name.a"
+        fi
+    done
+}
+
+# Prints the version of a package that apt would install, or nothing.
+candidate_version() {
+    LC_ALL=C apt-cache policy "$1" | sed -n 's/^ *Candidate: \([0-9].*\)/\1/p'
+}
+
+# Exits unless apt offers a version of a package or a later one. Changes only apt's package lists: check_candidate PACKAGE VERSION
+check_candidate() {
+    local offered
+    [[ -n $(candidate_version "$1") ]] || as_root apt-get update --quiet >&2 || exit_if_interrupted "$?"
+    offered=$(candidate_version "$1")
+    dpkg --compare-versions "$offered" ge "$2" || die_with_remedy "Apus needs $1 $2 or later, and this system offers ${offered:-none}"
 }
 
 # is_at_least PACKAGE VERSION
@@ -166,14 +239,16 @@ is_at_least() {
     is_installed "$1" && dpkg --compare-versions "$(dpkg-query --show --showformat='${Version}' "$1")" ge "$2"
 }
 
-has_quic_libraries() {
-    is_at_least libngtcp2-dev 1.11 && is_at_least libngtcp2-crypto-gnutls-dev 1.11 && is_at_least libnghttp3-dev 1.8
-}
-
-# Debian 12 has recent enough QUIC libraries only in its backports, from which apt takes nothing but the named packages.
-require_quic_libraries() {
-    local packages=(libngtcp2-dev libngtcp2-crypto-gnutls-dev libnghttp3-dev) list=/etc/apt/sources.list.d/apus-backports.list
-    if has_quic_libraries; then return; fi
+# Debian 12 has recent enough QUIC libraries only in its backports, from which apt takes nothing but the named packages. Other systems may
+# have none, so call this function before installing anything else.
+require_quic_packages() {
+    local entry packages=() list=/etc/apt/sources.list.d/apus-backports.list
+    for entry in "${APUS_QUIC_LIBRARIES[@]}"; do
+        if is_at_least "${entry%%:*}" "${entry##*:}"; then continue; fi
+        is_debian_12 || check_candidate "${entry%%:*}" "${entry##*:}"
+        packages+=("${entry%%:*}")
+    done
+    if ((${#packages[@]} == 0)); then return; fi
     if is_debian_12; then
         if [[ $(apt-get indextargets --no-release-info) != *bookworm-backports* ]]; then
             log "adding bookworm-backports to $list"
@@ -183,17 +258,40 @@ require_quic_libraries() {
         packages=("${packages[@]/%//bookworm-backports}")
     fi
     exclusively install_packages "${packages[@]}"
-    has_quic_libraries || die "ngtcp2 1.11 and nghttp3 1.8 or later are required, and this system's packages are older"
 }
 
-require_build_packages() {
-    require_packages "${APUS_BUILD_PACKAGES[@]}"
-    require_quic_libraries
+# Lets the compiler find QUIC libraries outside the system's directories. SwiftPM asks pkg-config only for the other libraries.
+export_quic_paths() {
+    local name names=("${APUS_QUIC_LIBRARIES[@]#*:}")
+    for name in "${names[@]%:*}"; do
+        if [[ $(pkg-config --variable=prefix "$name") == /usr ]]; then continue; fi
+        CPATH=$(pkg-config --variable=includedir "$name")${CPATH:+:$CPATH}
+        LIBRARY_PATH=$(pkg-config --variable=libdir "$name")${LIBRARY_PATH:+:$LIBRARY_PATH}
+        export CPATH LIBRARY_PATH
+    done
 }
 
+# Installs what a build lacks. Exits before it installs anything if this system cannot provide it all.
 require_build_tools() {
+    local missing package packages=(ca-certificates)
     require_swift
-    require_build_packages
+    missing=$(missing_build_needs)
+    if has_apt; then
+        if [[ $missing =~ libngtcp2|libnghttp3 ]]; then require_quic_packages; fi
+        while read -r package _; do packages+=(${package:+"$package"}); done <<<"$missing"
+        require_packages "${packages[@]}"
+        missing=$(missing_build_needs)
+    fi
+    [[ -z $missing ]] ||
+        die_with_remedy "install these, or add them to PATH or PKG_CONFIG_PATH:"$'\n'"$(cut -d ' ' -f 2- <<<"$missing")"
+    export_quic_paths
+}
+
+# A package depends on Debian's builds of the libraries, so others will not do.
+require_packaging_tools() {
+    has_apt || die_with_remedy "the package can be built only on Debian"
+    require_quic_packages
+    require_packages "${APUS_BUILD_PROGRAMS[@]}" "${APUS_LIBRARIES[@]%%:*}" build-essential ca-certificates debhelper dpkg-dev
 }
 
 # Prints a tag's version, such as 1.2.0 for v1.2.0 or 1.3.0-rc.1 for v1.3.0-rc.1. Fails if the tag is not a version tag.

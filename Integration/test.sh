@@ -10,8 +10,8 @@ set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-if [[ -z ${APUS_ONLY:-} ]]; then require_packages "${APUS_PEER_PACKAGES[@]}"; fi
 prepare_debug_build
+if [[ -z ${APUS_ONLY:-} ]]; then require_packages "${APUS_PEER_PACKAGES[@]}"; fi
 if [[ -n ${APUS_LONG_SECONDS:-} ]]; then
     if (($# == 0)); then set -- --filter '[Ff]uzz'; fi
     set -- "$@" --experimental-maximum-parallelization-width 1000

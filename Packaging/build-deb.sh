@@ -67,8 +67,8 @@ add_entry() {
     } >"$1"
 }
 
-require_build_packages
-require_packages build-essential debhelper dpkg-dev
+if [[ -z ${APUS:-} ]]; then require_swift; fi
+require_packaging_tools
 build_apus
 APUS=$(readlink -f "$APUS")
 export APUS
