@@ -270,6 +270,8 @@ is_run_elsewhere() {
         *Integration/compose* | 'curl http://127.0.0.1:'* | 'xdg-open '* | 'docker '* | 'docker-compose '*) ;;
         # The compose scenario host-lifecycle.
         'sudo apus node drain --host '* | 'sudo apus node undrain --host'*) ;;
+        # .github/workflows/long.yaml
+        *Integration/docker.sh*) ;;
         # Integration/check-long.sh
         *Integration/check-upgrade.sh*) ;;
         # Measurements, which take too long.

@@ -33,9 +33,11 @@ if [[ -z $DEB ]]; then
     DEB=$(newest_package)
 fi
 [[ -r $DEB ]] || die "the package $DEB cannot be read"
-version=$(dpkg-deb --field "$DEB" Version)
+# Integration/docker.sh calls this script on systems without dpkg too.
+if [[ ${DEB##*/} =~ ^apus_(.+)_[a-z0-9]+\.deb$ ]]; then version=${BASH_REMATCH[1]}; else version=$(dpkg-deb --field "$DEB" Version); fi
+version=${version//\~/-}
 
-context=$(mktemp --directory)
+context=$(mktemp -d)
 trap 'rm -rf "$context"' EXIT
 cp "$DEB" "$context/apus.deb"
 cp "$APUS_ROOT/Packaging/container/"{Dockerfile,collect.sh} "$context/"
