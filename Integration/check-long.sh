@@ -1,90 +1,133 @@
 #!/usr/bin/env bash
-# Runs the checks that are too slow for every change, in sequence: parser fuzzing, cluster simulations with 10,000 seeds, performance,
-# upgrades from releases and downgrades, the package under systemd, the container image, the compose suite and reproducible builds.
+# Runs the checks that are too slow for every change, in sequence. A release must pass the group `release`. Needs root.
 #
-#   APUS_RELEASED      the revisions to upgrade from; default: the first and the last release
+#   Integration/check-long.sh [NAME...]    runs all steps, or the named steps and groups with the builds that they need
+#   Integration/check-long.sh --list       lists each step with its groups
+#
+#   APUS               the program to check; default: built from this repository
+#   APUS_DEB           its package; default: built from APUS
+#   APUS_RELEASED      the revisions to upgrade from, ending with the previous release; default: the first and the last release
+#   APUS_OLD           the program of the previous release; default: built from this repository's history
 #   APUS_GATEWAY_API   a checkout of Gateway API, without which its step fails; see Integration/check-gateways.sh
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-# shellcheck source-path=SCRIPTDIR source=support/steps.sh
-source "$APUS_ROOT/Integration/support/steps.sh"
+# shellcheck source-path=SCRIPTDIR source=support/revisions.sh
+source "$APUS_ROOT/Integration/support/revisions.sh"
+for name in APUS APUS_DEB APUS_OLD APUS_GATEWAY_API; do
+    if [[ -n ${!name:-} ]]; then export "$name=$(realpath --canonicalize-missing "${!name}")"; fi
+done
+cd "$APUS_ROOT"
 
 APUS_RELEASED=${APUS_RELEASED:-a74541a ace5b3de}
-
-try_parsers() {
-    APUS_LONG_SECONDS=600 "$APUS_ROOT/Integration/test.sh"
-}
+PREVIOUS=${APUS_RELEASED##* }
 
 simulate_clusters() {
-    APUS_SIMULATION_SEEDS=10000 "$APUS_ROOT/Integration/test.sh" --filter '^Simulation\.|RolloutInvariantTests|RolloutHistoryTests' \
+    APUS_SIMULATION_SEEDS=10000 Integration/test.sh --filter '^Simulation\.|RolloutInvariantTests|RolloutHistoryTests' \
         --skip DrawnScenarioTests
 }
 
 # HeapTrimmerTests measures glibc's allocator, which the sanitizer replaces.
 test_with_sanitizer() {
     APUS_BUILD_DIRECTORY=$APUS_ROOT/.build-asan APUS_ONLY=Cryptography,Encoders,EventLoops,HTTPWire,Multiplexing,Proxy,Routing \
-        ASAN_OPTIONS=detect_leaks=0 "$APUS_ROOT/Integration/test.sh" --sanitize=address --skip HeapTrimmerTests
+        ASAN_OPTIONS=detect_leaks=0 Integration/test.sh --sanitize=address --skip HeapTrimmerTests
 }
 
 compare_imports() {
-    require_packages haproxy nginx python3
-    python3 -B "$APUS_ROOT/Integration/import-differential/compare.py" "$APUS" --count 1000 &&
-        python3 -B "$APUS_ROOT/Integration/import-differential/access.py" "$APUS" --count 1000 &&
-        python3 -B "$APUS_ROOT/Integration/import-differential/pools.py" "$APUS" --count 300
+    python3 -B Integration/import-differential/compare.py "$APUS" --count 1000 &&
+        python3 -B Integration/import-differential/access.py "$APUS" --count 1000 &&
+        python3 -B Integration/import-differential/pools.py "$APUS" --count 300
+}
+
+build_release() {
+    build_apus
+    export APUS
 }
 
 build_package() {
-    "$APUS_ROOT/Packaging/build-deb.sh" --output "$APUS_ROOT/.build-deb"
+    if [[ -z ${APUS_DEB:-} ]]; then
+        Packaging/build-deb.sh
+        APUS_DEB=$(find "$APUS_ROOT/.build-deb" -maxdepth 1 -name 'apus_*.deb')
+    fi
+    [[ -r $APUS_DEB ]] || die "APUS_DEB=$APUS_DEB cannot be read"
+    export APUS_DEB
 }
 
-step "randomized parser tests, ten minutes" try_parsers
-step "cluster simulations, 10,000 seeds" simulate_clusters
-step "drawn backend faults, 1,000 seeds" env APUS_SIMULATION_SEEDS=1000 "$APUS_ROOT/Integration/test.sh" --filter DrawnScenarioTests
-step "plain swift test" swift test --package-path "$APUS_ROOT"
-step "fuzzing" "$APUS_ROOT/Integration/fuzz.sh"
-step "data plane tests under AddressSanitizer" test_with_sanitizer
-step "connection handover under ThreadSanitizer" "$APUS_ROOT/Integration/checks/handover/check.sh" --tsan
-needed_step "release build" build_apus
-export APUS
-# The limit is far above the noise, so it is only exceeded when every request has become slower.
-step "quick benchmark" "$APUS_ROOT/Integration/bench.sh" --quick --limit 2.0
-step "drawn backend faults on real nodes" python3 -B "$APUS_ROOT/Integration/balancing/drawn.py"
-step "cluster timing" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-cluster.sh"
-step "dashboard timing" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-page.sh"
-step "OIDC session cookie overhead" env APUS_TIMED=1 APUS_COST_ROUNDS=45 "$APUS_ROOT/Integration/check-openid.sh"
-step "shared socket timing" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-sockets.sh"
-step "ban overhead" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-bans.sh"
-step "documented limits" env APUS_TIMED=1 "$APUS_ROOT/Integration/check-scale.sh"
-step "other CAs and DNS updates" "$APUS_ROOT/Integration/check-certificates.sh" caddy vault updates
-step "OIDC with Glewlwyd" "$APUS_ROOT/Integration/checks/glewlwyd/check.sh"
-step "database failovers" "$APUS_ROOT/Integration/checks/databases/check.sh"
-step "application deploys" "$APUS_ROOT/Integration/checks/deploys/check.sh"
-step "a cluster under random faults" "$APUS_ROOT/Integration/checks/faults/check.sh"
-step "large rollout over a slow network" "$APUS_ROOT/Integration/check-large-rollout.sh"
-step "tracing" "$APUS_ROOT/Integration/check-traces.sh"
-step "alert rules" "$APUS_ROOT/Integration/check-alerts.sh"
-step "container labels, compared with Traefik" "$APUS_ROOT/Integration/checks/traefik/check.sh"
-step "1,000 generated nginx and HAProxy sites and their imports" compare_imports
-step "5,000 Ingresses" "$APUS_ROOT/Integration/check-kubernetes.sh" --scale
-step "rollout of 64 MB to 100 nodes" "$APUS_ROOT/Integration/check-large-rollout.sh" --hundred
-step "Gateway API conformance" "$APUS_ROOT/Integration/check-gateways.sh"
-for revision in $APUS_RELEASED; do
-    step "upgrade from $revision and downgrade" "$APUS_ROOT/Integration/check-upgrade.sh" "$revision"
-done
-needed_step "package build" build_package
-APUS_DEB=$(find "$APUS_ROOT/.build-deb" -maxdepth 1 -name 'apus_*.deb' | grep .)
-export APUS_DEB
-step "apt repository on Debian 12 and 13" "$APUS_ROOT/Packaging/check-repository.sh" "$APUS_DEB"
-step "HTTP/3 under systemd on Debian 12 and 13" "$APUS_ROOT/Packaging/check-http3.sh" "$APUS_DEB"
-for revision in $APUS_RELEASED; do
-    step "package upgrade from $revision" "$APUS_ROOT/Packaging/check-upgrade.sh" "$revision" "$APUS_DEB"
-done
-step "the package on Debian 12 with systemd" "$APUS_ROOT/Packaging/check-install.sh" "$APUS_DEB"
-step "the package on Debian 13 with systemd" env APUS_DEBIAN=trixie "$APUS_ROOT/Packaging/check-install.sh" "$APUS_DEB"
-step "the manual's setup tasks on Debian 12 and 13" "$APUS_ROOT/Packaging/check-first-day.sh" "$APUS_DEB"
-step "the container image" "$APUS_ROOT/Integration/check-container.sh"
-step "compose suite" "$APUS_ROOT/Integration/compose.sh"
-step "compose scenarios can fail" "$APUS_ROOT/Integration/check-compose.sh"
-step "reproducible build" "$APUS_ROOT/Integration/check-reproducible.sh"
-end_steps
+# Runs a command with the package as its last argument.
+with_package() {
+    "$@" "$APUS_DEB"
+}
+
+count_instructions() {
+    build_revision "$PREVIOUS"
+    APUS_OLD=$APUS_OLD Integration/bench.sh --instructions
+}
+
+each_step() {
+    local revision
+    "$1" fuzzing random-tests step env APUS_LONG_SECONDS=600 Integration/test.sh
+    "$1" fuzzing fuzzers step Integration/fuzz.sh
+    "$1" simulations cluster-simulations step simulate_clusters
+    "$1" simulations drawn-simulations step env APUS_SIMULATION_SEEDS=1000 Integration/test.sh --filter DrawnScenarioTests
+    # The workflows cache .build as the release build.
+    "$1" tests plain-swift-test step swift test --scratch-path .build-plain
+    "$1" tests address-sanitizer step test_with_sanitizer
+    "$1" tests thread-sanitizer step Integration/checks/handover/check.sh --tsan
+    "$1" build release-build needed_step build_release
+    "$1" speed,release instructions step count_instructions
+    # The limit is far above the noise, so it is only exceeded when every request has become slower.
+    "$1" speed quick-benchmark step Integration/bench.sh --quick --limit 2.0
+    "$1" speed cluster step env APUS_TIMED=1 Integration/check-cluster.sh
+    "$1" speed dashboard step env APUS_TIMED=1 Integration/check-page.sh
+    "$1" speed openid step env APUS_TIMED=1 APUS_COST_ROUNDS=45 Integration/check-openid.sh
+    "$1" speed sockets step env APUS_TIMED=1 Integration/check-sockets.sh
+    "$1" speed bans step env APUS_TIMED=1 Integration/check-bans.sh
+    "$1" scale limits step env APUS_TIMED=1 Integration/check-scale.sh
+    "$1" scale many-ingresses step Integration/check-kubernetes.sh --scale
+    "$1" scale slow-rollout step Integration/check-large-rollout.sh
+    "$1" scale large-rollout step Integration/check-large-rollout.sh --hundred
+    "$1" faults,release drawn-scenarios step python3 -B Integration/balancing/drawn.py
+    "$1" faults,release random-faults step Integration/checks/faults/check.sh
+    "$1" faults,release databases step Integration/checks/databases/check.sh
+    "$1" services acme step Integration/check-certificates.sh caddy vault updates
+    "$1" services glewlwyd step Integration/checks/glewlwyd/check.sh
+    "$1" services deploys step Integration/checks/deploys/check.sh
+    "$1" services traces step Integration/check-traces.sh
+    "$1" services alerts step Integration/check-alerts.sh
+    "$1" services traefik step Integration/checks/traefik/check.sh
+    "$1" services imports step compare_imports
+    "$1" services gateways step Integration/check-gateways.sh
+    "$1" build package-build needed_step build_package
+    for revision in ${APUS_RELEASED%"$PREVIOUS"}; do
+        "$1" upgrades "upgrade-$revision" step env --unset=APUS_OLD Integration/check-upgrade.sh "$revision"
+        "$1" upgrades "package-upgrade-$revision" step with_package env --unset=APUS_OLD Packaging/check-upgrade.sh "$revision"
+    done
+    "$1" upgrades,release upgrade step Integration/check-upgrade.sh "$PREVIOUS"
+    "$1" upgrades,release package-upgrade step with_package Packaging/check-upgrade.sh "$PREVIOUS"
+    "$1" packages repository step with_package Packaging/check-repository.sh
+    "$1" packages http3 step with_package Packaging/check-http3.sh
+    "$1" packages debian-12 step with_package Packaging/check-install.sh
+    "$1" packages debian-13 step with_package env APUS_DEBIAN=trixie Packaging/check-install.sh
+    "$1" packages first-day step with_package Packaging/check-first-day.sh
+    "$1" packages image step Integration/check-container.sh
+    "$1" packages reproducible step Integration/check-reproducible.sh
+    "$1" compose,release scenarios step Integration/compose.sh
+    "$1" compose broken-scenarios step Integration/check-compose.sh
+}
+
+prerequisites() {
+    case $1/$2 in
+        fuzzing/* | simulations/* | tests/* | */reproducible) ;;
+        packages/* | compose/* | */package-*) echo release-build package-build ;;
+        *) echo release-build ;;
+    esac
+}
+
+# shellcheck source-path=SCRIPTDIR source=support/selection.sh
+source "$APUS_ROOT/Integration/support/selection.sh"
+select_steps "$@"
+# shellcheck source-path=SCRIPTDIR source=support/steps.sh
+source "$APUS_ROOT/Integration/support/steps.sh"
+needed_step dependencies require_build_tools
+needed_step peers require_packages "${APUS_PEER_PACKAGES[@]}"
+run_selected_steps
