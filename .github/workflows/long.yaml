@@ -1,0 +1,49 @@
+# Runs the groups of Integration/check-long.sh and the README's Docker commands every week.
+name: long
+on:
+  schedule:
+    - cron: "17 2 * * 6"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  list:
+    runs-on: ubuntu-24.04
+    outputs:
+      groups: ${{ steps.list.outputs.groups }}
+    steps:
+      - uses: actions/checkout@v4
+      # Takes each step's first group, so that no step runs twice.
+      - id: list
+        shell: bash
+        run: |
+          Integration/check-long.sh --list |
+            jq --raw-input --null-input --raw-output '"groups=\([inputs | scan("^[a-z]+")] - ["build"] | unique)"' >>"$GITHUB_OUTPUT"
+  check:
+    needs: list
+    strategy:
+      fail-fast: false
+      matrix:
+        group: ${{ fromJSON(needs.list.outputs.groups) }}
+    runs-on: ubuntu-24.04
+    env:
+      APUS_GATEWAY_API: ${{ github.workspace }}/.build-gateway-api
+    steps:
+      # Earlier releases are built from the history.
+      - uses: actions/checkout@v4
+        with: {fetch-depth: 0}
+      - if: matrix.group == 'services'
+        uses: actions/checkout@v4
+        with: {repository: kubernetes-sigs/gateway-api, ref: v1.6.1, path: .build-gateway-api}
+      - uses: ./.github/actions/check
+        with: {command: "Integration/check-long.sh ${{ matrix.group }}"}
+  docker:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v4
+      - run: Integration/docker.sh demo --seconds 10
+      - run: Integration/docker.sh test
+      - run: Integration/docker.sh package
+      - run: Integration/docker.sh image
+      - run: docker run --rm apus version
+      - run: test -z "$(find . -user root)"
