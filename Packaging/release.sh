@@ -9,8 +9,8 @@
 # image        the container image, as a file for `docker load`
 # contents     a software bill of materials for the package and for the image, with versions and licences (SPDX)
 # repository   an apt repository with the packages in DIR, in the directory `repository`, which any web server can serve.
-#              Existing packages are kept, so a release can be added to earlier ones
-# checksums    SHA256SUMS of all files, signed
+#              Existing packages are kept, so a release can be added to earlier ones. Needs the key, and runs by default only with the URL
+# checksums    SHA256SUMS of all files, signed if there is a key
 #
 # Each step reads the output of earlier steps from DIR. Steps may run on different machines, so that amd64 and arm64 packages go into one
 # repository.
@@ -24,7 +24,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/../Integration/lib.sh"
 
 OUTPUT=$APUS_ROOT/.build-release
 DEBIAN_MIRROR=${APUS_DEBIAN_MIRROR:-http://deb.debian.org/debian}
-STEPS=(package image contents repository checksums)
+STEPS=(package image contents ${APUS_RELEASE_URL:+repository} checksums)
 
 usage() {
     sed -n '2,/^set -e/s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"
@@ -64,7 +64,7 @@ check_needs() {
                 [[ ${APUS_RELEASE_URL:-} =~ ^https?://[^[:space:]]+$ ]] ||
                     missing+=("APUS_RELEASE_URL: the repository's URL, such as https://packages.example.com/apus")
                 ;;
-            checksums) needs_key=yes ;;
+            checksums) if [[ -n ${APUS_RELEASE_KEY:-} ]]; then needs_key=yes; fi ;;
             package | image | contents) ;;
             *) die "unknown step $step: see --help" ;;
         esac
@@ -128,7 +128,7 @@ make_image() {
     local name=apus:$APUS_VERSION architecture package
     architecture=$(dpkg --print-architecture)
     package=apus_${VERSION}_$architecture
-    require_packages mmdebstrap python3
+    require_packages debian-archive-keyring mmdebstrap python3
     cp "$package.deb" "$WORK/apus.deb"
     as_root unshare --mount --propagation private mmdebstrap --quiet --variant=apt --format=null \
         --customize-hook="copy-in $WORK/apus.deb $APUS_ROOT/Packaging/container/collect.sh /srv" \
@@ -195,7 +195,8 @@ SOURCE
 
 make_checksums() {
     find . -maxdepth 1 -type f ! -name 'SHA256SUMS*' -printf '%P\0' | sort --zero-terminated | xargs --null sha256sum -- >SHA256SUMS
-    sign --output SHA256SUMS.asc --armor --detach-sign SHA256SUMS
+    rm -f SHA256SUMS.asc
+    if [[ -n ${APUS_RELEASE_KEY:-} ]]; then sign --output SHA256SUMS.asc --armor --detach-sign SHA256SUMS; fi
 }
 
 check_needs

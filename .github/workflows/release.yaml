@@ -1,14 +1,25 @@
-# Builds a release for each tag with Packaging/release.sh, which needs the secret APUS_RELEASE_KEY and the variable
-# APUS_RELEASE_URL. The artifact `release` holds the result; publish its `repository` directory at that URL.
+# Checks, builds and publishes a release for each tag, with only the repository's own token. With the secret APUS_RELEASE_KEY, the
+# checksums are signed. With the variable APUS_RELEASE_URL as well, the artifact `repository` holds an apt repository to serve at that URL.
 name: release
 on:
   push:
     tags: ["v*"]
+permissions:
+  contents: read
 jobs:
   test:
     uses: ./.github/workflows/test.yaml
+  check:
+    runs-on: ubuntu-24.04
+    steps:
+      # The previous release is built from the history.
+      - uses: actions/checkout@v4
+        with: {fetch-depth: 0}
+      - uses: ./.github/actions/check
+        with: {command: Integration/check-long.sh release}
+  # The published files are built without a cache.
   build:
-    needs: test
+    needs: [test, check]
     strategy:
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
@@ -25,13 +36,24 @@ jobs:
   publish:
     needs: build
     runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+      packages: write
     steps:
       - uses: actions/checkout@v4
       - uses: actions/download-artifact@v4
-        with: {path: .build-release, merge-multiple: true}
-      - run: Packaging/release.sh "$GITHUB_REF_NAME" repository checksums
+        with: {pattern: "ubuntu-*", path: .build-release, merge-multiple: true}
+      - if: vars.APUS_RELEASE_URL
+        run: Packaging/release.sh "$GITHUB_REF_NAME" repository
         env:
           APUS_RELEASE_KEY: ${{ secrets.APUS_RELEASE_KEY }}
           APUS_RELEASE_URL: ${{ vars.APUS_RELEASE_URL }}
-      - uses: actions/upload-artifact@v4
-        with: {name: release, path: .build-release, include-hidden-files: true}
+      - if: vars.APUS_RELEASE_URL
+        uses: actions/upload-artifact@v4
+        with: {name: repository, path: .build-release/repository, include-hidden-files: true, overwrite: true}
+      - run: |
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          Packaging/publish.sh "$GITHUB_REF_NAME" "ghcr.io/$GITHUB_REPOSITORY"
+        env:
+          APUS_RELEASE_KEY: ${{ secrets.APUS_RELEASE_KEY }}
+          GH_TOKEN: ${{ github.token }}
