@@ -48,6 +48,12 @@ import Testing
         )
     }
 
+    @Test func aPriorityReachesOnlyTheFragmentsOwnPools() throws {
+        #expect(try diagnostics(route: "pool: app, queue_priority: high") == [])
+        let foreign = try load(Sample.minimal).pools[0].name
+        #expect(try diagnostics(route: "pool: \(foreign), queue_priority: high").joined().contains("no pool is named"))
+    }
+
     @Test func theJWTErrorRecommendsNoForbiddenKey() throws {
         let found = try diagnostics(route: "pool: app, jwt: {issuer: a}").joined()
         #expect(found.contains("configure jwt in the main file") && !found.contains("jwks"))

@@ -99,6 +99,7 @@ package final class ConnectionLimitStateMachine {
         guard coordinatorIdentity != nil else { return limit.slots.stopEnforcingQuota() }
         limit.publishQuotaAndReportUsage(
             isEnforced: approximateLimitReason != .coordinatorUnreachable,
+            sharesPriorities: context.sharesPriorities,
             over: &coordinatorLink
         )
     }

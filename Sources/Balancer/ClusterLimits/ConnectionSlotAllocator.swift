@@ -4,7 +4,7 @@ import Gossip
 /// Divides the slots of one `max_connections` limit into member quotas, on the coordinator.
 ///
 /// Far from the limit, all slots are reserved for members in advance. Near the limit, members keep only the slots that
-/// they use, and free slots go to the members with the oldest waiters. In both cases a member gets a slot only after
+/// they use, and free slots go to the members whose waiters rank first. In both cases a member gets a slot only after
 /// its previous holder has confirmed giving it up.
 ///
 /// Members with a slow or broken link use approximate shares instead. The others then divide one such share for their
@@ -36,8 +36,9 @@ final class ConnectionSlotAllocator {
                 ? Int(4 * Double(member.queueJumpTolerance) * min(1, Double(claim.slotsInUse) / Double(claim.limit)))
                 : 0
         }
-        /// The ``QueueRank`` of the member's next request, on the coordinator's clock.
-        var rank: Microseconds {
+        var priority: QueuePriority { QueuePriority(wireValue: claim.priority) }
+        /// The position of the member's next request within its priority, on the coordinator's clock.
+        var position: Microseconds {
             QueueRank.shift(claim.oldestWaiterArrivalMicroseconds, by: member.link.peerClock.peerToLocalClockOffset)
                 + handicap
         }
@@ -125,24 +126,37 @@ final class ConnectionSlotAllocator {
             let isFull: Bool = staysFull || inUse >= fullAt && (isWaiting || grant.slotsUsedByOthers > 0)
             grant.slotsUsedByOthers = isFull ? max(0, account.claim.limit - account.claim.slotsInUse) : 0
             if isWaiting, !reservesSlotsInAdvance, account.targetQuota > 0 {
-                let competitor: Microseconds =
-                    unserved.first { $0 !== account }?.rank ?? (account.isNewestFirst ? QueueRank.last : now)
-                let cutoff: Microseconds = competitor + account.member.queueJumpTolerance - account.handicap
-                grant.requestArrivalCutoffMicroseconds = max(
-                    0,
-                    QueueRank.shift(cutoff, by: -account.member.link.peerClock.peerToLocalClockOffset)
-                )
-                if account.targetQuota > account.claim.slotsInUse {
-                    grant.requestArrivalCutoffMicroseconds = max(
-                        grant.requestArrivalCutoffMicroseconds,
-                        account.claim.oldestWaiterArrivalMicroseconds
-                    )
-                }
+                setCutoff(of: &grant, for: account, competitor: unserved.first { $0 !== account }, now: now)
             }
             maxSlotsInUse -= account.maxSlotsInUse
             issue(grant, quota: max(0, min(account.targetQuota, limit - maxSlotsInUse)), to: account)
             maxSlotsInUse += account.maxSlotsInUse
         }
+    }
+
+    /// Lets a member pass freed slots to those of its requests that rank before the first one waiting elsewhere.
+    private func setCutoff(
+        of grant: inout ConnectionSlotGrant,
+        for account: MemberAllocation,
+        competitor: MemberAllocation?,
+        now: Microseconds
+    ) {
+        // Without a competitor, keep a lower priority, so that its requests need no round trip after each higher one.
+        let previous: QueuePriority = QueuePriority(wireValue: grant.priority)
+        let priority: QueuePriority =
+            competitor?.priority ?? (account.priority.isAbove(previous) ? previous : account.priority)
+        let next: Microseconds = competitor?.position ?? (account.isNewestFirst ? QueueRank.lastPosition : now)
+        let position: Microseconds = QueueRank.shift(
+            next + account.member.queueJumpTolerance - account.handicap,
+            by: -account.member.link.peerClock.peerToLocalClockOffset
+        )
+        var cutoff: Microseconds = QueueRank.microseconds(priority, position: max(0, position))
+        if account.targetQuota > account.claim.slotsInUse {
+            let claimed: Microseconds = account.claim.oldestWaiterArrivalMicroseconds
+            cutoff = max(cutoff, QueueRank.microseconds(account.priority, position: claimed))
+        }
+        grant.priority = QueueRank.priority(of: cutoff).wireValue
+        grant.requestArrivalCutoffMicroseconds = QueueRank.position(of: cutoff)
     }
 
     /// Returns the part of the limit that the members with grants may use, or nil if there are none.
@@ -199,7 +213,11 @@ final class ConnectionSlotAllocator {
         for account in activeAllocations { account.targetQuota = account.claim.slotsInUse }
         var freeSlots: Int = freeSlots
         let waiting: [MemberAllocation] = activeAllocations.filter { $0.claim.waitingRequestCount > 0 }
-            .sorted { ($0.rank, $0.member.identity) < ($1.rank, $1.member.identity) }
+            .sorted {
+                ($0.priority.rawValue, $0.position, $0.member.identity) < (
+                    $1.priority.rawValue, $1.position, $1.member.identity
+                )
+            }
         return waiting.filter { account in
             let wanted: Int = max(0, min(account.demand, account.claim.limit) - account.claim.slotsInUse)
             let offered: Int = min(freeSlots, wanted)
@@ -221,6 +239,9 @@ final class ConnectionSlotAllocator {
                 previous.sequenceNumber + 1, quota, reservesSlotsInAdvance
             )
             allocation.unconfirmedQuota = max(allocation.unconfirmedQuota, quota)
+            priority = .urgent
+        } else if grant.priority != previous.priority {
+            // Until the member hears of this, it passes its freed slots to the wrong priority.
             priority = .urgent
         } else if allocation.hasNewClaim || grant.slotsUsedByOthers != previous.slotsUsedByOthers {
             priority = .normal

@@ -54,22 +54,26 @@ package final class LocalConnectionLimit {
     /// Publishes this node's connection quota to the event loops, and reports its usage to the coordinator if needed.
     func publishQuotaAndReportUsage(
         isEnforced: Bool,
+        sharesPriorities: Bool,
         over link: inout CoordinatorLink<ConnectionSlotClaim>
     ) {
         var claim = ConnectionSlotClaim()
         claim.serverKey = serverKey
         if isEnforced, !grant.isLimitApproximate {
-            let hasEligibleWaiter: Bool =
-                queuedRequests.map { $0.firstRank <= grant.requestArrivalCutoffMicroseconds } ?? false
+            let cutoff: Microseconds = rankCutoff(sharesPriorities: sharesPriorities)
+            let hasEligibleWaiter: Bool = queuedRequests.map { $0.firstRank <= cutoff } ?? false
             if !grant.mayKeepIdleSlots, !hasEligibleWaiter { slotQuota = min(slotQuota, slots.inUse) }
             let selectionLimit: Int = max(0, maxConnections - grant.slotsUsedByOthers)
             claim.slotsInUse = slots.enforce(
                 quota: slotQuota,
-                rankCutoff: grant.mayKeepIdleSlots ? .max : grant.requestArrivalCutoffMicroseconds,
+                rankCutoff: grant.mayKeepIdleSlots ? .max : cutoff,
                 inFlightLimits: selectionLimit...selectionLimit
             )
-            (claim.waitingRequestCount, claim.oldestWaiterArrivalMicroseconds) =
-                queuedRequests.map { (min($0.count, maxConnections), $0.firstRank) } ?? (0, 0)
+            if let (count, rank) = queuedRequests {
+                claim.waitingRequestCount = min(count, maxConnections)
+                claim.oldestWaiterArrivalMicroseconds = QueueRank.position(of: rank)
+                if sharesPriorities { claim.priority = QueueRank.priority(of: rank).wireValue }
+            }
         } else {
             slots.stopEnforcingQuota(minLocalLimit: 1)
             claim.slotsInUse = slots.inUse
@@ -100,6 +104,19 @@ package final class LocalConnectionLimit {
         // triggers another update to the coordinator.
         link.send(claim, forLimit: limitKey, priority: claim.slotQuota > lastClaim.slotQuota ? .low : .urgent)
         lastClaim = claim
+    }
+
+    /// The highest ``QueueRank`` that may use the granted slots.
+    private func rankCutoff(sharesPriorities: Bool) -> Microseconds {
+        let position: Microseconds = grant.requestArrivalCutoffMicroseconds
+        if sharesPriorities {
+            return QueueRank.microseconds(QueuePriority(wireValue: grant.priority), position: position)
+        }
+        // When the turn of the claimed request has come, any request of a higher priority may take it.
+        guard let rank = queuedRequests?.firstRank, QueueRank.position(of: rank) <= position else {
+            return QueueRank.microseconds(.normal, position: position)
+        }
+        return QueueRank.microseconds(QueueRank.priority(of: rank), position: position)
     }
 
     /// Whether the round trip to the coordinator exceeds a tenth of the time that a request holds a slot, with

@@ -48,6 +48,7 @@ package struct Route: Sendable, Equatable {
         @Boxed package var rateLimit: RateLimit?
         /// The route's per-client concurrency limit, applied in addition to the listener's.
         @Boxed package var clientLimit: ClientConcurrencyLimit?
+        package var queuePriority: Priority = .normal
         /// The route's ban rules, applied in addition to the listener's.
         package var banRules: [BanRule] = []
         /// Overrides the listener's allowed `Upgrade` protocols.
@@ -66,6 +67,11 @@ package struct Route: Sendable, Equatable {
         @Boxed package var cors: CORS?
         /// The route's response settings; each value that is set overrides the listener's.
         package var responseSettings = ResponseSettings()
+    }
+
+    /// The `queue_priority` of a route's requests while they wait for a backend.
+    package enum Priority: String, Sendable, CaseIterable {
+        case high, normal, low
     }
 
     /// Conditions on a request; nil and empty mean "any".

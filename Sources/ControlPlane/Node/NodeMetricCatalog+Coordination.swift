@@ -3,6 +3,20 @@ import Statistics
 
 /// The metrics of pool settings that members apply together.
 extension NodeMetricCatalog {
+    static let queueMetrics: [MetricDefinition<PoolReport>] = [
+        .gauge("apus_pool_waiting", "Requests queued for a backend with capacity.") { $0.queuedRequestCount },
+        .gauge("apus_queue_waiting", "Requests queued in a pool with max_connections.", by: "priority") {
+            $0.queuedRequestsByPriority
+        },
+        .counter(
+            "apus_queue_failures_total",
+            "HTTP requests that a queue rejected, evicted or timed out.",
+            by: "priority"
+        ) {
+            $0.queueFailuresByPriority
+        },
+    ]
+
     static func connectionLimitModeFamilies(_ pools: [([Label], PoolReport)]) -> [MetricFamily] {
         let limited: [([Label], PoolReport)] = pools.compactMap { labels, pool in
             pool.connectionLimitMode.map {

@@ -26,7 +26,7 @@ enum NodeMetricCatalog {
         return MetricFamily.makeFamilies(self.nodeMetrics, [([], report)])
             + MetricFamily.makeFamilies(self.listenerMetrics, listeners)
             + MetricFamily.makeFamilies(self.routeMetrics, self.labeledRoutes(listeners))
-            + MetricFamily.makeFamilies(self.poolMetrics, pools)
+            + MetricFamily.makeFamilies(self.poolMetrics + self.queueMetrics, pools)
             + self.connectionLimitModeFamilies(pools) + self.activeFamilies(pools) + self.zoneFamilies(pools)
             + MetricFamily.makeFamilies(self.backendMetrics, backends) + self.backendCounterFamilies(report.pools)
             + MetricFamily.makeFamilies(self.certificateMetrics, self.labeledCertificates(report))
@@ -201,7 +201,6 @@ enum NodeMetricCatalog {
             $0.retriesRejected
         },
         .counter("apus_hash_overflows_total", "Requests diverted by hash_balance_factor.") { $0.hashOverflows },
-        .gauge("apus_pool_waiting", "Requests queued for a backend with capacity.") { $0.queuedRequestCount },
     ]
 
     private static func zoneFamilies(_ pools: [([Label], PoolReport)]) -> [MetricFamily] {

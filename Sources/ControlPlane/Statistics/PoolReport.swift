@@ -37,6 +37,10 @@ package struct PoolReport: Sendable, Equatable {
     package var responsesByStatus: [String: Int] = [:]
     /// Local error responses and aborted requests, by reason.
     package var errorsByReason: [String: Int] = [:]
+    /// The queued requests by `queue_priority`; empty if the pool has no limit.
+    package var queuedRequestsByPriority: [String: Int] = [:]
+    /// HTTP requests that failed because of a full queue or a queue timeout, by `queue_priority`.
+    package var queueFailuresByPriority: [String: Int] = [:]
     /// Rejected backend responses, by the rule they violated.
     package var invalidResponsesByRule: [String: Int] = [:]
     /// Seconds from the end of a request's head to the end of its response.

@@ -104,6 +104,7 @@ struct PacketSample: Equatable {
         "overload": .overload(PoolKey(rawValue: 1 << 63)),
         "server-claims": .claims(slots(ConnectionSlotClaim(fields: [21, 300, 23, 24, 25, 26, 27, 0]), serverKey: 400)),
         "slow-member-grants": .grants(slots(ConnectionSlotGrant(fields: [31, 32, 300, 0, 35, 36, 2]), serverKey: 400)),
+        "priority-claims": .claims(slots(ConnectionSlotClaim(fields: [21, 300, 23, 24, 25, 26, 27, 0]), priority: 1)),
     ]
 
     private static var timedOutcomes: DataPlanePeerMessage.BackendOutcomeCounts {
@@ -116,7 +117,9 @@ struct PacketSample: Equatable {
         return counts
     }
 
-    private static func slots<Record>(_ record: Record, serverKey: Int = 0) -> ConnectionSlotMessage<Record> {
+    private static func slots<Record>(_ record: Record, serverKey: Int = 0, priority: Int = 0) -> ConnectionSlotMessage<
+        Record
+    > {
         var message = ConnectionSlotMessage<Record>()
         (message.memberSessionID, message.coordinatorSessionID) = (1, 2)
         (message.sentAtMicroseconds, message.echoedSentAtMicroseconds, message.echoDelayMicroseconds) = (1 << 40, 4, 5)
@@ -124,6 +127,7 @@ struct PacketSample: Equatable {
         (message.senderLatestClaimOrGrantSequence, message.membershipHash, message.unreachableMemberCount) = (9, 10, 11)
         message.entries = [.init(version: 8, limitKey: .max, record: record)]
         message.entries[0].record.serverKey = serverKey
+        message.entries[0].record.priority = priority
         return message
     }
 

@@ -58,6 +58,34 @@ struct ExactLimitTests {
         }
     }
 
+    @Test(arguments: [false, true])
+    func a_high_request_evicts_on_its_node_and_overtakes_on_all(isPoolLimit: Bool) async throws {
+        let latch = ThreadLatch()
+        let backend = try backend(holdingUntil: latch)
+        let keys = isPoolLimit ? "max_connections: 1, backends: ['\(backend.address)']" : limited([backend.address])
+        try await withTwoNodes(
+            "main: {queue: {limit: 1, timeout: 60s}, \(keys)}",
+            listener: "routes: [{match: {path: /high}, pool: main, queue_priority: high}, {pool: main}]",
+            stopping: [backend]
+        ) { one, two in
+            let (held, older, evicted, high) = (try two.client(), try one.client(), try two.client(), try two.client())
+            try held.send(Request.get("/held"))
+            try backend.record.wait { $0.requests.count == 1 }
+            for (client, node) in [(older, one), (evicted, two)] {
+                try client.send(Request.get("/normal"))
+                try await node.until(#"apus_queue_waiting{pool="main",priority="normal"}"#, is: 1)
+            }
+            try high.send(Request.get("/high"))
+            #expect(try evicted.response().status == 503)
+            try await two.until(#"apus_queue_failures_total{pool="main",priority="normal"}"#, is: 1)
+            try await two.until(#"apus_queue_waiting{pool="main",priority="high"}"#, is: 1)
+            try await two.until(Self.waiting, is: 1)
+            latch.open()
+            for client in [held, older, high] { #expect(try client.response().status == 200) }
+            #expect(backend.record.now.targets == ["/held", "/high", "/normal"])
+        }
+    }
+
     @Test func without_a_queue_only_a_full_pool_rejects() async throws {
         let latch = ThreadLatch()
         let backend = try backend(holdingUntil: latch)

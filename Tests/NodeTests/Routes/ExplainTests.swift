@@ -18,7 +18,7 @@ struct ExplainTests {
             routes:
               - {match: {path_prefix: /api}, rewrite: {path_prefix: /v1, host: api.internal}, pool: main, timeouts: {response: 2m}}
               - {match: {client: 192.0.2.0/24}, request_headers: {set: {x-zone: "${map:zone}"}}, pool: main}
-              - {match: {body: {json_pointer: /plan, equals: gold}}, rewrite: {query: "gold=1"}, pool: main}
+              - {match: {body: {json_pointer: /plan, equals: gold}}, rewrite: {query: "gold=1"}, pool: main, queue_priority: high}
               - {match: {path: /old}, redirect: {path: /new}}
               - {match: {path: /once}, rate_limit: {requests: 1, per: 1h}, mirror: {pool: main}, pool: main}
               - {match: {path_regex: ".*txt"}, files: \(directory.path)}
@@ -67,6 +67,10 @@ struct ExplainTests {
                 (query.headers, query.body, query.client) = ([header], body, "127.0.0.1")
                 let head = "POST \(target) HTTP/1.1\r\nHost: a\r\n\(header)\r\nContent-Length: \(body.utf8.count)"
                 #expect(try node.exchange("\(head)\r\n\r\n\(body)").status == 200)
+                let printed = ReportFormatter.lines(of: try admin.explain(query))
+                #expect(
+                    printed.filter { $0.hasPrefix("queue") } == (route == 3 ? ["queue     queue_priority: high"] : [])
+                )
                 let received = try #require(backend.requests.last)
                 let lines = [received.startLine] + received.headers.map { "\($0.name): \($0.value)" }
                 let explanation = try admin.explain(query)

@@ -20,7 +20,7 @@ import Testing
     /// Follows the links from the front.
     private var waiting: [QueuedRequest] {
         Array(
-            sequence(first: self.list.first) { $0?.nextWaiter }.prefix { $0 != nil }.compactMap {
+            sequence(first: self.list.first) { $0.flatMap(self.list.next) }.prefix { $0 != nil }.compactMap {
                 $0 as? QueuedRequest
             }
         )
@@ -44,7 +44,10 @@ import Testing
             self.list.insert(handler)
         }
         let order = [1, 3, 2, 0, 4].map { ObjectIdentifier(handlers[$0]) }
-        #expect(self.waiting.map { ObjectIdentifier($0) } == order && self.list.firstRank == 10)
+        #expect(
+            self.waiting.map { ObjectIdentifier($0) } == order
+                && self.list.firstRank == self.list.rank(.normal, arrivedAt: 10)
+        )
         for handler in handlers { _ = self.list.remove(handler) }
         #expect(self.list.firstRank == .max)
     }
@@ -70,8 +73,11 @@ import Testing
                 model.removeAll { $0 === handler }
             } else {
                 handler.exchange.stats.startedAt = UInt64(random.nextIntBelow(10))
+                handler.exchange.pickContext.priority = random.element(QueuePriority.allCases)
                 self.list.insert(handler)
-                let index = model.firstIndex { $0.arrivalTime > handler.arrivalTime }
+                let index = model.firstIndex {
+                    ($0.priority.rawValue, $0.arrivalTime) > (handler.priority.rawValue, handler.arrivalTime)
+                }
                 model.insert(handler, at: index ?? model.count)
             }
             #expect(self.waiting.map { ObjectIdentifier($0) } == model.map { ObjectIdentifier($0) })

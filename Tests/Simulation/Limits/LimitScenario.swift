@@ -1,3 +1,4 @@
+import Balancing
 import Base
 
 /// A cluster, a workload and at most one fault for ``LimitSimulation``; times are in seconds.
@@ -38,6 +39,15 @@ struct LimitScenario {
     /// The time after which clients leave the queue.
     var patience = Double.infinity
     var isNewestFirst = false
+    /// A node that serves the newest request first even if the others do not.
+    var newestFirstNode: Int?
+    /// The fraction of requests that have the `urgent` one of ``priorities``.
+    var urgentShare = 0.0
+    var priorities: (urgent: QueuePriority, other: QueuePriority) = (.normal, .normal)
+    /// Whether the last node gets all urgent requests and no others.
+    var isUrgentTrafficApart = false
+    /// False while a member runs a release without priorities.
+    var sharesPriorities = true
     /// Whether each node has its own names for the backends.
     var hasDifferentNames = false
     /// Whether the nodes form no cluster.
@@ -54,6 +64,9 @@ struct LimitScenario {
         scenario.retryShare = scenario.backends > 1 ? one(of: 0, 0.2) : 0
         scenario.fault = one(of: nil, .rollingRestart, .rollingRestart, .crash, .pause, .partition, .oneWayLoss)
         (scenario.faultyNode, scenario.faultDuration) = (one(of: 0, 1), one(of: 0.3, 1.5, 4))
+        scenario.urgentShare = one(of: 0, 0.3)
+        scenario.priorities = (one(of: .high, .normal), one(of: .normal, .low))
+        scenario.sharesPriorities = one(of: true, true, false)
         return scenario
     }
 }

@@ -24,6 +24,7 @@ final class LimitSimulation {
 
     private(set) var nodes: [LimitedNode]
     private(set) var admissions: [Admission] = []
+    private(set) var urgentCount = 0
     private(set) var fallbacks: Set<InexactConnectionLimitReason> = []
     private let scenario: LimitScenario
     private var random: FastRandomGenerator
@@ -45,8 +46,10 @@ final class LimitSimulation {
             let request = LimitedNode.Request(
                 arrival: time,
                 duration: scenario.requestDuration * (0.5 + traffic.unit()),
-                isRetry: traffic.unit() < scenario.retryShare
+                isRetry: traffic.unit() < scenario.retryShare,
+                isUrgent: scenario.urgentShare > 0 && traffic.unit() < scenario.urgentShare
             )
+            if request.isUrgent { urgentCount += 1 }
             after(time) { self.arrive(request) }
             time += traffic.exponential(
                 mean: scenario.requestDuration / scenario.load / Double(scenario.backends * scenario.limit)
@@ -81,12 +84,13 @@ final class LimitSimulation {
     }
 
     private func arrive(_ request: LimitedNode.Request) {
-        let accepting = nodes.filter { $0.isRunning && $0.isAccepting && now >= $0.pausedUntil }
+        var accepting = nodes.filter { $0.isRunning && $0.isAccepting && now >= $0.pausedUntil }
+        if scenario.isUrgentTrafficApart { accepting.removeAll { ($0 === nodes.last) != request.isUrgent } }
         let node = accepting[
             random.unit() < scenario.skew || now < scenario.headStart
                 ? accepting.count - 1 : random.nextIntBelow(accepting.count)
         ]
-        node.queue.append(request)
+        node.enqueue(request)
         step(node)
     }
 

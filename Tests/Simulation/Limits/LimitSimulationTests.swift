@@ -1,3 +1,4 @@
+import Balancing
 import ClusterLimits
 import Testing
 
@@ -6,6 +7,25 @@ import Testing
         let simulation = LimitSimulation(scenario, drainTime: drainTime)
         simulation.stop()
         return simulation
+    }
+
+    /// The most by which the `time` of a rival that was admitted before a request exceeds that request's arrival.
+    private func overtaking(
+        of admissions: [LimitSimulation.Admission],
+        by rivals: [LimitSimulation.Admission],
+        _ scenario: LimitScenario,
+        time: (LimitSimulation.Admission) -> Double
+    ) -> Double {
+        var (latest, overtaking, next) = (0.0, 0.0, 0)
+        for admission in admissions {
+            // Admissions within one round trip have no order, because grants travel to their nodes concurrently.
+            while next < rivals.count, rivals[next].time < admission.time - scenario.roundTrip {
+                latest = max(latest, time(rivals[next]))
+                next += 1
+            }
+            overtaking = max(overtaking, latest - admission.request.arrival)
+        }
+        return overtaking
     }
 
     @Test func limits_hold_and_no_slot_leaks_and_no_waiter_starves() {
@@ -21,18 +41,16 @@ import Testing
             #expect(peak <= 2 * (scenario.limit + scenario.nodes - 1), comment)
             let isSettled = simulation.nodes.allSatisfy { $0.queue.isEmpty && $0.machine.approximateLimitReason == nil }
             #expect(isSettled, comment)
-            if scenario.fault == nil {
+            let hasTwoPriorities = scenario.urgentShare > 0 && scenario.priorities.urgent != scenario.priorities.other
+            if scenario.fault == nil, scenario.sharesPriorities || !hasTwoPriorities {
                 let firstAttempts = exact.filter { !$0.request.isRetry }
-                var (youngest, overtaking, next) = (0.0, 0.0, 0)
-                for admission in firstAttempts {
-                    // Admissions within one round trip have no order, because grants travel to their nodes concurrently.
-                    while firstAttempts[next].time < admission.time - scenario.roundTrip {
-                        youngest = max(youngest, firstAttempts[next].request.arrival)
-                        next += 1
-                    }
-                    overtaking = max(overtaking, youngest - admission.request.arrival)
+                let groups = Dictionary(grouping: firstAttempts) { hasTwoPriorities && $0.request.isUrgent }
+                let (urgent, other) = (groups[true] ?? [], groups[false] ?? [])
+                for group in [urgent, other] {
+                    #expect(overtaking(of: group, by: group, scenario) { $0.request.arrival } < 0.15, comment)
                 }
-                #expect(overtaking < 0.15, comment)
+                // A lower priority must not be served while a higher one waits, however old it is.
+                #expect(overtaking(of: urgent, by: other, scenario) { $0.time } < 0.15, comment)
             }
             let slots = simulation.fillAllSlots()
             #expect(slots == scenario.backends * scenario.limit, comment)

@@ -8,12 +8,14 @@ final class LimitedNode {
         let arrival: Double
         let duration: Double
         let isRetry: Bool
+        var isUrgent = false
     }
 
     let index: Int
     let identity: MemberIdentity
     let machine = ConnectionLimitStateMachine()
     var limits: [LocalConnectionLimit] = []
+    /// The waiting requests in order of rank.
     var queue: [Request] = []
     var members: [MemberIdentity] = []
     var reports: [Int: (at: Double, counts: [Int], isSaturated: Bool)] = [:]
@@ -29,6 +31,7 @@ final class LimitedNode {
     init(index: Int, epoch: UInt64, scenario: LimitScenario) {
         (self.index, identity) = (index, MemberIdentity(name: "\(index)", epoch: epoch))
         self.scenario = scenario
+        machine.context.sharesPriorities = scenario.sharesPriorities
         shares = Array(repeating: ClusterConnectionLimitShare(), count: scenario.backends)
         limits = (0..<scenario.backends).map {
             machine.setLimit(
@@ -46,11 +49,35 @@ final class LimitedNode {
     /// Converts simulated time to this node's clock, which has its own origin.
     func clock(_ time: Double) -> Microseconds { Int(time * 1e6) + (1 + index * 7 % 5) * 1_000_000_000 }
 
+    func enqueue(_ request: Request) {
+        let own = rank(request)
+        queue.insert(request, at: position { rank($0) > own })
+    }
+
+    /// The index at which the queue's lower priority begins.
+    private var split: Int { scenario.urgentShare > 0 ? position { priority($0) == scenario.priorities.other } : 0 }
+
+    /// Finds, by bisection, where a condition becomes true for the rest of the queue.
+    private func position(where holds: (Request) -> Bool) -> Int {
+        var (low, high) = (0, queue.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if holds(queue[middle]) { high = middle } else { low = middle + 1 }
+        }
+        return low
+    }
+
     /// Removes the next request that gets a slot from the queue, and returns it with its backend.
     func admit(now: Double) -> (Request, backend: Int)? {
-        while let first = queue.first, now - first.arrival > scenario.patience { queue.removeFirst() }
-        for step in queue.indices {
-            let position = scenario.isNewestFirst ? queue.count - 1 - step : step
+        // The oldest requests of a priority are at one of its ends.
+        while scenario.patience.isFinite,
+            let index = [0, split - 1, split, queue.count - 1].first(where: {
+                queue.indices.contains($0) && now - queue[$0].arrival > scenario.patience
+            })
+        {
+            queue.remove(at: index)
+        }
+        for position in queue.indices {
             let request = queue[position]
             let open = limits.indices.dropFirst(request.isRetry ? 1 : 0).filter { !isFull($0, now: now) }
             if let backend = open.min(by: { limits[$0].slots.inUse < limits[$1].slots.inUse }),
@@ -64,8 +91,16 @@ final class LimitedNode {
         return nil
     }
 
+    private func priority(_ request: Request) -> QueuePriority {
+        request.isUrgent ? scenario.priorities.urgent : scenario.priorities.other
+    }
+
     private func rank(_ request: Request) -> UInt64 {
-        QueueRank.nanoseconds(arrivedAt: UInt64(clock(request.arrival)) * 1_000, isNewestFirst: scenario.isNewestFirst)
+        QueueRank.nanoseconds(
+            priority(request),
+            arrivedAt: UInt64(clock(request.arrival)) * 1_000,
+            isNewestFirst: scenario.isNewestFirst || index == scenario.newestFirstNode
+        )
     }
 
     private func isFull(_ backend: Int, now: Double) -> Bool {
@@ -81,9 +116,11 @@ final class LimitedNode {
     }
 
     func publishDemand() {
+        let parts = queue.isEmpty ? [] : [queue[..<split], queue[split...]]
         for (backend, limit) in limits.enumerated() {
-            let next = scenario.isNewestFirst ? queue.last : queue.first { backend > 0 || !$0.isRetry }
-            limit.queuedRequests = next.map { (queue.count, Int(rank($0) / 1_000)) }
+            let heads = parts.compactMap { $0.first { backend > 0 || !$0.isRetry } }
+            let first = heads.map { Int(rank($0) / 1_000) }.min(by: machine.context.precedes)
+            limit.queuedRequests = first.map { (queue.count, $0) }
             machine.reportUsageToCoordinator(of: limit)
         }
     }

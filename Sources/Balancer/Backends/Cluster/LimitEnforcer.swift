@@ -108,6 +108,8 @@ final class LimitEnforcer: @unchecked Sendable {
     func apply(_ view: ClusterView) {
         self.stateMachine.context.isolatesSlowMembers =
             self.transport.minProtocolVersion >= GossipProtocolVersion.firstWithSlowMembers
+        self.stateMachine.context.sharesPriorities =
+            self.transport.minProtocolVersion >= GossipProtocolVersion.firstWithQueuePriorities
         self.stateMachine.setMembers(
             view.liveMembers.map(\.identity),
             local: view.localIdentity,
@@ -179,14 +181,17 @@ final class LimitEnforcer: @unchecked Sendable {
                 self?.advanceStateMachine()
             }
         }
-        var ranks: [UInt64: UInt64] = shared.queuedDemand.firstRankByBackend()
+        let context: LimitContext = self.stateMachine.context
+        var ranks: [UInt64: Microseconds] = shared.queuedDemand.firstRankByBackend(by: context.precedes)
         // Ignore queued requests whose backends are all full. They cannot use a free slot of the pool's
         // `max_connections`, and would block newer requests that can.
         let fullBackends = Set(pool.limits.lazy.filter { $0.isFull }.map { $0.limitKey })
-        ranks[key.rawValue] = ranks.lazy.filter { !fullBackends.contains($0.key) }.map(\.value).min()
+        ranks[key.rawValue] = ranks.lazy.filter { !fullBackends.contains($0.key) }.map(\.value).min(
+            by: context.precedes
+        )
         let waiterCount: Int = max(1, shared.queuedRequestCount)
         for limit in pool.limits {
-            limit.queuedRequests = ranks[limit.limitKey].map { (waiterCount, Int($0 / 1_000)) }
+            limit.queuedRequests = ranks[limit.limitKey].map { (waiterCount, $0) }
             limit.meanRequestDuration = pool.holdTime.meanHoldTime
             self.stateMachine.reportUsageToCoordinator(of: limit)
         }

@@ -1,4 +1,5 @@
 package import Balancing
+import ClusterLimits
 import Gossip
 import Synchronization
 
@@ -82,17 +83,19 @@ package final class QueuedRequestBackendDemand: Sendable {
 
     /// Returns the rank of the first queued request that could use each backend, keyed by ``BackendKey`` raw
     /// value.
-    func firstRankByBackend() -> [UInt64: UInt64] {
-        var ranks: [UInt64: UInt64] = [:]
+    func firstRankByBackend(by precedes: (Microseconds, Microseconds) -> Bool) -> [UInt64: Microseconds] {
+        var ranks: [UInt64: Microseconds] = [:]
         for demand in self.demandByEventLoop.withLock({ Array($0.values) }) {
             for waiter in demand.waiters {
+                let rank: Microseconds = Int(waiter.rank / 1_000)
                 for index
                     in (demand.selection?.filter { !waiter.triedBackends.contains($0) }
                     ?? demand.table.candidateBackends(excluding: waiter.triedBackends))
                     + (waiter.stickyBackendIndex.map { [$0] } ?? [])
                 {
                     let key: UInt64 = demand.backendList.gossipIDs[index].rawValue
-                    ranks[key] = min(ranks[key] ?? .max, waiter.rank)
+                    if let first = ranks[key], precedes(first, rank) { continue }
+                    ranks[key] = rank
                 }
             }
         }

@@ -13,10 +13,10 @@ package final class PoolOutageTracker: Sendable {
 
     /// When the outage began, or 0 if there is none.
     private let startedAt = Atomic<UInt64>(0)
-    private let waiterCounter = Atomic<Int>(0)
+    package let waiters: WaiterCounts = WaiterCounts()
 
     /// The number of requests waiting for the outage to end.
-    package var waitingRequestCount: Int { self.waiterCounter.load(ordering: .relaxed) }
+    package var waitingRequestCount: Int { self.waiters.total }
 
     /// Starts an outage unless one is in progress.
     package func beginOutage(now: UInt64) {
@@ -32,14 +32,4 @@ package final class PoolOutageTracker: Sendable {
     package func isWithinRestartGracePeriod(wait: UInt64, now: UInt64) -> Bool {
         now < self.startedAt.load(ordering: .relaxed) &+ max(wait, Self.backendRestartGracePeriod)
     }
-
-    /// Counts a waiting request; returns false if that would exceed `limit`.
-    package func tryAddWaiter(limit: Int) -> Bool {
-        guard self.waiterCounter.wrappingAdd(1, ordering: .relaxed).newValue > limit else { return true }
-        self.removeWaiter()
-        return false
-    }
-
-    /// Records that a request has stopped waiting.
-    package func removeWaiter() { self.waiterCounter.wrappingSubtract(1, ordering: .relaxed) }
 }

@@ -58,7 +58,7 @@ package final class SharedPoolState: Sendable {
     private let onConnectFailure: ConnectFailureHandler
     private let currentBackendList: NIOLockedValueBox<PoolBackendList>
     /// The number of queued requests on all event loops.
-    private let queuedRequestTotal = Atomic<Int>(0)
+    package let waiters: WaiterCounts = WaiterCounts()
     /// The rank of the first queued request on each event loop.
     private let firstWaiterByLoop: [FirstWaiter]
     /// The earliest time at which DNS resolution may be requested again, in monotonic nanoseconds.
@@ -67,12 +67,14 @@ package final class SharedPoolState: Sendable {
         nil
     )
 
-    /// Boxes an atomic rank so that it can be stored in an array.
+    /// Boxes atomics so that they can be stored in an array.
     ///
     /// Only its event loop writes it.
     private final class FirstWaiter: Sendable {
         /// The ``QueueRank`` in nanoseconds, or `UInt64.max` if no request is queued.
         let rank = Atomic<UInt64>(.max)
+        /// The raw ``QueuePriority`` of the first queued request that is not a retry, or `low` if there is none.
+        let blockingPriority = Atomic<UInt8>(QueuePriority.low.rawValue)
     }
 
     /// Creates a pool.
@@ -192,7 +194,7 @@ package final class SharedPoolState: Sendable {
     ///
     /// Call this after releasing a slot.
     ///
-    /// The fence pairs with the one in ``tryEnterQueue(loopIndex:rank:)``: either the request being queued sees the free slot when
+    /// The fence pairs with the one in ``tryEnterQueue(loopIndex:rank:priority:)``: either the request being queued sees the free slot when
     /// it checks again, or this call sees the request.
     package func hasWaitersAfterSlotRelease() -> Bool {
         atomicMemoryFence(ordering: .sequentiallyConsistent)
@@ -200,17 +202,17 @@ package final class SharedPoolState: Sendable {
     }
 
     /// The number of queued requests on this node.
-    package var queuedRequestCount: Int { self.queuedRequestTotal.load(ordering: .sequentiallyConsistent) }
+    package var queuedRequestCount: Int { self.waiters.total }
 
     /// Reserves a queue slot for a request of this rank; returns false if the queue is full.
     ///
-    /// On success, the caller must check once more for a free backend.
-    package func tryEnterQueue(loopIndex: Int, rank: UInt64) -> Bool {
+    /// On success, the caller must check once more for a free backend, and have any excess requests evicted.
+    package func tryEnterQueue(loopIndex: Int, rank: UInt64, priority: QueuePriority = .normal) -> Bool {
         let limit: Int =
             self.settings.maxQueuedRequests
             + (self.queuedDemand.isAwaitingClusterConnectionSlot
                 ? QueuedRequestBackendDemand.maxExtraWaitersForClusterSlots : 0)
-        guard self.queuedRequestTotal.tryIncrement(max: limit) else { return false }
+        guard self.waiters.tryAdd(priority, limit: limit) else { return false }
         let first = self.firstWaiterByLoop[loopIndex]
         if rank < first.rank.load(ordering: .relaxed) {
             first.rank.store(rank, ordering: .sequentiallyConsistent)
@@ -225,9 +227,21 @@ package final class SharedPoolState: Sendable {
     }
 
     /// Releases a queue slot; `firstRank` belongs to the loop's first remaining request.
-    package func leaveQueue(loop: Int, firstRank: UInt64) {
+    package func leaveQueue(loop: Int, firstRank: UInt64, priority: QueuePriority = .normal) {
         self.setFirstRank(firstRank, loop: loop)
-        self.queuedRequestTotal.wrappingSubtract(1, ordering: .sequentiallyConsistent)
+        self.waiters.remove(priority)
+    }
+
+    /// Makes queued requests below this priority leave free slots to an event loop.
+    package func setBlockingPriority(_ priority: QueuePriority, loop: Int) {
+        self.firstWaiterByLoop[loop].blockingPriority.store(priority.rawValue, ordering: .sequentiallyConsistent)
+    }
+
+    /// Whether a request of a higher priority waits on any event loop and could use any free slot.
+    package func isOutranked(_ priority: QueuePriority) -> Bool {
+        self.firstWaiterByLoop.contains {
+            $0.blockingPriority.load(ordering: .sequentiallyConsistent) < priority.rawValue
+        }
     }
 
     /// The event loop with the first waiting request, which gets the next free slot; nil when none waits.

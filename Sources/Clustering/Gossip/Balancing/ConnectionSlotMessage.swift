@@ -14,7 +14,9 @@ package struct ConnectionSlotMessage<Record: ConnectionLimitWireRecord>: Sendabl
         }
 
         package var encodedSize: Int {
-            (record.wireFieldValues + [record.serverKey]).reduce(8 + PayloadWriter.varintSize(of: UInt64(version))) {
+            (record.wireFieldValues + [record.serverKey, record.priority]).reduce(
+                8 + PayloadWriter.varintSize(of: UInt64(version))
+            ) {
                 $0 + PayloadWriter.varintSize(of: UInt64(clamping: $1))
             }
         }
@@ -62,8 +64,11 @@ package struct ConnectionSlotMessage<Record: ConnectionLimitWireRecord>: Sendabl
             for field in entry.record.wireFieldValues { writer.writeVarint(UInt64(clamping: field)) }
             writer.writeVarint(UInt64(entry.version))
         }
-        guard entries.contains(where: { $0.record.serverKey != 0 }) else { return }
+        let hasPriorities: Bool = entries.contains { $0.record.priority != 0 }
+        guard hasPriorities || entries.contains(where: { $0.record.serverKey != 0 }) else { return }
         for entry in entries { writer.writeVarint(UInt64(entry.record.serverKey)) }
+        guard hasPriorities else { return }
+        for entry in entries { writer.writeVarint(UInt64(entry.record.priority)) }
     }
 
     init?(from reader: inout PayloadReader) {
@@ -86,6 +91,9 @@ package struct ConnectionSlotMessage<Record: ConnectionLimitWireRecord>: Sendabl
         guard reader.remainingByteCount > 0 else { return }
         guard let serverKeys = Self.readFields(count, from: &reader) else { return nil }
         for (index, key) in serverKeys.enumerated() { entries[index].record.serverKey = key }
+        guard reader.remainingByteCount > 0 else { return }
+        guard let priorities = Self.readFields(count, from: &reader) else { return nil }
+        for (index, priority) in priorities.enumerated() { entries[index].record.priority = priority }
     }
 
     private static func readFields(_ count: Int, from reader: inout PayloadReader) -> [Int]? {

@@ -5,6 +5,8 @@ package protocol ConnectionLimitWireRecord: Sendable, Equatable {
     init(fields: [Int])
     /// A hash of the server that the limit protects, or 0; sent after all records, where older releases ignore it.
     var serverKey: Int { get set }
+    /// An encoded queue priority, where 0 is `normal`; sent after the server keys.
+    var priority: Int { get set }
 }
 
 /// A member's usage of one connection limit, as reported to the node that coordinates the limit.
@@ -22,13 +24,15 @@ package struct ConnectionSlotClaim: ConnectionLimitWireRecord {
     package var waitingRequestCount: Int = 0
     /// When the oldest request that is waiting for a connection slot arrived, in microseconds on the member's clock.
     ///
-    /// An overloaded adaptive queue sends the `QueueRank` of its newest request instead.
+    /// An overloaded adaptive queue sends the mirrored time (see `QueueRank`) of its newest request instead.
     package var oldestWaiterArrivalMicroseconds: Int = 0
     /// Whether the member's latency to the coordinating node is too high to enforce the connection limit exactly.
     ///
     /// The round-trip time is compared with the duration of the member's requests.
     package var isCoordinatorRTTTooHigh: Bool = false
     package var serverKey: Int = 0
+    /// The highest priority that is waiting, to which ``oldestWaiterArrivalMicroseconds`` refers.
+    package var priority: Int = 0
 
     package init() {}
 
@@ -68,6 +72,8 @@ package struct ConnectionSlotGrant: ConnectionLimitWireRecord {
     /// Whether only other members must, in which case the limit is not exact either; needs protocol 9.
     package var hasSlowMembers: Bool = false
     package var serverKey: Int = 0
+    /// The priority to which the cutoff applies; higher ones may always use the slots, and lower ones never.
+    package var priority: Int = 0
 
     package init() {}
 

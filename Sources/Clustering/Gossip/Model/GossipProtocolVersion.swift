@@ -12,7 +12,7 @@ package enum GossipProtocolVersion {
     ///
     /// 2 adds the number itself, 3 connectivity surveys, 4 backend additions and removals, 5 peer DNS lookups, 6
     /// certificate sharing and peer queries, 7 peer queries with a topic, 8 balancing messages, 9 response times,
-    /// adaptive queues and `single_active`, and 10 expiring counts and quorums.
+    /// adaptive queues and `single_active`, and 10 expiring counts, quorums and queue priorities.
     package static let current: UInt8 = 10
     /// The first version that supports connectivity surveys.
     static let firstWithConnectivitySurveys: UInt8 = 3
@@ -38,4 +38,6 @@ package enum GossipProtocolVersion {
     static let firstWithLoadBudget: UInt8 = 9
     /// The first version that expires counts, and so needs no load report entry for an idle backend.
     static let firstWithCountExpiry: UInt8 = 10
+    /// The first version whose slot claims and grants carry a queue priority.
+    package static let firstWithQueuePriorities: UInt8 = 10
 }

@@ -63,7 +63,7 @@ struct ProxyLoopChecker {
 
 extension Route {
     /// The indices of the pools that this route may proxy to.
-    fileprivate var targetPoolIndices: [Int] {
+    var targetPoolIndices: [Int] {
         switch target {
         case .pool(let pool): [pool]
         case .split(let shares, _): shares.filter { $0.weight > 0 }.compactMap(\.poolIndex)

@@ -4,7 +4,7 @@ extension Route {
     /// The configuration keys of the route actions that run before a request is sent to the route's target.
     package static let actionKeys = [
         "rewrite", "request_headers", "response_headers", "mirror", "timeouts", "limits", "retries", "rate_limit",
-        "client_limit", "upgrades", "traces", "ban", "access_log",
+        "client_limit", "upgrades", "traces", "ban", "access_log", "queue_priority",
     ]
     /// The configuration keys of the route actions that also apply to static file routes.
     private static let staticFileActionKeys = ["rewrite", "timeouts", "rate_limit", "client_limit"]
@@ -30,6 +30,7 @@ extension Route {
         self.allowedUpgradeProtocols = section.readOptional("upgrades") { $0.readUpgradeProtocols() }
         self.isTraced = section.read("traces", default: true) { $0.boolean() }
         self.isLogged = section.read("access_log", default: true) { $0.boolean() }
+        if let field = section.field("queue_priority") { readQueuePriority(field, pools: pools.pools) }
         guard let own = localResponseSettingName else { return }
         let useful =
             ["response_headers", "traces", "ban", "access_log"]
@@ -37,6 +38,28 @@ extension Route {
         for key in Self.actionKeys where !useful.contains(key) {
             section.field(key)?.reportError("has no effect with \(own), which uses no backend; remove it")
         }
+    }
+
+    /// Parses `queue_priority`, and warns about target pools that never become full.
+    private mutating func readQueuePriority(_ field: ConfigurationValue, pools: [Pool]) {
+        self.queuePriority = field.keyword(oneOf: Priority.allCases.map(\.rawValue)).flatMap(Priority.init) ?? .normal
+        guard self.queuePriority != .normal else { return }
+        for index in targetPoolIndices where pools.indices.contains(index) && !pools[index].mayHaveConnectionLimit {
+            field.reportWarning(
+                "pool \(DiagnosticFormatter.quoted(pools[index].name)) has no limit, so requests never wait for a slot; "
+                    + "set 'max_connections' on the pool or its backends"
+            )
+        }
+    }
+}
+
+extension Pool {
+    /// Whether the pool or a backend has `max_connections`, or a backend list could set it.
+    fileprivate var mayHaveConnectionLimit: Bool {
+        self.maxConnections != nil || backends.contains { $0.maxConnections != nil }
+            || backendSources.contains { source in
+                if case .srvRecords = source.kind { source.backendDefaults.maxConnections != nil } else { true }
+            }
     }
 }
 

@@ -14,7 +14,7 @@ package enum AllowedConfigurationKeys {
     /// URL or affects the whole node.
     static let forTenants: Set<String> = keyPaths(
         in: """
-            listeners.routes: error_pages intercept_errors pool request_id traces upgrades
+            listeners.routes: error_pages intercept_errors pool queue_priority request_id traces upgrades
             listeners.routes.basic_auth: realm user_header users
             listeners.routes.client_limit: connections except
             listeners.routes.client_limit.key: cookie header

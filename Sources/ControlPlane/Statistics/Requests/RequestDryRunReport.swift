@@ -73,6 +73,8 @@ package struct RequestDryRunReport: Codable, Sendable {
     package var filters: [Filter] = []
     package var outcome = Outcome.unknown
     package var pool: String?
+    /// The route's `queue_priority`; nil if it is `normal`.
+    package var queuePriority: String?
     /// The request line and headers that a backend would receive.
     package var request: [String]?
     /// The timeouts of a forwarded request or connection in seconds, by configuration key.
@@ -86,6 +88,7 @@ package struct RequestDryRunReport: Codable, Sendable {
 
     private enum CodingKeys: String, CodingKey {
         case listener, client, route, filters, outcome, pool, request, timeouts, status, location, reason, notes
+        case queuePriority = "queue_priority"
         case skippedRoutes = "skipped_routes"
         case skippedRouteCount = "skipped_route_count"
     }

@@ -1,5 +1,6 @@
 import ApusConfiguration
 import Backends
+import Balancing
 import Base
 import EventLoops
 import HTTPWire
@@ -121,6 +122,8 @@ final class HTTPRequestDryRun {
         case .pool:
             (self.explanation.outcome, self.explanation.pool) = (.forward, exchange.pool?.settings.name)
             if let pool = exchange.pool { self.explanation.setTimeouts(of: exchange, in: pool) }
+            let priority: QueuePriority = exchange.pickContext.priority
+            if priority != .normal { self.explanation.queuePriority = priority.name }
             self.explanation.request = exchange.requestHead.map(self.redactedLines(of:))
         case .response(let response, _):
             self.explanation.reason = self.explanation.reason ?? exchange.extras?.errorDetail?.violatedRule

@@ -1,4 +1,5 @@
 import Backends
+import Balancing
 
 /// The state that selects the backend for the next attempt of a request, TCP stream or UDP session.
 struct BackendPickContext {
@@ -6,6 +7,7 @@ struct BackendPickContext {
     /// The request's sticky session; nil in pools without sticky cookies.
     var stickySession: SessionAffinity?
     var triedBackends = TriedBackends()
+    var priority: QueuePriority = .normal
 
     /// Moves the sticky session to another configuration of its pool.
     mutating func move(to replacementPool: PerLoopPoolState) {

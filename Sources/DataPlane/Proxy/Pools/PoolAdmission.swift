@@ -78,7 +78,7 @@ struct PoolAdmission {
                 .blocked(self.unsettledReason)
             } else if self.hasQueuedRequests, !isQueued, context.triedBackends.isEmpty, caller.mayWait(for: .capacity) {
                 // Only first attempts line up, since a retry has had its turn.
-                self.pickPastQueue(for: context.stickySession, now: now)
+                self.pickPastQueue(for: context.stickySession, context.priority, now: now)
             } else {
                 self.pick(context, pinned: pinned, now: now)
             }
@@ -129,15 +129,17 @@ struct PoolAdmission {
     private func pick(_ context: BackendPickContext, pinned: PerLoopBackendState?, now: UInt64) -> Pick {
         let tried: TriedBackendIndices = context.triedBackends.indices(in: self.pool)
         if let pinned, context.stickySession?.stickyBackend == nil, let index = self.pool.index(of: pinned) {
-            let pick: Pick = self.pick(preferred: index, tried: tried, now: now)
+            let pick: Pick = self.pick(preferred: index, tried: tried, context.priority, now: now)
             if pick == .backend(index) || pick == .blocked(.quota) { return pick }
         }
-        if let session = context.stickySession, let pick = self.pick(for: session, tried: tried, now: now) {
+        if let session = context.stickySession,
+            let pick = self.pick(for: session, tried: tried, context.priority, now: now)
+        {
             return pick
         }
         guard self.acquirePoolSlot() else { return self.poolLimitReached() }
         if !self.state.awaitedBackends.indices.isEmpty, let index = self.acquireAwaitedBackend(tried: tried) {
-            let pick: Pick = self.confirm(.backend(index), now: now)
+            let pick: Pick = self.confirm(.backend(index), context.priority, now: now)
             if pick != .blocked(.quota) { self.snapshot.selectionTable.skipTierTurn() }
             return pick
         }
@@ -146,7 +148,7 @@ struct PoolAdmission {
             random: &self.worker.random,
             tried: tried
         )
-        let pick: Pick = self.confirm(choice, now: now)
+        let pick: Pick = self.confirm(choice, context.priority, now: now)
         if case .blocked = pick, case .backend(let index) = choice {
             self.snapshot.selectionTable.undoSelection(ofBackend: index, key: context.hashKey, tried: tried)
         }
@@ -154,11 +156,14 @@ struct PoolAdmission {
     }
 
     /// Picks a session's backend or the substitute on which all nodes agree; nil leaves the choice to the algorithm.
-    private func pick(for session: SessionAffinity, tried: TriedBackendIndices, now: UInt64) -> Pick? {
+    private func pick(for session: SessionAffinity, tried: TriedBackendIndices, _ priority: QueuePriority, now: UInt64)
+        -> Pick?
+    {
         guard let cookies = self.pool.backendList.stickyTable else { return nil }
         if let backend = session.stickyBackend {
             let index: Int? = self.pool.index(of: backend)
-            let pick: Pick = index.map { self.pick(preferred: $0, tried: tried, now: now) } ?? .blocked(.recovery)
+            let pick: Pick =
+                index.map { self.pick(preferred: $0, tried: tried, priority, now: now) } ?? .blocked(.recovery)
             if case .backend = pick { session.record(.kept) }
             guard pick == .blocked(.recovery) else { return pick }
             session.record(self.stickyMissReason(at: index, tried: tried))
@@ -168,6 +173,7 @@ struct PoolAdmission {
         let table: BackendSelectionTable = self.snapshot.selectionTable
         return self.confirm(
             table.acquire(hashKey: key, backendNameHashes: cookies.backendNameHashes, tried: tried),
+            priority,
             now: now
         )
     }
@@ -180,24 +186,27 @@ struct PoolAdmission {
     }
 
     /// Picks a session's backend if that accepts only existing sessions, and so is of no use to the queued requests.
-    private func pickPastQueue(for session: SessionAffinity?, now: UInt64) -> Pick {
+    private func pickPastQueue(for session: SessionAffinity?, _ priority: QueuePriority, now: UInt64) -> Pick {
         guard let session, let index = session.stickyBackend.flatMap(self.pool.index(of:)),
             !self.snapshot.selectionTable.acceptsNewRequests(index),
-            case .backend = self.pick(preferred: index, tried: TriedBackendIndices(), now: now)
+            case .backend = self.pick(preferred: index, tried: TriedBackendIndices(), priority, now: now)
         else { return .blocked(self.shared.queuedDemand.isAwaitingClusterConnectionSlot ? .quota : .capacity) }
         session.record(.kept)
         return .backend(index)
     }
 
     /// Picks one particular backend; the reason is `recovery` if only another backend can serve the request.
-    private func pick(preferred index: Int, tried: TriedBackendIndices, now: UInt64) -> Pick {
+    private func pick(preferred index: Int, tried: TriedBackendIndices, _ priority: QueuePriority, now: UInt64) -> Pick
+    {
         guard self.acquirePoolSlot() else { return self.poolLimitReached() }
         let table: BackendSelectionTable = self.snapshot.selectionTable
-        if table.acquire(stickyBackend: index, tried: tried) { return self.confirm(.backend(index), now: now) }
+        if table.acquire(stickyBackend: index, tried: tried) {
+            return self.confirm(.backend(index), priority, now: now)
+        }
         let mayWait: Bool =
             !tried.contains(index) && self.snapshot.keepsIdleConnectionsByBackend[index]
             && table.mayGetShare(ofBackend: index)
-        return self.confirm(mayWait ? .awaitingShare : .none, now: now)
+        return self.confirm(mayWait ? .awaitingShare : .none, priority, now: now)
     }
 
     /// Repeats the pick of a queued request unless that backend is full, since a random algorithm would pick another.
@@ -222,9 +231,9 @@ struct PoolAdmission {
     }
 
     /// Counts the table's choice against the cluster's quotas, or gives back the pool slot that the caller holds.
-    private func confirm(_ choice: BalancingAlgorithmResult, now: UInt64) -> Pick {
+    private func confirm(_ choice: BalancingAlgorithmResult, _ priority: QueuePriority, now: UInt64) -> Pick {
         guard case .backend(let index) = choice,
-            !self.shared.isClustered || self.acquireClusterQuota(at: self.pool.backends[index], now: now)
+            !self.shared.isClustered || self.acquireClusterQuota(at: self.pool.backends[index], priority, now: now)
         else {
             defer { self.state.inFlight.requestSlots?.release() }
             return .blocked(self.recordMiss(choice, now: now))
@@ -271,8 +280,8 @@ struct PoolAdmission {
     /// Counts a request against this node's share of both the backend's and the pool's cluster-wide limits.
     ///
     /// Returns false and counts nothing if either share is exhausted.
-    private func acquireClusterQuota(at backend: PerLoopBackendState, now: UInt64) -> Bool {
-        let rank: UInt64 = self.state.queue.rank(arrivedAt: self.state.dispatchedArrivalTime ?? now)
+    private func acquireClusterQuota(at backend: PerLoopBackendState, _ priority: QueuePriority, now: UInt64) -> Bool {
+        let rank: UInt64 = self.state.queue.rank(priority, arrivedAt: self.state.dispatchedArrivalTime ?? now)
         guard let poolQuota = self.state.inFlight.clusterQuota else {
             return backend.load.connectionQuota.acquire(rank: rank)
         }
@@ -317,7 +326,7 @@ struct PoolAdmission {
     /// Whether any event loop has a request queued for a slot of this pool.
     var hasQueuedRequests: Bool { self.pool.hasConnectionLimits && self.shared.queuedRequestCount > 0 }
 
-    /// Queues a request or TCP stream, or rejects it if the queue is full.
+    /// Queues a request or TCP stream, or rejects it if the queue is full and has no lower priority to evict.
     ///
     /// The waiter may be dispatched before this returns, so it starts its timeout in `onQueued`.
     func enqueue(_ waiter: any PoolWaiter, onQueued: () -> Void) {
@@ -343,12 +352,14 @@ struct PoolAdmission {
         guard
             self.shared.tryEnterQueue(
                 loopIndex: self.worker.index,
-                rank: self.state.queue.rank(arrivedAt: waiter.arrivalTime)
+                rank: self.state.queue.rank(of: waiter),
+                priority: waiter.priority
             )
         else {
             return false
         }
         self.state.queue.insert(waiter)
+        self.shared.setBlockingPriority(self.state.queue.blockingPriority, loop: self.worker.index)
         if type(of: waiter) == QuotaWaiter.self { self.state.quotaWaiterCount += 1 }
         if self.shared.isClustered, self.stickyOnlyBackendIndex(of: waiter) != nil {
             self.state.stickyOnlyWaiters.append(waiter)
@@ -366,7 +377,12 @@ struct PoolAdmission {
             self.state.stickyOnlyWaiters.remove(at: position)
             self.shared.queuedDemand.stickyRequestsAllowedToSkipQueue.release()
         }
-        self.shared.leaveQueue(loop: self.worker.index, firstRank: self.state.queue.firstRank)
+        self.shared.setBlockingPriority(self.state.queue.blockingPriority, loop: self.worker.index)
+        self.shared.leaveQueue(
+            loop: self.worker.index,
+            firstRank: self.state.queue.firstRank,
+            priority: waiter.priority
+        )
         if self.state.dispatchedArrivalTime == nil { self.publishQueuedRequestDemand() }
     }
 
@@ -379,12 +395,11 @@ struct PoolAdmission {
             ? index : nil
     }
 
-    /// Publishes which backends the first queued requests could use, for sharing connection limits across the cluster.
-    func publishQueuedRequestDemand() {
-        guard self.shared.isClustered else { return }
+    /// Returns which backends the first queued requests of a priority could use.
+    private func demand(of priority: QueuePriority) -> [QueuedRequestBackendDemand.Waiter] {
         var demand: [QueuedRequestBackendDemand.Waiter] = []
-        var candidate: (any PoolWaiter)? = self.state.queue.first
-        while let waiter = candidate {
+        var candidate: (any PoolWaiter)? = self.state.queue.first(of: priority)
+        while let waiter = candidate, waiter.priority == priority {
             let tried: TriedBackendIndices = waiter.triedBackends.indices(in: self.pool)
             let preferred: Int? = waiter.preferredBackend?.indexInPool.flatMap {
                 self.snapshot.keepsIdleConnectionsByBackend[$0] && !tried.contains($0) ? $0 : nil
@@ -392,7 +407,7 @@ struct PoolAdmission {
             if !demand.contains(where: { $0.triedBackends == tried && $0.stickyBackendIndex == preferred }) {
                 demand.append(
                     .init(
-                        rank: self.state.queue.rank(arrivedAt: waiter.arrivalTime),
+                        rank: self.state.queue.rank(of: waiter),
                         triedBackends: tried,
                         stickyBackendIndex: preferred
                     )
@@ -402,13 +417,20 @@ struct PoolAdmission {
             // the requests behind it may need backends that it does not.
             candidate = waiter.triedBackends.isEmpty ? nil : self.state.queue.next(after: waiter)
         }
+        return demand
+    }
+
+    /// Publishes which backends the first queued requests could use, for sharing connection limits across the cluster.
+    func publishQueuedRequestDemand() {
+        guard self.shared.isClustered else { return }
+        var demand: [QueuedRequestBackendDemand.Waiter] = QueuePriority.allCases.flatMap { self.demand(of: $0) }
         for waiter in self.state.stickyOnlyWaiters {
             guard let index = self.stickyOnlyBackendIndex(of: waiter),
                 !demand.contains(where: { $0.stickyBackendIndex == index })
             else { continue }
             demand.append(
                 .init(
-                    rank: self.state.queue.rank(arrivedAt: waiter.arrivalTime),
+                    rank: self.state.queue.rank(of: waiter),
                     triedBackends: TriedBackendIndices(),
                     stickyBackendIndex: index
                 )
@@ -432,8 +454,9 @@ struct PoolAdmission {
     {
         let outage: PoolOutageTracker = self.shared.outageTracker
         outage.beginOutage(now: now)
+        let room: Int = self.pool.settings.maxQueuedRequests - self.shared.waiters.count(atOrAbove: waiter.priority)
         guard hasWaitedBefore || outage.isWithinRestartGracePeriod(wait: wait, now: now),
-            outage.tryAddWaiter(limit: self.pool.settings.maxQueuedRequests - self.shared.queuedRequestCount)
+            outage.waiters.tryAdd(waiter.priority, limit: room)
         else { return false }
         let queue: RecoveryQueue = self.state.recoveryQueue ?? RecoveryQueue(of: self.pool)
         self.state.recoveryQueue = queue
@@ -460,7 +483,7 @@ struct PoolAdmission {
             self.publishQueuedRequestDemand()
         }
         self.dispatchQueueOrWakeOtherLoop()
-        if self.snapshot.isUsableByBackend.contains(true) { self.state.recoveryQueue?.retryOldestRequest() }
+        if self.snapshot.isUsableByBackend.contains(true) { self.state.recoveryQueue?.retryFirstRequest() }
     }
 
     /// Moves a retired pool's waiters to its successor; without one, they keep waiting for this pool's backends.
@@ -468,7 +491,7 @@ struct PoolAdmission {
         if let successor {
             // Appending to a queue is cheapest in arrival order.
             self.state.queue.isNewestFirst = false
-            while let waiter = self.state.queue.first ?? self.state.recoveryQueue?.oldestWaiter {
+            while let waiter = self.state.queue.first ?? self.state.recoveryQueue?.firstWaiter {
                 waiter.move(to: successor)
             }
             // Other event loops may have switched earlier, and have not heard of the slots freed in this pool since.
@@ -515,16 +538,18 @@ struct PoolAdmission {
         {
             self.rejectClusterQuotaWaiters()
         }
-        while self.isQueueOverLimit, let last = self.state.queue.last { last.rejectAsQueueFull() }
+        while let last = self.state.queue.last, self.isQueueOverLimit(atOrAbove: last.priority) {
+            last.rejectAsQueueFull()
+        }
         guard self.shared.queuedRequestCount > 0 else { return }
-        // This loop's next request is waiting for a share of a cluster-wide connection limit. Wake the loop with the
-        // first queued request, for which this node's current share may suffice.
-        if hasDispatched, self.shared.queuedDemand.isAwaitingClusterConnectionSlot,
+        let needsOtherLoops: Bool = mayHaveFreeSlots || self.isQueueOverLimit(atOrAbove: .low)
+        // Dispatching has changed the order of the loops, so start again with the first. This node's current share of
+        // a cluster-wide limit may suffice for that loop's request even if it does not for this loop's.
+        if hasDispatched, needsOtherLoops || self.shared.queuedDemand.isAwaitingClusterConnectionSlot,
             let loop = self.shared.loopWithFirstWaiter(preferring: self.worker.index), loop != self.worker.index
         {
             self.worker.wakeQueuedRequests(in: self.shared, onLoop: loop)
-        } else if mayHaveFreeSlots || self.isQueueOverLimit
-            || self.shared.queuedDemand.stickyRequestsAllowedToSkipQueue.count > 0,
+        } else if needsOtherLoops || self.shared.queuedDemand.stickyRequestsAllowedToSkipQueue.count > 0,
             let loop = self.shared.nextLoopWithWaiters(after: self.worker.index)
         {
             self.worker.wakeQueuedRequests(in: self.shared, onLoop: loop)
@@ -543,22 +568,23 @@ struct PoolAdmission {
         for waiter in rejected where waiter.isQueued { waiter.rejectAsQueueFull() }
     }
 
-    /// Whether the pool is full and its queue exceeds `queue.limit`.
+    /// Whether the pool is full and its waiters of at least this priority exceed `queue.limit`.
     ///
-    /// Requests can enter the queue beyond that limit while the node waits for quota under a cluster-wide limit.
-    private var isQueueOverLimit: Bool {
-        self.shared.queuedRequestCount > self.pool.settings.maxQueuedRequests
+    /// Requests can enter the queue beyond that limit while the node waits for quota under a cluster-wide limit, or
+    /// to displace a lower priority.
+    private func isQueueOverLimit(atOrAbove priority: QueuePriority) -> Bool {
+        self.shared.waiters.count(atOrAbove: priority) > self.pool.settings.maxQueuedRequests
             && !self.shared.queuedDemand.isAwaitingClusterConnectionSlot
     }
 
-    /// Dispatches queued requests in order until the pool is full.
+    /// Dispatches queued requests in order until the pool is full or another loop has a higher priority.
     private func dispatchThisLoopsQueuedRequests() -> (hasDispatched: Bool, mayHaveFreeSlots: Bool) {
         defer { self.state.dispatchedArrivalTime = nil }
         var hasDispatched: Bool = false
         for waiter in self.state.stickyOnlyWaiters where waiter.isQueued {
             guard self.stickyOnlyBackendIndex(of: waiter) != nil,
                 waiter.preferredBackend?.shared.load.connectionQuota.admits(
-                    rank: self.state.queue.rank(arrivedAt: waiter.arrivalTime)
+                    rank: self.state.queue.rank(of: waiter)
                 )
                     == true
             else { continue }
@@ -566,7 +592,7 @@ struct PoolAdmission {
             if waiter.retryBackendPick() { hasDispatched = true }
         }
         var candidate = self.state.queue.first
-        while let waiter = candidate {
+        while let waiter = candidate, !self.shared.isOutranked(waiter.priority) {
             self.state.dispatchedArrivalTime = waiter.arrivalTime
             if waiter.retryBackendPick() {
                 (candidate, hasDispatched) = (self.state.queue.first, true)

@@ -1,3 +1,5 @@
+import Balancing
+
 /// A request or TCP stream that can wait in a pool's queue.
 protocol PoolWaiter: AnyObject {
     var triedBackends: TriedBackends { get }
@@ -5,6 +7,8 @@ protocol PoolWaiter: AnyObject {
     var preferredBackend: PerLoopBackendState? { get }
     /// The arrival time in monotonic nanoseconds.
     var arrivalTime: UInt64 { get }
+    /// The waiter's priority, which must not change while it is queued.
+    var priority: QueuePriority { get }
 
     // Whether the request or TCP stream is in the pool's wait queue.
     var isQueued: Bool { get set }

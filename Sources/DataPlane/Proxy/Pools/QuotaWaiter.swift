@@ -1,3 +1,5 @@
+import Balancing
+
 /// Waits in a pool's queue until this node is granted a larger share of a cluster-wide connection limit.
 ///
 /// UDP sessions, mirrored requests and attempts after `per_try_timeout` use it. They may wait for that share, but give
@@ -5,6 +7,7 @@
 final class QuotaWaiter: PoolWaiter {
     let triedBackends: TriedBackends
     let arrivalTime: UInt64
+    let priority: QueuePriority
     var preferredBackend: PerLoopBackendState? { nil }
     var isQueued: Bool = false
     var nextWaiter: (any PoolWaiter)?
@@ -20,11 +23,12 @@ final class QuotaWaiter: PoolWaiter {
     init?(
         in pool: PerLoopPoolState,
         tried: TriedBackends,
+        priority: QueuePriority = .normal,
         now: UInt64,
         tryAcquireBackend: @escaping () -> Bool,
         onFailure: @escaping () -> Void = {}
     ) {
-        (self.pool, self.triedBackends, self.arrivalTime) = (pool.current, tried, now)
+        (self.pool, self.triedBackends, self.priority, self.arrivalTime) = (pool.current, tried, priority, now)
         (self.tryAcquireBackend, self.onFailure) = (tryAcquireBackend, onFailure)
         guard self.pool.admission.enqueueForQuota(self) else { return nil }
     }

@@ -3,7 +3,7 @@ import EventLoops
 
 /// One event loop's requests that wait for a backend to recover, such as while the only backend restarts.
 ///
-/// The oldest request tries to connect every 100 ms. If the connection survives until the next tick, all requests
+/// The first request tries to connect every 100 ms. If the connection survives until the next tick, all requests
 /// proceed. An unreachable backend therefore gets few connection attempts, however many requests wait. Confined to its
 /// event loop.
 final class RecoveryQueue: TimerWheelEntry {
@@ -18,8 +18,8 @@ final class RecoveryQueue: TimerWheelEntry {
 
     init(of pool: PerLoopPoolState) { self.pool = pool }
 
-    /// The request that has waited the longest.
-    var oldestWaiter: (any PoolWaiter)? { self.waiters.first }
+    /// The oldest request of the highest priority.
+    var firstWaiter: (any PoolWaiter)? { self.waiters.first }
 
     func insert(_ waiter: any PoolWaiter) {
         self.waiters.insert(waiter)
@@ -30,26 +30,33 @@ final class RecoveryQueue: TimerWheelEntry {
     func remove(_ waiter: any PoolWaiter) {
         guard self.waiters.remove(waiter) else { return }
         self.waiterCount -= 1
-        self.pool.shared.outageTracker.removeWaiter()
+        self.pool.shared.outageTracker.waiters.remove(waiter.priority)
         // The timer wheel does not retain its entries, so remove this one before it can be deallocated.
         if self.waiterCount == 0 { self.pool.worker.timers.remove(self) }
     }
 
     override func deadlineReached(now: UInt64) {
-        // Retry all waiting requests if the last connection attempt succeeded, otherwise only the oldest. Loop a fixed
+        // Evict the requests whose room has gone to higher priorities, on any event loop.
+        while let last = self.waiters.last,
+            self.pool.shared.outageTracker.waiters.count(atOrAbove: last.priority)
+                > self.pool.settings.maxQueuedRequests
+        {
+            last.rejectAsQueueFull()
+        }
+        // Retry all waiting requests if the last connection attempt succeeded, otherwise only the first. Loop a fixed
         // number of times, since a request that finds no backend rejoins the queue.
-        for _ in 0..<(self.didLastConnectSucceed ? self.waiterCount : 1) { self.retryOldestRequest() }
+        for _ in 0..<(self.didLastConnectSucceed ? self.waiterCount : 1) { self.retryFirstRequest() }
         if self.waiterCount > 0 { self.scheduleRetry() }
     }
 
-    /// Retries backend selection for the oldest request whose client is still there.
-    func retryOldestRequest() {
+    /// Retries backend selection for the first request whose client is still there.
+    func retryFirstRequest() {
         // A connection with an unread body is not being read, so its close raises no event.
         let now: UInt64 = self.pool.worker.now
-        while let request = self.oldestWaiter as? QueuedRequest, request.hasClientDisconnected(now: now) {
+        while let request = self.firstWaiter as? QueuedRequest, request.hasClientDisconnected(now: now) {
             request.clientHalfClosed(now: now)
         }
-        _ = self.oldestWaiter?.retryBackendPick()
+        _ = self.firstWaiter?.retryBackendPick()
     }
 
     private func scheduleRetry() {

@@ -1,4 +1,5 @@
 import Backends
+import Balancing
 import Routing
 import Statistics
 
@@ -8,6 +9,8 @@ struct PoolMetrics: Sendable {
     private(set) var responsesByStatus = SparseCounts()
     /// The number of locally generated errors and aborted requests for each ``LocalResponseReason``.
     var errorsByReason = SparseCounts()
+    /// HTTP requests that failed because of a full queue or a queue timeout, by raw ``QueuePriority``.
+    var queueFailures: SparseCounts = SparseCounts()
     /// Rejected backend responses, by the rule they violated.
     var invalidResponsesByViolation: [String: UInt64] = [:]
     /// Request durations, measured from the end of the request head to the end of the response.
@@ -40,6 +43,7 @@ struct PoolMetrics: Sendable {
     mutating func merge(_ other: PoolMetrics) {
         self.responsesByStatus.merge(other.responsesByStatus)
         self.errorsByReason.merge(other.errorsByReason)
+        self.queueFailures.merge(other.queueFailures)
         self.invalidResponsesByViolation.merge(other.invalidResponsesByViolation, uniquingKeysWith: &+)
         if self.stickySessionOutcomes.isEmpty {
             self.stickySessionOutcomes = other.stickySessionOutcomes
@@ -84,6 +88,9 @@ extension PoolReport {
     mutating func add(_ metrics: PoolMetrics) {
         for (status, count) in metrics.responsesByStatus.entries {
             self.responsesByStatus["\(status)"] = Int(clamping: count)
+        }
+        for (priority, count) in metrics.queueFailures.entries {
+            self.queueFailuresByPriority[QueuePriority.allCases[priority].name] = Int(clamping: count)
         }
         for (reason, count) in metrics.errorsByReason.entries {
             self.errorsByReason["\(LocalResponseReason.names[reason])"] = Int(clamping: count)

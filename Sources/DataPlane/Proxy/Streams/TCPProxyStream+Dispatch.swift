@@ -71,6 +71,7 @@ extension TCPProxyStream {
     }
 
     var preferredBackend: PerLoopBackendState? { nil }
+    var priority: QueuePriority { .normal }
 
     func rejectAsQueueFull() {
         self.pool?.admission.dequeue(self)

@@ -1,4 +1,5 @@
 package import ApusConfiguration
+package import Balancing
 package import HTTPWire
 
 /// The route settings that apply for the lifetime of a request.
@@ -29,6 +30,7 @@ package final class RouteSettings: Sendable {
     package let allowedUpgrades: AllowedUpgradeProtocols?
     /// The response policy of the route, or else of its listener, if any.
     package let responseSettings: CompiledResponseSettings?
+    package let queuePriority: QueuePriority
     /// Whether requests appear in the access log.
     package let isLogged: Bool
     /// Whether each attempt carries its backend's host in the Host header.
@@ -38,6 +40,12 @@ package final class RouteSettings: Sendable {
 
     init(_ route: Route, responsePolicy: CompiledResponseSettings?) {
         self.isLogged = route.isLogged
+        self.queuePriority =
+            switch route.queuePriority {
+            case .high: .high
+            case .normal: .normal
+            case .low: .low
+            }
         self.usesBackendHost = route.rewrite.host == Route.Rewrite.backendHost
         self.respondStatus = if case .respond(let response) = route.target { response.status } else { nil }
         self.responseSettings = responsePolicy

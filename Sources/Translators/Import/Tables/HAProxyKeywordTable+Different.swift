@@ -93,8 +93,8 @@ extension HAProxyKeywordTable {
         "http-request do-resolve": .notImported(dynamicDestinationAdvice),
         "http-request set-timeout": .notImported("set 'timeouts' for the route"),
         "http-request early-hint": .notImported("send 103 Early Hints from the backend instead"),
-        "http-request set-priority-class": .notImported("Apus serves queued requests in arrival order"),
-        "http-request set-priority-offset": .notImported("Apus serves queued requests in arrival order"),
+        "http-request set-priority-class": .notImported("set queue_priority to high or low on a route"),
+        "http-request set-priority-offset": .notImported("set queue_priority to high or low on a route"),
         "http-request send-spoe-group": .denied(
             "SPOE is not supported: set forward_auth, or handle this in the backend"
         ),

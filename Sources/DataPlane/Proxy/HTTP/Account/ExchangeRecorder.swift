@@ -1,4 +1,5 @@
 import Backends
+import Balancing
 import EventLoops
 import HTTPWire
 import NIOCore
@@ -107,7 +108,12 @@ enum ExchangeRecorder {
         }
         // If a reload replaced the pool, count the request in the new one, since only current pools appear in metrics.
         let pool = own.current
-        if let reason { pool.metrics.errorsByReason.increment(Int(reason.rawValue)) }
+        if let reason {
+            pool.metrics.errorsByReason.increment(Int(reason.rawValue))
+            if reason == .queueFull || reason == .queueTimeout {
+                pool.metrics.queueFailures.increment(Int(exchange.pickContext.priority.rawValue))
+            }
+        }
         if let errorDetail, reason?.timeoutCause == nil {
             pool.metrics.invalidResponsesByViolation[errorDetail.violatedRule, default: 0] &+= 1
         }

@@ -29,6 +29,7 @@ final class QueuedRequest: PoolWaiter {
     }
 
     var arrivalTime: UInt64 { max(self.exchange.stats.startedAt, self.exchange.stats.readyAt) }
+    var priority: QueuePriority { self.exchange.pickContext.priority }
     var triedBackends: TriedBackends { self.exchange.pickContext.triedBackends }
 
     func retryBackendPick() -> Bool {

@@ -39,6 +39,7 @@ enum UpstreamRequestBuilder {
         case .list(let sources): BodyHashKeyExtractor.setHashKeyFromHead(exchange, rawHead, sources: sources)
         case let source: exchange.pickContext.hashKey = source.hashKey(for: exchange.requestView(rawHead))
         }
+        exchange.pickContext.priority = exchange.routeSettings?.queuePriority ?? .normal
         exchange.pickContext.stickySession = pool.backendList.stickyTable.map {
             SessionAffinity(
                 of: exchange.requestView(rawHead),

@@ -95,7 +95,14 @@ enum RetryHandler {
             return true
         }
         guard
-            QuotaWaiter(in: pool, tried: tried, now: now, tryAcquireBackend: tryAcquire, onFailure: held.release) != nil
+            QuotaWaiter(
+                in: pool,
+                tried: tried,
+                priority: exchange.pickContext.priority,
+                now: now,
+                tryAcquireBackend: tryAcquire,
+                onFailure: held.release
+            ) != nil
         else { return false }
         exchange.ensureExtras().heldResponse = held
         held.hold()
@@ -178,7 +185,7 @@ enum RetryHandler {
     ) {
         // Exchange objects are reused, so save the send time to recognize this attempt later.
         let (sentAt, retries) = (exchange.stats.requestSentAt, exchange.stats.retries)
-        _ = QuotaWaiter(in: pool, tried: tried, now: now) {
+        _ = QuotaWaiter(in: pool, tried: tried, priority: exchange.pickContext.priority, now: now) {
             guard exchange.attempt != nil, exchange.stats.requestSentAt == sentAt,
                 exchange.stats.retries == retries,
                 exchange.stateMachine.canFailOver, !exchange.hasPartialResponse
