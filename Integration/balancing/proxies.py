@@ -37,9 +37,10 @@ BASELINE = Setup(is_apus=False, nodes=1)
 
 @dataclass(frozen=True)
 class Tuning:
-    """Additional settings for an Apus pool, an HAProxy section or an Envoy cluster, its route and its filters."""
+    """Additional settings for an Apus pool and its routes, an HAProxy section or an Envoy cluster, its route and its filters."""
 
     apus: dict[str, object] = field(default_factory=dict)
+    apus_routes: list[object] = field(default_factory=list)
     haproxy: str = ""
     envoy: dict[str, object] = field(default_factory=dict)
     envoy_route: dict[str, object] = field(default_factory=dict)
@@ -105,7 +106,7 @@ class ProxyGroup:
                 "cluster": {"address": members[index], "join": members, "key_file": str(key)},
                 "admin": {"address": f"unix:{self.directory}/{port}.sock"},
                 "health": {"address": f"{HOST}:0"},
-                "listeners": {"bench": {"address": f"{HOST}:{port}", "pool": "bench"}},
+                "listeners": {"bench": {"address": f"{HOST}:{port}", "routes": [*self.tuning.apus_routes, {"pool": "bench"}]}},
                 "pools": {"bench": {**pool, **self.tuning.apus}},
             }
             self.spawn([APUS, "run", "--config"], f"{name}.yaml", json.dumps(configuration))

@@ -31,7 +31,7 @@ class Backend:
 
     def __init__(self, workers: int) -> None:
         self.worker_free_at = [0.0] * workers
-        self.in_flight = 0
+        self.in_flight, self.busy_seconds = 0, 0.0
         self.failure_rate, self.slowdown, self.random = 0.0, 1.0, Random(0)
         self.failure_status, self.port = 500, 0
         self.idle: set[asyncio.StreamWriter] = set()
@@ -56,7 +56,9 @@ class Backend:
                     continue
                 flag = OVER_LIMIT_HEADER if self.in_flight >= len(self.worker_free_at) else b""
                 now = time.monotonic()
-                done_at = max(now, self.worker_free_at[0]) + self.slowdown * float(head.split()[1].lstrip(b"/"))
+                seconds = self.slowdown * float(head.split()[1].lstrip(b"/"))
+                done_at = max(now, self.worker_free_at[0]) + seconds
+                self.busy_seconds += seconds
                 heapq.heapreplace(self.worker_free_at, done_at)
                 self.in_flight += 1
                 self.idle.discard(writer)
@@ -72,8 +74,8 @@ class Backend:
 class Client:
     """Sends requests to one setup over keep-alive connections, and records those after the warm-up."""
 
-    def __init__(self, proxies: ProxyGroup, patience: float = TIMEOUT_SECONDS) -> None:
-        self.proxies, self.patience = proxies, patience
+    def __init__(self, proxies: ProxyGroup, patience: float = TIMEOUT_SECONDS, host: str = "bench") -> None:
+        self.proxies, self.patience, self.host = proxies, patience, host
         self.samples: list[Sample] = []
         self.idle: dict[int, list[tuple[asyncio.StreamReader, asyncio.StreamWriter]]] = {port: [] for port in proxies.ports}
 
@@ -93,7 +95,7 @@ class Client:
             async with asyncio.timeout(self.patience):
                 reader, writer = await self.connect(port)
                 on_failure.callback(writer.close)
-                writer.write(f"GET /{arrival.service_seconds:.6f} HTTP/1.1\r\nHost: bench".encode() + HEAD_END)
+                writer.write(f"GET /{arrival.service_seconds:.6f} HTTP/1.1\r\nHost: {self.host}".encode() + HEAD_END)
                 head = await reader.readuntil(HEAD_END)
             if is_success := head.startswith(b"HTTP/1.1 204"):
                 on_failure.pop_all()
