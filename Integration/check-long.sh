@@ -12,8 +12,7 @@
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-# shellcheck source-path=SCRIPTDIR source=support/revisions.sh
-source "$APUS_ROOT/Integration/support/revisions.sh"
+# Paths may be relative to the caller's directory.
 for name in APUS APUS_DEB APUS_OLD APUS_GATEWAY_API; do
     if [[ -n ${!name:-} ]]; then export "$name=$(realpath --canonicalize-missing "${!name}")"; fi
 done
@@ -58,11 +57,6 @@ with_package() {
     "$@" "$APUS_DEB"
 }
 
-count_instructions() {
-    build_revision "$PREVIOUS"
-    APUS_OLD=$APUS_OLD Integration/bench.sh --instructions
-}
-
 each_step() {
     local revision
     "$1" fuzzing random-tests step env APUS_LONG_SECONDS=600 Integration/test.sh
@@ -74,7 +68,7 @@ each_step() {
     "$1" tests address-sanitizer step test_with_sanitizer
     "$1" tests thread-sanitizer step Integration/checks/handover/check.sh --tsan
     "$1" build release-build needed_step build_release
-    "$1" speed,release instructions step count_instructions
+    "$1" speed,release instructions step Integration/bench.sh --instructions
     # The limit is far above the noise, so it is only exceeded when every request has become slower.
     "$1" speed quick-benchmark step Integration/bench.sh --quick --limit 2.0
     "$1" speed cluster step env APUS_TIMED=1 Integration/check-cluster.sh
