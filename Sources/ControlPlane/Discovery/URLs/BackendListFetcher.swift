@@ -9,14 +9,14 @@ package struct RemoteBackendListID: Sendable, Hashable {
     /// Pools may send different headers to the same URL and get different lists.
     package var poolName: String
     /// The URL without its query, so that a pool keeps its backends when a reload replaces a token there.
-    var location: String
+    var baseURL: String
     /// The list's name in reports, which is unique within its pool.
     package var displayName: String
 
     init(poolName: String, list: Pool.RemoteList) {
-        (self.poolName, self.location, self.displayName) = (
-            poolName, String(list.url.prefix { $0 != "?" }), list.displayName
-        )
+        self.poolName = poolName
+        self.baseURL = String(list.url.prefix { $0 != "?" })
+        self.displayName = list.displayName
     }
 }
 
@@ -38,7 +38,7 @@ final class BackendListFetcher: Sendable {
         var conditionalHeader: (name: String, value: String)?
         var result: DiscoveryResult<BackendListEntry>?
         /// Whether a reload changed the URL's query, and the pool still has the backends from the previous URL.
-        var isOutdated: Bool = false
+        var isFromPreviousURL: Bool = false
     }
 
     private let fetch: BackendListFetchFunction
@@ -65,8 +65,9 @@ final class BackendListFetcher: Sendable {
             let changed = lists.filter { listKey, list in cached[listKey].map { $0.list != list } ?? false }
             cached = cached.filter { lists[$0.key] != nil }
             for (listKey, list) in lists where cached[listKey]?.list != list {
-                let isOutdated: Bool = cached[listKey].map { $0.isOutdated || $0.list.url != list.url } ?? false
-                cached[listKey] = CacheEntry(list: list, isOutdated: isOutdated)
+                let isFromPreviousURL: Bool =
+                    cached[listKey].map { $0.isFromPreviousURL || $0.list.url != list.url } ?? false
+                cached[listKey] = CacheEntry(list: list, isFromPreviousURL: isFromPreviousURL)
             }
             return Array(changed.keys)
         }
@@ -74,7 +75,7 @@ final class BackendListFetcher: Sendable {
 
     /// The full URL of each list that may be exchanged with other members.
     var sharedURLs: [RemoteBackendListID: String] {
-        cacheByListID.withLock { $0.compactMapValues { $0.isOutdated ? nil : $0.list.url } }
+        cacheByListID.withLock { $0.compactMapValues { $0.isFromPreviousURL ? nil : $0.list.url } }
     }
 
     /// Fetches a backend list from its URL.
