@@ -259,11 +259,15 @@ func configuration(_ yaml: String) throws -> Configuration {
         file: "test.yaml",
         checkRegex: Node.regularExpressionError
     )
-    // When suites share a CPU, a client can be starved for over a minute. Timeout tests set their own values.
+    // When suites share a CPU, a peer can be starved for over a minute. Timeout tests set their own values.
     if !text.contains("timeouts") {
         for index in configuration.listeners.indices {
             configuration.listeners[index].timeouts.requestHead = .seconds(600)
             configuration.listeners[index].timeouts.idle = .seconds(600)
+        }
+        for index in configuration.pools.indices {
+            configuration.pools[index].timeouts.connect = .seconds(60)
+            configuration.pools[index].timeouts.response = .seconds(120)
         }
     }
     // The same goes for requests that a test keeps in a pool's queue.

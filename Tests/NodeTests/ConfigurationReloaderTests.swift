@@ -177,7 +177,7 @@ struct ConfigurationReloaderTests {
     @Test("a backend that stays keeps its health, and is used without a new check")
     func healthStays() async throws {
         let backend = try Backend.responding()
-        let check = "health_check: {path: /health, interval: 30s}"
+        let check = "health_check: {path: /health, interval: 30s, timeout: 60s}"
         try await serve(yaml: yaml([backend.address], pool: check), stopping: [backend]) { node in
             try await node.untilReady()
             #expect(try node.get().status == 200)

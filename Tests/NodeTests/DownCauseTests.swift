@@ -20,21 +20,22 @@ struct DownCauseTests {
         }
     }
 
+    private static let check = "health_check: {interval: 50ms, timeout: 60s}"
     private static let admin = "admin: {address: \"127.0.0.1:0\"}"
 
     @Test(
         "the reason is the exact result of the last health check",
         arguments: [
-            (RawResponse.status("503 No"), "", "status 503"),
-            (RawResponse.ok("maintenance"), "", "status 200, but not the expected body"),
-            ("what?\r\n\r\n", "", "invalid response"), ("", ", timeout: 50ms", "response timeout"),
+            (RawResponse.status("503 No"), "60s", "status 503"),
+            (RawResponse.ok("maintenance"), "60s", "status 200, but not the expected body"),
+            ("what?\r\n\r\n", "60s", "invalid response"), ("", "50ms", "response timeout"),
         ]
     )
-    func checks(response: String, keys: String, reason: String) async throws {
+    func checks(response: String, timeout: String, reason: String) async throws {
         let backend = try Backend { connection in
             while try connection.request() != nil { try connection.send(response) }
         }
-        let pool = "health_check: {interval: 50ms, expect: fine\(keys)}"
+        let pool = "health_check: {interval: 50ms, expect: fine, timeout: \(timeout)}"
         try await serve(backend, pool: pool, rest: Self.admin) { node async throws in
             #expect(try await self.reason(node) == reason)
         }
@@ -43,7 +44,7 @@ struct DownCauseTests {
     @Test("a failed connection is reported as the reason")
     func rejection() async throws {
         let backend = try Backend.refusing()
-        try await serve(backend, pool: "health_check: {interval: 50ms}", rest: Self.admin) { node async throws in
+        try await serve(backend, pool: Self.check, rest: Self.admin) { node async throws in
             #expect(try await self.reason(node) == "connection refused")
         }
         let yaml = """
@@ -62,7 +63,7 @@ struct DownCauseTests {
         let backend = try Backend { connection in
             while try connection.request() != nil { try connection.send(RawResponse.status(status.now)) }
         }
-        try await serve(backend, pool: "health_check: {interval: 50ms}", rest: Self.admin) { node async throws in
+        try await serve(backend, pool: Self.check, rest: Self.admin) { node async throws in
             #expect(try await self.reason(node) == "status 503")
             status.update { $0 = "404 No" }
             #expect(try await self.reason(node) { $0 != "status 503" } == "status 404")

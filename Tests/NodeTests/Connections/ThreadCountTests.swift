@@ -72,7 +72,7 @@ import Testing
         }
         defer { backend.stop() }
         let pool =
-            "source_addresses: [127.0.0.7, 127.0.0.8], keepalive: 0, health_check: {path: /up, interval: 1h}, backends: ['\(backend.address)']"
+            "source_addresses: [127.0.0.7, 127.0.0.8], keepalive: 0, health_check: {path: /up, interval: 1h, timeout: 60s}, backends: ['\(backend.address)']"
         try await serve(yaml: yaml(threads: 1, pool)) { node in
             try await node.untilReady()
             for _ in 0..<4 { #expect(try node.get().status == 200) }
