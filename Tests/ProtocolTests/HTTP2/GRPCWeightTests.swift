@@ -26,13 +26,15 @@ import Testing
             """
         try await serve(yaml: yaml) { node in
             let client = try RawHTTP2Peer(node.endpoint)
-            for _ in 0..<40 {
-                _ = try client.exchange(RawHTTP2Peer.request("POST", "/a/b", ("content-type", "application/grpc")))
+            let degraded = #"apus_backend_degraded{pool="main",backend="\#(backends[0].address)",reason="failures"}"#
+            let deadline = ContinuousClock.now + .seconds(TestSocket.deadlineSeconds)
+            // Failures are forgotten over time, so the requests continue until the weight is seen to be lower.
+            while try await node.metric(degraded) != 1 {
+                try #require(ContinuousClock.now < deadline)
+                for _ in 0..<20 {
+                    _ = try client.exchange(RawHTTP2Peer.request("POST", "/a/b", ("content-type", "application/grpc")))
+                }
             }
-            try await node.until(
-                #"apus_backend_degraded{pool="main",backend="\#(backends[0].address)",reason="failures"}"#,
-                is: 1
-            )
         }
     }
 }
