@@ -23,6 +23,7 @@ final class CompressingBodyFilter: ResponseBodyFilter {
     private var hasEncoderReservation = true
     private let encoderKind: CompressionScheduler.EncoderKind
     private let scheduler: CompressionScheduler
+    private let poolName: String?
     /// The stream to the client, or nil once the response has ended.
     private var stream: ResponseBodyStream?
     private var pendingInput: [ByteBuffer] = []
@@ -50,9 +51,11 @@ final class CompressingBodyFilter: ResponseBodyFilter {
         of stream: ResponseBodyStream,
         _ kind: CompressionScheduler.EncoderKind,
         key: Int?,
+        poolName: String?,
         in scheduler: CompressionScheduler
     ) {
-        guard scheduler.reserveEncoderMemory(kind) else { return nil }
+        guard scheduler.reserveEncoderMemory(kind, pool: poolName) else { return nil }
+        self.poolName = poolName
         self.encoderKind = kind
         self.scheduler = scheduler
         self.stream = stream
@@ -70,7 +73,7 @@ final class CompressingBodyFilter: ResponseBodyFilter {
     }
 
     private func releaseEncoder() {
-        if self.hasEncoderReservation { self.scheduler.releaseEncoderMemory(self.encoderKind) }
+        if self.hasEncoderReservation { self.scheduler.releaseEncoderMemory(self.encoderKind, pool: self.poolName) }
         self.hasEncoderReservation = false
         if let encoder = self.encoder.take() { self.scheduler.recycle(encoder, self.encoderKind) }
     }

@@ -87,6 +87,7 @@ private final class ResponseCompressionNegotiator: FilterState {
             of: body,
             kind,
             key: key,
+            poolName: context.poolName,
             in: context.worker.filterResources.compressionScheduler
         )
         return body.filter != nil

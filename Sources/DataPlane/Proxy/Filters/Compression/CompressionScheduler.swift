@@ -1,3 +1,4 @@
+import Backends
 import Encoders
 import HTTPWire
 import NIOCore
@@ -28,6 +29,8 @@ final class CompressionScheduler {
     private var memoryBytesByEncoderKind: [EncoderKind: Int] = [:]
     /// The bytes of encoder memory reserved by responses that are being compressed.
     private(set) var reservedEncoderBytes = 0
+    /// The same memory by pool name, which is nil for local responses.
+    private var reservedBytesByPool: [String?: Int] = [:]
     /// The output buffer shared by all encoders.
     var scratchBuffer = ByteBuffer()
     let cache = CompressionCache()
@@ -55,23 +58,31 @@ final class CompressionScheduler {
 
     // MARK: Encoders
 
-    /// Reserves memory for an encoder until ``releaseEncoderMemory(_:)``.
+    /// Reserves memory for an encoder until ``releaseEncoderMemory(_:pool:)``.
     ///
-    /// Returns false at the memory limit.
-    func reserveEncoderMemory(_ kind: EncoderKind) -> Bool {
-        guard self.reservedEncoderBytes < Self.maxEncoderMemory else { return false }
+    /// Returns false if the pool has used its share of the memory.
+    func reserveEncoderMemory(_ kind: EncoderKind, pool: String?) -> Bool {
+        let held: Int = self.reservedBytesByPool[pool] ?? 0
+        guard BufferBudget.allowsGrowth(held: held, free: Self.maxEncoderMemory - self.reservedEncoderBytes) else {
+            return false
+        }
         if self.memoryBytesByEncoderKind[kind] == nil, let first = kind.makeEncoder() {
             self.memoryBytesByEncoderKind[kind] = first.memoryFootprintBytes
             self.addIdleEncoder(first, kind)
         }
         guard let size = self.memoryBytesByEncoderKind[kind] else { return false }
         self.reservedEncoderBytes += size
+        self.reservedBytesByPool[pool] = held + size
         return true
     }
 
     /// Releases the memory reserved for one encoder.
-    func releaseEncoderMemory(_ kind: EncoderKind) {
-        self.reservedEncoderBytes -= self.memoryBytesByEncoderKind[kind] ?? 0
+    func releaseEncoderMemory(_ kind: EncoderKind, pool: String?) {
+        let size: Int = self.memoryBytesByEncoderKind[kind] ?? 0
+        self.reservedEncoderBytes -= size
+        if let held = self.reservedBytesByPool.removeValue(forKey: pool), held > size {
+            self.reservedBytesByPool[pool] = held - size
+        }
     }
 
     /// Returns a compression encoder.
